@@ -7,6 +7,7 @@
 mod alarm;
 mod fd;
 mod log;
+mod spin;
 mod trace_file;
 
 use std::hash::{BuildHasher as _, RandomState};
@@ -26,6 +27,7 @@ use self::fd::Descriptor;
 pub use self::log::log_to_stderr;
 use self::log::report;
 pub(crate) use self::log::{install_logger, log_panics};
+use self::spin::{READS_MAX, Spin};
 use self::trace_file::TraceFile;
 use crate::node::{Handler, Node};
 use crate::store::{Folder, Store as _};
@@ -146,6 +148,7 @@ struct Reactor {
     /// The time of the next report of metrics, or [`Instant::END`] while no line arrives.
     report_at: Instant,
     alarm: Alarm,
+    spin: Spin,
     /// Number of lines at the last report.
     lines_reported: u64,
 }
@@ -206,6 +209,7 @@ impl Reactor {
             stats_interval: options.stats_interval,
             report_at: Instant::END,
             alarm,
+            spin: Spin::default(),
             lines_reported: 0,
         })
     }
@@ -227,13 +231,21 @@ impl Reactor {
             folder.recover(&mut |record| node.recover(record))?;
         }
         let mut events = Events::with_capacity(8);
+        let (mut polled, mut spins) = (Instant::START, false);
         loop {
-            let due = node.poll_timeout();
-            self.wait(&mut events, due)?;
+            let (due, lines) = (node.poll_timeout(), node.counters().lines);
+            let has_read = spins && self.spin(due)?;
+            if !has_read {
+                self.wait(&mut events, due)?;
+            }
             let now = self.now();
+            let waited = now - self.now;
+            polled = if has_read { polled } else { now };
             if self.may_handle_input(now) {
                 if !self.has_lines {
-                    self.read()?;
+                    if !has_read {
+                        self.read()?;
+                    }
                     self.arrived = now;
                 }
                 node.set_arrival(self.arrived);
@@ -253,6 +265,7 @@ impl Reactor {
                 node.handle_written(self.now);
             }
             self.observe(node);
+            spins = node.counters().lines == lines + 1 && self.spin.is_due(waited, self.now - polled);
             while self.is_done(node, now) {
                 if !node.shut_down(self.now, &mut self.out) {
                     return Ok(());
@@ -297,6 +310,24 @@ impl Reactor {
     /// Restores the file descriptors, and ends the trace.
     fn close<H: Handler>(self, node: &mut Node<H>) {
         node.take_trace(|lines, _| self.trace.close(lines));
+    }
+
+    /// Reads stdin in a short loop, if the node waits only for input. Returns whether there was input.
+    fn spin(&mut self, due: Option<Instant>) -> io::Result<bool> {
+        let is_idle = self.input == Input::Drained && !self.has_lines && self.out.is_empty();
+        if !is_idle || self.is_stopping || due.is_some_and(|due| due <= self.now) {
+            return Ok(false);
+        }
+        let mut has_input = false;
+        for _ in 0..READS_MAX {
+            self.input = Input::Ready;
+            has_input = self.read()?;
+            if has_input {
+                break;
+            }
+        }
+        self.spin.record(has_input);
+        Ok(has_input)
     }
 
     /// Waits for events until `due` at the latest, and stores the events.
@@ -353,10 +384,10 @@ impl Reactor {
         }
     }
 
-    /// Reads once into the line buffer, if there can be something to read.
-    fn read(&mut self) -> io::Result<()> {
+    /// Reads once into the line buffer, if there can be something to read. Returns whether it read bytes or the end.
+    fn read(&mut self) -> io::Result<bool> {
         if !matches!(self.input, Input::Ready | Input::ReadyToEnd) {
-            return Ok(());
+            return Ok(false);
         }
         let space = self.lines.space();
         let room = space.len();
@@ -368,6 +399,7 @@ impl Reactor {
                 if count < room && self.input == Input::Ready && self.stdin.is_pipe() {
                     self.input = Input::Drained;
                 }
+                return Ok(true);
             }
             Err(Errno::AGAIN) => self.input = Input::Drained,
             Err(Errno::INTR) => {}
@@ -377,7 +409,7 @@ impl Reactor {
                 return Err(io::Error::other(format!("stdin cannot be read: {}", io::Error::from(error))));
             }
         }
-        Ok(())
+        Ok(self.input == Input::Ended)
     }
 
     /// Handles complete lines, until the output reaches its high-water mark.
