@@ -7,8 +7,7 @@
 use memchr::memchr;
 
 use super::error::SyntaxError;
-use super::lanes::WIDTH;
-use super::scan;
+use super::lanes::{WIDTH, others_than_digits};
 use super::text::{MAX_DEPTH, Span, Text, excerpt};
 
 /// Walks the tokens of one line, checks the grammar and returns borrowed values.
@@ -308,7 +307,7 @@ pub(crate) fn is_scalar(text: &[u8], escapes: bool) -> bool {
 #[inline(always)]
 fn are_digits(text: &[u8], count: usize) -> bool {
     text.first_chunk()
-        .is_some_and(|bytes| scan::digits(bytes).others.trailing_zeros() as usize >= count && count <= WIDTH)
+        .is_some_and(|bytes| others_than_digits(bytes).trailing_zeros() as usize >= count && count <= WIDTH)
 }
 
 /// Removes JSON's white space at the end. `trim_ascii_end` would also remove a form feed.

@@ -7,9 +7,9 @@ pub(crate) const WIDTH: usize = 16;
 pub(crate) type Bits = u32;
 
 #[cfg(not(target_arch = "x86_64"))]
-pub(super) use self::portable::{equal, others_than_digits, specials};
+pub(crate) use self::portable::{equal, others_than_digits, specials};
 #[cfg(target_arch = "x86_64")]
-pub(super) use self::sse2::{equal, others_than_digits, specials};
+pub(crate) use self::sse2::{equal, others_than_digits, specials};
 
 #[cfg(target_arch = "x86_64")]
 mod sse2 {

@@ -28,16 +28,16 @@ pub(crate) enum Members<'a> {
 pub(crate) struct Layout {
     pub(crate) body: Place,
     pub(crate) members: Box<[Field]>,
+    /// The members without `type`, `msg_id` and `in_reply_to`.
+    pub(crate) unreserved: Box<[Field]>,
 }
 
 /// A member of the body.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Field {
     /// The key, with its quotes.
     pub(crate) name: Box<str>,
     pub(crate) key: Place,
-    /// Whether the key is `type`, `msg_id` or `in_reply_to`.
-    pub(crate) is_reserved: bool,
     pub(crate) value: Place,
 }
 
@@ -74,45 +74,21 @@ impl<'a> Members<'a> {
         }
     }
 
-    /// Returns the next member from `place` on, and moves `place` beyond it. If `skips_reserved` is `true`, skips members
-    /// that are known to be reserved.
-    #[inline(always)]
-    pub(crate) fn next(self, text: Text<'a>, place: &mut usize, skips_reserved: bool) -> Option<Member<'a>> {
-        match self {
-            Self::Found(_, members) => {
-                let &(key, value) = members.get(*place)?;
-                *place += 1;
-                Some(Member { name: &text.line[key.range()], key, value, may_be_reserved: true })
-            }
-            Self::Templated(layout, boundaries) => loop {
-                let Field { name, key, value, is_reserved } = layout.members.get(*place)?;
-                *place += 1;
-                if !(*is_reserved && skips_reserved) {
-                    let [key, value] = [key, value].map(|place| place.span(boundaries, text.escapes));
-                    return Some(Member { name, key, value, may_be_reserved: *is_reserved });
-                }
-            },
-        }
-    }
-
     /// Iterates over the keys, with their quotes, and the values.
     pub(crate) fn iter(self, text: Text<'a>) -> impl Iterator<Item = (Span, Span)> + 'a {
-        let mut place = 0;
-        std::iter::from_fn(move || {
-            self.next(text, &mut place, false).map(|Member { key, value, .. }| (key, value))
-        })
+        (0..).map_while(move |place| self.get(text, place))
     }
-}
 
-/// A member of the body, in its line.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Member<'a> {
-    /// The key, with its quotes.
-    pub(crate) name: &'a str,
-    pub(crate) key: Span,
-    pub(crate) value: Span,
-    /// Whether the key can be `type`, `msg_id` or `in_reply_to`.
-    pub(crate) may_be_reserved: bool,
+    /// The key, with its quotes, and the value of the member at `place`.
+    pub(crate) fn get(self, text: Text<'_>, place: usize) -> Option<(Span, Span)> {
+        match self {
+            Self::Found(_, members) => members.get(place).copied(),
+            Self::Templated(layout, boundaries) => {
+                let Field { key, value, .. } = layout.members.get(place)?;
+                Some((key.span(boundaries, text.escapes), value.span(boundaries, text.escapes)))
+            }
+        }
+    }
 }
 
 #[inline(never)]

@@ -1,8 +1,8 @@
-//! Finds special bytes, newlines and digits in a text.
+//! Finds special bytes and newlines in a text.
 
 use memchr::{memchr, memchr2};
 
-use super::lanes::{Bits, WIDTH, equal, others_than_digits, specials};
+use super::lanes::{Bits, WIDTH, equal, specials};
 
 /// Finds the positions at which two texts of 32 bytes have the same byte.
 #[inline(always)]
@@ -14,19 +14,6 @@ pub(crate) fn equal_32(some: &[u8; 2 * WIDTH], others: &[u8; 2 * WIDTH]) -> Bits
 #[inline(always)]
 fn halves(bytes: &[u8; 2 * WIDTH]) -> &[[u8; WIDTH]; 2] {
     bytes.as_chunks().0.try_into().expect("they are two")
-}
-
-/// The digits among 16 bytes.
-pub(crate) struct Digits {
-    /// Bytes that are not digits.
-    pub(crate) others: Bits,
-    /// Bytes that are the digit zero.
-    pub(crate) zeros: Bits,
-}
-
-#[inline(always)]
-pub(crate) fn digits(bytes: &[u8; WIDTH]) -> Digits {
-    Digits { others: others_than_digits(bytes), zeros: equal(bytes, &[b'0'; WIDTH]) }
 }
 
 /// Finds the first quote, backslash or control character.
@@ -41,8 +28,9 @@ pub(crate) fn find_special(text: &[u8]) -> Option<usize> {
     }
 }
 
+/// Like [`find_special`], but not inlined, and faster in long texts.
 #[inline(never)]
-fn find_special_far(text: &[u8]) -> Option<usize> {
+pub(crate) fn find_special_far(text: &[u8]) -> Option<usize> {
     /// Up to this number of blocks, the functions for long texts cost more than they save.
     const NEAR: usize = 12;
     const BLOCK: usize = 4096;
@@ -92,7 +80,7 @@ fn find_special_at_end(text: &[u8]) -> Option<usize> {
     text.iter().position(|&byte| IS_SPECIAL[usize::from(byte)])
 }
 
-static IS_SPECIAL: [bool; 256] = {
+const IS_SPECIAL: &[bool; 256] = &{
     let mut table = [false; 256];
     let mut byte = 0;
     while byte < 0x20 {

@@ -66,6 +66,10 @@ impl<'a> Value<'a> {
         self.raw
     }
 
+    pub(crate) const fn may_have_escapes(self) -> bool {
+        self.escapes
+    }
+
     /// Returns a copy that outlives the line.
     ///
     /// ```

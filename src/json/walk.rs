@@ -1,5 +1,7 @@
 //! Finds the values of a text whose grammar is checked.
 
+use std::ops::Range;
+
 use super::scan::find_special;
 
 /// A position in a text that is one value, whose grammar is checked.
@@ -51,13 +53,22 @@ impl<'a> Walk<'a> {
     /// Steps over the next value inside brackets, which can be a key. Returns `None` at the closing bracket.
     #[inline(always)]
     pub(crate) fn next_inside(&mut self) -> Option<&'a str> {
-        let bytes = self.text.as_bytes();
-        while matches!(bytes.get(self.at)?, b',' | b':' | b' ' | b'\t' | b'\r' | b'\n') {
-            self.at += 1;
+        let value = next_inside(self.text.as_bytes(), self.at)?;
+        self.at = value.end;
+        self.text.get(value)
+    }
+}
+
+/// The place of the next key or value inside brackets, from `at` on. Returns `None` at the closing bracket.
+#[inline(always)]
+pub(crate) fn next_inside(text: &[u8], mut at: usize) -> Option<Range<usize>> {
+    loop {
+        match text.get(at)? {
+            b'"' => return Some(at..at + string_len(&text[at..])),
+            b',' | b':' | ..=b' ' => at += 1,
+            b']' | b'}' => return None,
+            _ => return Some(at..at + value_len(&text[at..])),
         }
-        let start = self.at;
-        self.at += value_len(&bytes[start..]);
-        self.text.get(start..self.at).filter(|value| !value.is_empty())
     }
 }
 
@@ -77,7 +88,7 @@ pub(crate) const fn ends_scalar(byte: u8) -> bool {
     matches!(byte, b',' | b']' | b'}' | b' ' | b'\t' | b'\r' | b'\n')
 }
 
-#[inline]
+#[inline(always)]
 fn string_len(text: &[u8]) -> usize {
     let mut at = 1;
     while let Some(special) = text.get(at..).and_then(find_special) {

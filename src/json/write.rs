@@ -74,20 +74,29 @@ impl WriteJson for str {
 /// Appends a comma, the key of a member, and a colon.
 #[inline(always)]
 pub(crate) fn write_next_key(name: &str, out: &mut Vec<u8>) {
-    if find_special(name.as_bytes()).is_none() {
-        out.extend_from_slice(b",\"");
-        out.extend_from_slice(name.as_bytes());
-        out.extend_from_slice(b"\":");
+    // If the name is a constant, the compiler computes the whole key.
+    let mut key = [b'"'; 32];
+    if let Some([comma, _, inner @ .., _, colon]) = key.get_mut(..name.len() + 4)
+        && find_special(name.as_bytes()).is_none()
+    {
+        (*comma, *colon) = (b',', b':');
+        inner.copy_from_slice(name.as_bytes());
+        out.extend_from_slice(&key[..name.len() + 4]);
     } else {
-        out.push(b',');
-        name.write_json(out);
-        out.push(b':');
+        write_any_key(name, out);
     }
+}
+
+#[inline(never)]
+fn write_any_key(name: &str, out: &mut Vec<u8>) {
+    out.push(b',');
+    name.write_json(out);
+    out.push(b':');
 }
 
 /// Appends a comma and a member.
 pub(crate) fn write_member(name: &str, value: &impl WriteJson, out: &mut Vec<u8>) {
-    write_next_key(name, out);
+    write_any_key(name, out);
     value.write_json(out);
 }
 

@@ -108,8 +108,9 @@ impl<H> Call<'_, H> {
 ///
 /// # Errors
 /// Code 12 if the body has no `type`.
+#[inline]
 pub(super) fn write_forwarded(body: Value<'_>, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
-    let kind = write_members(body, &["msg_id", "in_reply_to"], line);
+    let kind = write_members(body, true, line);
     kind.ok_or_else(|| RpcError::malformed("type of the forwarded body: expected a string"))
 }
 
@@ -144,7 +145,7 @@ impl<H> Context<'_, H> {
     /// ```
     pub fn call<'m>(&'m mut self, peer: &str, kind: &str) -> Call<'m, H> {
         let Context { core, continuations, out } = self;
-        let members = core.writer.start(out, peer, kind);
+        let members = core.writer.start_call(out, peer, kind);
         let peer = core.writer.peer.ok_or_else(|| no_such_peer(peer));
         Call { cx: Context { core, continuations, out }, peer, policy: Policy::default(), members }
     }

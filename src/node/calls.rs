@@ -1,7 +1,6 @@
 //! Sending calls, matching replies to them, retries and timeouts.
 
 use std::borrow::Cow;
-use std::mem;
 
 use smallvec::smallvec;
 
@@ -83,7 +82,7 @@ impl<H> Context<'_, H> {
             );
             return None;
         };
-        let error = remote_error(&envelope.body);
+        let error = (envelope.body.kind == "error").then(|| remote_error(&envelope.body));
         let is_refusal = error.as_ref().is_some_and(|error| {
             error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite()
         });
@@ -98,13 +97,12 @@ impl<H> Context<'_, H> {
             call.refusal = error;
             return None;
         }
-        let call = self.end_call(key);
-        let attempts = call.attempts();
+        let (attempts, waits) = (call.attempts(), call.waits);
         let outcome = match error {
-            None => Ok(Reply { body: &envelope.body, attempts, waits: call.waits }),
+            None => Ok(Reply { body: &envelope.body, attempts, waits }),
             Some(error) => Err(CallError::Remote { error, attempts }),
         };
-        Some((call.callback?, outcome))
+        Some((self.end_call(key)?, outcome))
     }
 
     /// Handles the timeout of an attempt. Starts the next attempt, or ends the call and returns its callback and error.
@@ -119,11 +117,10 @@ impl<H> Context<'_, H> {
         }
         if !tries_again || !core.breaker_allows(peer) {
             core.writer.counters.reaped += 1;
-            let call = self.end_call(key);
             let attempts = call.attempts();
             let timeout = CallError::Timeout { attempts };
-            let error = call.refusal.map_or(timeout, |error| CallError::Remote { error, attempts });
-            return Some((call.callback?, error));
+            let error = call.refusal.take().map_or(timeout, |error| CallError::Remote { error, attempts });
+            return Some((self.end_call(key)?, error));
         }
 
         call.refusal = None;
@@ -137,13 +134,12 @@ impl<H> Context<'_, H> {
         None
     }
 
-    /// Ends a pending call, and returns it.
-    #[inline]
-    pub(super) fn end_call(&mut self, key: CallKey) -> pending::Call<Callback<H>> {
-        let mut call = self.continuations.calls.remove(key);
+    /// Ends a pending call, and returns its callback.
+    pub(super) fn end_call(&mut self, key: CallKey) -> Option<Callback<H>> {
+        let call = self.continuations.calls.remove(key);
         self.core.wheel.cancel(call.timer);
-        self.core.give_buffer(mem::take(&mut call.body));
-        call
+        self.core.give_buffer(call.body);
+        call.callback
     }
 }
 
@@ -154,6 +150,7 @@ impl Core {
     }
 
     /// Records in the peer's breaker whether a call succeeded.
+    #[inline]
     fn record_outcome(&mut self, peer: PeerId, is_well: bool) {
         match &mut self.peers[peer.0].breaker {
             Some(breaker) if is_well => breaker.succeeded(),
@@ -163,10 +160,8 @@ impl Core {
     }
 }
 
-/// Returns the error if the reply is an error. An error without a valid code gets code 13 (crash).
-fn remote_error(body: &Body<'_>) -> Option<RpcError> {
-    (body.kind == "error").then(|| {
-        let code = body.integer("code").map_or(ErrorCode::CRASH, ErrorCode);
-        RpcError::new(code, body.string("text").map_or_else(|_| "no text".into(), Cow::into_owned))
-    })
+/// Reads a reply of type `error`. An error without a valid code gets code 13 (crash).
+fn remote_error(body: &Body<'_>) -> RpcError {
+    let code = body.integer("code").map_or(ErrorCode::CRASH, ErrorCode);
+    RpcError::new(code, body.string("text").map_or_else(|_| "no text".into(), Cow::into_owned))
 }

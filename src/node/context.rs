@@ -1,22 +1,19 @@
 //! The interface of a node to its handler.
 
 use std::fmt;
-use std::rc::Rc;
 
 use fastrand::Rng;
-use smallvec::SmallVec;
 
 use super::cluster::Cluster;
 use super::core::Core;
-use super::deferred::{Deferred, ReturnAddress};
+use super::deferred::Deferred;
 use super::inbox::Inbox;
-use super::message::{Draft, Message};
+use super::message::Message;
 use super::outcome::CallOutcome;
-use super::request::{ReplyState, Request};
+use super::request::Request;
 use super::tasks::Tasks;
 use super::timers::{TimerId, Timers, no_earlier_than_next_tick};
 use crate::boundary::chaos::Chaos;
-use crate::json::value::Integer;
 use crate::rpc::pending::Pending;
 use crate::telemetry::metrics::Summary;
 use crate::telemetry::trace::Entry;
@@ -73,28 +70,7 @@ impl<H> Context<'_, H> {
     /// code 13.
     #[inline]
     pub fn reply<'m>(&'m mut self, request: &'m Request<'_>, kind: &str) -> Message<'m> {
-        let mut message = Message::start(&mut self.core.writer, self.out, request.src(), kind);
-        match request.msg_id {
-            None => message.writer.draft = Draft::Discarded,
-            Some(_) if request.is_answered() => message.refuse(answered_twice()),
-            Some(msg_id) => {
-                message.in_reply_to = msg_id.as_str();
-                message.request = Some(request);
-            }
-        }
-        message
-    }
-
-    /// Responds to the request from `src` to `dest` with an error.
-    pub(super) fn reply_error(&mut self, src: &str, dest: &str, msg_id: Integer<'_>, error: &RpcError) {
-        self.core.writer.counters.errors += 1;
-        if self.core.cluster.is_none() {
-            // Before `init`, the response has the `dest` of the request as its `src`.
-            self.core.writer.identify(dest);
-        }
-        let mut message = Message::start(&mut self.core.writer, self.out, src, "error");
-        message.in_reply_to = msg_id.as_str();
-        message.send_error(error);
+        Message::reply(&mut self.core.writer, self.out, request, kind)
     }
 
     /// Defers the response to a request, until [`answer`](Self::answer) or [`answer_error`](Self::answer_error). If the
@@ -110,17 +86,7 @@ impl<H> Context<'_, H> {
     /// # });
     /// ```
     pub fn defer(&mut self, request: &Request<'_>) -> Deferred {
-        let core = &mut *self.core;
-        let msg_id = request.msg_id.filter(|_| !request.is_answered());
-        request.reply_state.set(ReplyState::Deferred);
-        let address = msg_id.map(|msg_id| ReturnAddress {
-            dest: SmallVec::from_slice(request.src().as_bytes()),
-            msg_id: SmallVec::from_slice(msg_id.as_str().as_bytes()),
-            kind: core.writer.metrics.kind(request.kind()),
-            arrived: core.arrived(),
-            until: core.now + core.config.answer_within,
-        });
-        Deferred { address, abandoned: Rc::clone(&core.abandoned) }
+        self.core.defer(request)
     }
 
     /// Starts the response to a deferred request: add its fields, then send it.
@@ -128,26 +94,12 @@ impl<H> Context<'_, H> {
     /// If the client has timed out, the response is dropped and counted. This is not an error: see
     /// [`Config::answer_within`](crate::Config::answer_within).
     pub fn answer(&mut self, deferred: Deferred, kind: &str) -> Message<'_> {
-        let is_late = deferred.address.as_ref().is_some_and(|address| self.is_late(address));
-        let dest = deferred.address.as_ref().map_or("", ReturnAddress::dest);
-        let message = Message::start(&mut self.core.writer, self.out, dest, kind);
-        message.writer.draft = Draft::Deferred { request: deferred, is_late };
-        message
+        self.core.answer(deferred, kind, self.out)
     }
 
     /// Responds to a deferred request with an error.
     pub fn answer_error(&mut self, deferred: Deferred, error: &RpcError) {
-        if let Some(address) = &deferred.address {
-            // A late response is counted as late, not as an error.
-            self.core.writer.counters.errors += u64::from(!self.is_late(address));
-            self.answer(deferred, "error").send_error(error);
-        }
-    }
-
-    /// Whether the client that sent a deferred request has timed out. Always `false` for requests of nodes.
-    #[inline]
-    fn is_late(&self, address: &ReturnAddress) -> bool {
-        address.until < self.core.now && !self.core.writer.peers.contains_key(address.dest())
+        self.core.answer_error(deferred, error, self.out);
     }
 
     /// Starts the response to a client's request that another node forwarded: add its fields, then send it.
@@ -331,11 +283,6 @@ impl<H> Context<'_, H> {
     pub(crate) const fn first_call_id(&self) -> u64 {
         self.core.writer.first_call_id
     }
-}
-
-#[cold]
-pub(super) fn answered_twice() -> RpcError {
-    RpcError::new(ErrorCode::CRASH, "a request can be answered only once")
 }
 
 #[cold]

@@ -15,6 +15,7 @@ use crate::rpc::breaker::Breaker;
 use crate::rpc::pending::PeerId;
 use crate::time::Instant;
 use crate::timer::Wheel;
+use crate::wire::envelope::Envelope;
 
 /// The part of a node's state that does not depend on the type of its handler.
 pub(super) struct Core {
@@ -72,6 +73,19 @@ impl Core {
         self.arrived.unwrap_or(self.now)
     }
 
+    /// Whether a message is for this node. Always `false` before `init`.
+    #[inline(always)]
+    pub(super) fn is_receiver(&self, envelope: &Envelope<'_>) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_for_us(&envelope.dest))
+    }
+
+    /// See [`Node::report`](super::Node::report).
+    pub(super) fn report(&self, now: Instant) -> String {
+        let id = self.cluster.as_ref().map_or("", Cluster::id);
+        let peers = self.peers.iter().map(|peer| &*peer.name);
+        self.writer.metrics.report(id, now, &self.writer.counters, peers)
+    }
+
     pub(super) fn read_clock(&self) -> Instant {
         self.clock.as_ref().map_or(self.now, |read| read())
     }
@@ -98,6 +112,7 @@ impl Core {
         self.buffers.pop().unwrap_or_default()
     }
 
+    #[inline]
     pub(super) fn give_buffer(&mut self, mut buffer: Vec<u8>) {
         const BUFFERS_KEPT: usize = 64;
         const CAPACITY_KEPT: usize = 4096;

@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use crate::json::typed::Unwritable;
 use crate::json::value::Value;
-use crate::json::write::WriteJson as _;
+use crate::json::walk::next_inside;
+use crate::json::write::{Raw, WriteJson as _};
 use crate::wire::error::{ErrorCode, RpcError};
 
 pub(super) const RESERVED: &str = "the fields `type`, `msg_id` and `in_reply_to` are set by the node";
@@ -40,8 +41,7 @@ macro_rules! builder {
 
             /// Adds the fields of a received body, byte for byte, without `type`, `msg_id` and `in_reply_to`.
             pub fn fields_of(mut self, body: &$crate::wire::envelope::Body<'_>) -> Self {
-                let omitted = ["type", "msg_id", "in_reply_to"];
-                $crate::node::fields::write_members(body.value(), &omitted, self.$($body.)?body_mut());
+                $crate::node::fields::write_members(body.value(), false, self.$($body.)?body_mut());
                 self
             }
 
@@ -103,24 +103,39 @@ impl NewBody {
     }
 }
 
-/// Appends the members of an object, byte for byte, except those with the `omitted` names. Returns where the value of
-/// `type` is, if it is a string.
-pub(super) fn write_members(object: Value<'_>, omitted: &[&str], line: &mut Vec<u8>) -> Option<Range<usize>> {
-    let mut kind = None;
-    for (key, value) in object.as_object()? {
-        let name = key.as_str().unwrap_or_default();
-        if omitted.contains(&&*name) {
-            continue;
-        }
+/// Appends the members of an object, byte for byte, without `msg_id` and `in_reply_to`. Returns where the value of `type`
+/// is, if it is kept and is a string.
+pub(super) fn write_members(object: Value<'_>, keeps_type: bool, line: &mut Vec<u8>) -> Option<Range<usize>> {
+    let (text, mut kind) = (object.raw().as_bytes(), None);
+    let mut rest = (text.first() == Some(&b'{')).then_some(1)?;
+    while let Some(key) = next_inside(text, rest) {
+        let value = next_inside(text, key.end)?;
+        rest = value.end;
+        let decoded = if object.may_have_escapes() {
+            Value::of_checked(&object.raw()[key.clone()]).as_str()
+        } else {
+            None
+        };
+        let is_type = match decoded.as_ref().map_or(&text[key.start + 1..key.end - 1], |name| name.as_bytes())
+        {
+            b"type" if keeps_type => true,
+            b"type" | b"msg_id" | b"in_reply_to" => continue,
+            _ => false,
+        };
         if !matches!(line.last(), None | Some(b'{')) {
             line.push(b',');
         }
-        line.extend_from_slice(key.raw().as_bytes());
-        line.push(b':');
-        let start = line.len();
-        value.write_json(line);
-        if name == "type" {
-            kind = value.as_str().map(|_| start..line.len());
+        let first = text[value.start];
+        if value.start == key.end + 1 && !matches!(first, b'[' | b'{') {
+            // The member has no white space.
+            line.extend_from_slice(&text[key.start..value.end]);
+        } else {
+            line.extend_from_slice(&text[key]);
+            line.push(b':');
+            Raw(&text[value.clone()]).write_json(line);
+        }
+        if is_type {
+            kind = (first == b'"').then(|| line.len() - value.len()..line.len());
         }
     }
     kind

@@ -9,8 +9,9 @@ use std::rc::Rc;
 
 use super::answer::Answer;
 use super::call::{CallId, write_forwarded};
-use super::context::{Command, Context, answered_twice};
+use super::context::{Command, Context};
 use super::fields::{NewBody, builder};
+use super::message::answered_twice;
 use super::oneshot::oneshot;
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;

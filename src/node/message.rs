@@ -40,8 +40,28 @@ impl<'m> Message<'m> {
         dest: &str,
         kind: &str,
     ) -> Self {
-        writer.start(out, dest, kind);
-        writer.draft = Draft::Plain;
+        writer.start(out, dest.as_bytes(), kind);
+        writer.reset_draft();
+        Self { writer, out, in_reply_to: "", request: None }
+    }
+
+    /// See [`Context::reply`](super::Context::reply).
+    #[inline(never)]
+    pub(super) fn reply(
+        writer: &'m mut MessageWriter,
+        out: &'m mut OutBuffer,
+        request: &'m Request<'_>,
+        kind: &str,
+    ) -> Self {
+        writer.start(out, request.src().as_bytes(), kind);
+        writer.draft = match request.msg_id {
+            None => Draft::Discarded,
+            Some(_) if request.is_answered() => Draft::Refused(answered_twice()),
+            Some(msg_id) => {
+                writer.reset_draft();
+                return Self { writer, out, in_reply_to: msg_id.as_str(), request: Some(request) };
+            }
+        };
         Self { writer, out, in_reply_to: "", request: None }
     }
 
@@ -127,10 +147,13 @@ impl Drop for Message<'_> {
     /// Drops the deferred request that the message answers, unless the message was sent.
     #[inline(always)]
     fn drop(&mut self) {
-        if !matches!(self.writer.draft, Draft::Plain) {
-            self.writer.draft = Draft::Plain;
-        }
+        self.writer.reset_draft();
     }
+}
+
+#[cold]
+pub(super) fn answered_twice() -> RpcError {
+    RpcError::new(ErrorCode::CRASH, "a request can be answered only once")
 }
 
 builder! { ['m] Message<'m> }
@@ -149,7 +172,7 @@ pub(super) struct MessageWriter {
     /// The receiver of the unfinished message, if it is in `peers`.
     pub(super) peer: Option<PeerId>,
     /// Recent headers, by a hash of receiver and type.
-    headers: Box<[Header; HEADERS]>,
+    headers: Box<[Option<Header>; HEADERS]>,
     /// The smallest `msg_id` of a call. Earlier processes of this node used other numbers.
     pub(super) first_call_id: u64,
     numbering: Numbering,
@@ -160,8 +183,8 @@ pub(super) struct MessageWriter {
 /// Number of headers in the cache.
 const HEADERS: usize = 64;
 
-/// Maximum bytes of receiver and type in a cached header.
-const HEADER_NAMES_MAX: usize = 256;
+/// Maximum bytes of a cached header.
+const HEADER_MAX: usize = 96;
 
 impl MessageWriter {
     pub(super) fn new(config: &Config) -> Self {
@@ -173,7 +196,7 @@ impl MessageWriter {
             src: Vec::new(),
             peers: HashMap::default(),
             peer: None,
-            headers: Box::new(std::array::from_fn(|_| Header::default())),
+            headers: Box::new([const { None }; HEADERS]),
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
@@ -186,7 +209,7 @@ impl MessageWriter {
         self.src = b"{\"src\":".to_vec();
         id.write_json(&mut self.src);
         self.src.extend_from_slice(b",\"dest\":");
-        self.headers.fill_with(Header::default);
+        self.headers.fill_with(|| None);
         self.numbering = Numbering::new(0);
     }
 
@@ -198,28 +221,61 @@ impl MessageWriter {
         self.numbering.next
     }
 
-    /// Starts a message. Returns where the members of its body begin in the line.
     #[inline(always)]
-    pub(super) fn start(&mut self, out: &mut OutBuffer, dest: &str, kind: &str) -> usize {
-        if dest.len() + kind.len() > HEADER_NAMES_MAX {
-            return self.start_uncached(out, dest, kind);
+    fn reset_draft(&mut self) {
+        if !matches!(self.draft, Draft::Plain) {
+            self.draft = Draft::Plain;
         }
-        let hash = dest.bytes().next_back().unwrap_or(0) ^ kind.bytes().next().unwrap_or(0).rotate_left(3);
-        let header = &mut self.headers[usize::from(hash) % HEADERS];
-        if header.length == 0 || !header.dest.is(dest) || !header.kind.is(kind) {
-            header.replace(&self.src, dest, kind);
-            header.peer = self.peers.get(dest).copied();
-        }
-        self.peer = header.peer;
-        self.trace.stage_sent(&header.dest, &header.kind);
-        header.copy_to(out.start_line())
     }
 
-    #[cold]
-    fn start_uncached(&mut self, out: &mut OutBuffer, dest: &str, kind: &str) -> usize {
-        self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
+    /// Starts a message. `dest` is UTF-8. Returns where the members of the body begin in the line.
+    #[inline(always)]
+    pub(super) fn start(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str) -> usize {
+        let hash = dest.last().unwrap_or(&0) ^ kind.bytes().next().unwrap_or(0).rotate_left(3);
+        let place = usize::from(hash) % HEADERS;
+        match &self.headers[place] {
+            Some(header) if header.dest.is(dest) && header.kind.is(kind) => {
+                self.peer = header.peer;
+                self.trace.stage_sent(&header.dest, &header.kind);
+                let line = out.start_line();
+                let start = line.len();
+                append_first(line, &header.text, header.length);
+                start + header.members
+            }
+            _ => self.start_uncached(out, dest, kind, place),
+        }
+    }
+
+    /// Like [`start`](Self::start), but not inlined.
+    #[inline(never)]
+    pub(super) fn start_call(&mut self, out: &mut OutBuffer, dest: &str, kind: &str) -> usize {
+        self.start(out, dest.as_bytes(), kind)
+    }
+
+    /// Starts a message, and stores its header at `place` in the cache if it fits.
+    #[inline(never)]
+    fn start_uncached(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str, place: usize) -> usize {
+        let (dest, line) = (str::from_utf8(dest).expect("it was a string"), out.start_line());
+        let start = line.len();
+        line.extend_from_slice(&self.src);
+        dest.write_json(line);
+        line.extend_from_slice(b",\"body\":{");
+        let members = line.len();
+        line.extend_from_slice(b"\"type\":");
+        kind.write_json(line);
         self.peer = self.peers.get(dest).copied();
-        write_header(out.start_line(), &self.src, dest, kind)
+        let length = line.len() - start;
+        if length > HEADER_MAX {
+            self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
+            return members;
+        }
+        let header = self.headers[place].get_or_insert_with(Header::new);
+        header.dest.set(dest);
+        header.kind.set(kind);
+        header.text[..length].copy_from_slice(&line[start..]);
+        (header.peer, header.length, header.members) = (self.peer, length, members - start);
+        self.trace.stage_sent(&header.dest, &header.kind);
+        members
     }
 
     /// Replaces the members of the unfinished message, which begin at `members`. `write` appends the new members, and
@@ -246,7 +302,7 @@ impl MessageWriter {
 
     /// Sends a message of type `kind` with these members.
     pub(super) fn send_members(&mut self, out: &mut OutBuffer, dest: &str, kind: &str, members: &[u8]) {
-        let start = self.start(out, dest, kind);
+        let start = self.start_call(out, dest, kind);
         out.line().truncate(start);
         out.line().extend_from_slice(members);
         self.end(out, b"");
@@ -318,56 +374,30 @@ pub(super) enum Draft {
 }
 
 /// The start of a message, up to the fields of its body.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Header {
     dest: Label,
     peer: Option<PeerId>,
     kind: Label,
-    /// The text, padded to at least two times [`HALF`].
-    text: Vec<u8>,
+    text: [u8; HEADER_MAX],
     length: usize,
     /// Where the members of the body begin in the text.
     members: usize,
 }
 
-/// A header of up to twice this length is copied in two pieces of constant size, which takes less time than `memcpy`.
-const HALF: usize = 32;
-
 impl Header {
-    #[inline(never)]
-    fn replace(&mut self, src: &[u8], dest: &str, kind: &str) {
-        self.dest.set(dest);
-        self.kind.set(kind);
-        self.text.clear();
-        self.members = write_header(&mut self.text, src, dest, kind);
-        self.length = self.text.len();
-        self.text.resize(self.length.max(2 * HALF), 0);
-    }
-
-    /// Appends the header to a line. Returns where the members of the body begin.
-    #[inline(always)]
-    fn copy_to(&self, line: &mut Vec<u8>) -> usize {
-        let start = line.len();
-        if let ([first, second, ..], true) = (self.text.as_chunks::<HALF>().0, self.length <= 2 * HALF) {
-            line.extend_from_slice(first);
-            line.extend_from_slice(second);
-            line.truncate(start + self.length);
-        } else {
-            line.extend_from_slice(&self.text);
-        }
-        start + self.members
+    fn new() -> Self {
+        let (dest, kind) = Default::default();
+        Self { dest, peer: None, kind, text: [0; HEADER_MAX], length: 0, members: 0 }
     }
 }
 
-/// Writes a header. Returns where the members of the body begin.
-fn write_header(line: &mut Vec<u8>, src: &[u8], dest: &str, kind: &str) -> usize {
-    line.extend_from_slice(src);
-    dest.write_json(line);
-    line.extend_from_slice(b",\"body\":{");
-    let members = line.len();
-    line.extend_from_slice(b"\"type\":");
-    kind.write_json(line);
-    members
+/// Appends the first `length` bytes of a block. Copying a block of constant size takes less time than a call of `memcpy`.
+#[inline(always)]
+fn append_first<const SIZE: usize>(line: &mut Vec<u8>, block: &[u8; SIZE], length: usize) {
+    let end = line.len() + length;
+    line.extend_from_slice(block);
+    line.truncate(end);
 }
 
 /// The `msg_id` of the next message, and the text that ends the message: `,"msg_id":7}}`.
@@ -394,8 +424,7 @@ impl Numbering {
     /// Appends the text, and increments the number. In nine of ten calls, only the last digit changes.
     #[inline(always)]
     fn write_to(&mut self, line: &mut Vec<u8>) {
-        line.extend_from_slice(&self.text);
-        line.truncate(line.len() - Self::TEXT_MAX + self.length);
+        append_first(line, &self.text, self.length);
         self.next += 1;
         match self.text.get_mut(self.length - Self::AFTER.len() - 1) {
             Some(digit @ b'0'..=b'8') => *digit += 1,

@@ -6,12 +6,14 @@
 //! | file | contents |
 //! | --- | --- |
 //! | `handler`, `context`, `request` | the interface of a handler |
-//! | `dispatch` | from an input to the code that handles it |
+//! | `dispatch`, `admission` | from an input to the code that handles it |
+//! | `failures` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
 //! | `call`, `calls`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
-//! | `deferred`, `durability` | responses that are sent later |
+//! | `deferred`, `responses`, `durability` | responses that are sent later |
 
+mod admission;
 mod answer;
 mod call;
 mod calls;
@@ -22,6 +24,7 @@ mod core;
 mod deferred;
 mod dispatch;
 mod durability;
+mod failures;
 mod fields;
 mod handle;
 mod handler;
@@ -32,6 +35,7 @@ mod outcome;
 mod peers;
 mod remote;
 mod request;
+mod responses;
 mod tasks;
 mod timers;
 mod typed;
@@ -49,7 +53,7 @@ use self::context::Continuations;
 use self::core::Core;
 pub use self::deferred::Deferred;
 pub(crate) use self::dispatch::panic_text;
-use self::dispatch::{handle_due, handle_read, shut_down, too_long};
+use self::dispatch::{TakeLine, handle_due, shut_down, take_line};
 pub use self::handle::{Handle, OwnedReply, WaitingCall};
 pub use self::handler::{Handler, HandlerFn, handler_fn};
 pub use self::message::Message;
@@ -124,18 +128,14 @@ impl<H: Handler> Node<H> {
             return false;
         }
         self.turn(now, out, |reader, handler, cx| {
-            cx.out.len() < HIGH_WATER
-                && reader.read(lines, |line| {
-                    handle_read(handler, line, cx);
-                    cx.out.len() < HIGH_WATER
-                })
+            cx.out.len() < HIGH_WATER && reader.read(lines, &mut take_line(handler, cx) as TakeLine<'_>)
         })
     }
 
     /// Handles one line. If the line is not a message, logs its number and the error, and counts it.
     pub fn handle_line(&mut self, now: Instant, line: Line<'_>, out: &mut OutBuffer) {
         self.turn(now, out, |reader, handler, cx| {
-            reader.read_line(line, |line| handle_read(handler, line, cx));
+            reader.read_line(line, &mut take_line(handler, cx) as TakeLine<'_>);
         });
     }
 
@@ -168,7 +168,7 @@ impl<H: Handler> Node<H> {
     /// Logs and counts a line that was skipped because of its length in bytes.
     pub fn handle_too_long(&mut self, length: u64) {
         self.core.writer.counters.lines += 1;
-        too_long(&mut self.core, length);
+        self.core.skip_too_long(length);
     }
 
     /// Handles the timeouts and commands that are due, until the output reaches its high-water mark. The others stay due.
@@ -233,10 +233,7 @@ impl<H: Handler> Node<H> {
 
     /// All metrics as one JSON object: see [`telemetry::metrics`](crate::telemetry::metrics).
     pub fn report(&self, now: Instant) -> String {
-        let core = &self.core;
-        let id = core.cluster.as_ref().map_or("", Cluster::id);
-        let peers = core.peers.iter().map(|peer| &*peer.name);
-        core.writer.metrics.report(id, now, &core.writer.counters, peers)
+        self.core.report(now)
     }
 
     /// Starts a trace: each message becomes a line of JSON, for [`take_trace`](Self::take_trace).

@@ -133,11 +133,12 @@ impl<C> Pending<C> {
     /// Removes a pending call.
     #[inline]
     pub fn remove(&mut self, key: CallKey) -> Call<C> {
-        let call = self.calls.remove(key.index);
+        let call = &self.calls[key.index];
         self.foreground -= usize::from(call.is_foreground);
         for msg_id in &call.attempts {
             self.by_msg_id.remove(msg_id);
         }
+        let call = self.calls.remove(key.index);
         if self.is_empty() && self.calls.capacity() > CAPACITY_KEPT {
             self.calls.shrink_to_fit();
             self.by_msg_id.shrink_to_fit();

@@ -35,19 +35,16 @@ impl Label {
             name @ ([_, _] | [_, _, _]) => copy_halves::<2>(short, name),
             name if name.len() < 8 => copy_halves::<4>(short, name),
             name if name.len() <= Self::SHORT => copy_halves::<8>(short, name),
-            name => {
-                long.clear();
-                long.extend_from_slice(&name[..name.len().min(Self::MAX)]);
-            }
+            name => set_long(long, name),
         }
     }
 
     /// Whether the label is this name. A truncated label equals no name.
     #[inline(always)]
-    pub(crate) fn is(&self, name: &str) -> bool {
-        let Self { length, short, long } = self;
+    pub(crate) fn is(&self, name: &(impl AsRef<[u8]> + ?Sized)) -> bool {
+        let (Self { length, short, long }, name) = (self, name.as_ref());
         *length == name.len()
-            && match name.as_bytes() {
+            && match name {
                 [] => true,
                 [first] => short[0] == *first,
                 name @ ([_, _] | [_, _, _]) => same_halves::<2>(short, name),
@@ -87,9 +84,15 @@ impl Clone for Label {
         self.length = from.length;
         self.short = from.short;
         if from.length > Self::SHORT {
-            self.long.clone_from(&from.long);
+            set_long(&mut self.long, &from.long);
         }
     }
+}
+
+#[cold]
+fn set_long(long: &mut Vec<u8>, name: &[u8]) {
+    long.clear();
+    long.extend_from_slice(&name[..name.len().min(Label::MAX)]);
 }
 
 /// Copies a name that has from `N` to `2 * N` bytes.

@@ -341,7 +341,7 @@ fn write_times<'a>(
     times: impl Iterator<Item = (Cow<'a, str>, &'a LatencyHistogram)>,
 ) -> u64 {
     let mut times: Vec<_> = times.filter(|(_, times)| !times.histogram.is_empty()).collect();
-    times.sort_by_key(|(_, times)| Reverse(times.histogram.len()));
+    times.sort_by_cached_key(|(_, times)| Reverse(times.histogram.len()));
     let mut omitted = 0;
     for (name, times) in times {
         let start = out.len();

@@ -59,7 +59,7 @@ impl Templates {
         // A repeated key of the schema, or an unknown key next to `body`, is too unusual.
         let mut seen = [false; Name::COUNT];
         let mut is_first_of = |name: Name| !mem::replace(&mut seen[name as usize], true);
-        let (mut body, mut members) = (None, Vec::new());
+        let (mut body, mut members, mut unreserved) = (None, Vec::new(), Vec::new());
         cursor.open_object().ok()?;
         let mut is_first = true;
         while let Some(key) = cursor.member(is_first).ok()? {
@@ -79,12 +79,15 @@ impl Templates {
                         return None;
                     }
                     let value = draft.value(&mut cursor, name, 2)?;
-                    members.push(Field {
+                    let field = Field {
                         name: text.line[key.range()].into(),
                         key: draft.place(key.range(), true)?,
-                        is_reserved: name != Name::Other,
                         value,
-                    });
+                    };
+                    if name == Name::Other {
+                        unreserved.push(field.clone());
+                    }
+                    members.push(field);
                 }
                 body = Some(draft.place(start..cursor.stepped(), false)?);
             } else {
@@ -92,7 +95,7 @@ impl Templates {
             }
         }
         cursor.end().ok()?;
-        let layout = Layout { body: body?, members: members.into() };
+        let layout = Layout { body: body?, members: members.into(), unreserved: unreserved.into() };
         draft.end(layout, !seen[Name::Id as usize])
     }
 

@@ -220,14 +220,16 @@ impl<'a> Lines<'a> {
         Some((&self.bytes[*self.start..], text))
     }
 
-    /// Takes the next line, which has this length. Returns `false` if the line is too long.
+    /// Whether a line of this length is within the limit.
     #[inline(always)]
-    pub(super) const fn take(&mut self, length: usize) -> bool {
-        let may_be_taken = length <= self.limit;
-        if may_be_taken {
-            *self.start += length + 1;
-        }
-        may_be_taken
+    pub(super) const fn allows(&self, length: usize) -> bool {
+        length <= self.limit
+    }
+
+    /// Takes the next line, which has this length.
+    #[inline(always)]
+    pub(super) const fn advance(&mut self, length: usize) {
+        *self.start += length + 1;
     }
 }
 

@@ -50,14 +50,15 @@ impl Reader {
     }
 
     /// Passes each complete line to `take`, until that returns `false`. Returns whether all lines were taken.
-    #[inline(always)]
+    #[inline(never)]
     pub fn read(&mut self, lines: &mut LineBuffer, mut take: impl FnMut(Read<'_>) -> bool) -> bool {
         let mut whole = lines.lines();
         // Whether the lines are indexed together, and the place of the next token in this index.
         let (mut is_indexed, mut token) = (None, 0);
         loop {
-            while let Some(envelope) = self.templates.read_next(&mut whole) {
-                if !take(Read::Message(&envelope)) {
+            // Match a reference, because moving an envelope is slow.
+            while let Some(envelope) = &self.templates.read_next(&mut whole) {
+                if !take(Read::Message(envelope)) {
                     return false;
                 }
             }
@@ -111,8 +112,8 @@ impl Reader {
 
     /// Reads a line that is not in a buffer.
     pub fn read_line<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
-        if let Some(envelope) = self.templates.read(line) {
-            return take(Read::Message(&envelope));
+        if let Some(envelope) = &self.templates.read(line) {
+            return take(Read::Message(envelope));
         }
         self.note_other();
         let end = self.read_alone(line, take);

@@ -14,9 +14,9 @@ use simdutf8::basic::from_utf8;
 use super::envelope::{Body, Envelope};
 use super::lines::{Line, Lines, MARGIN};
 use crate::json::cursor::{escape_len, is_scalar};
-use crate::json::lanes::WIDTH;
+use crate::json::lanes::{WIDTH, others_than_digits, specials};
 use crate::json::members::{BOUNDARIES, Boundaries, Layout, Members, Place};
-use crate::json::scan::{self, Digits, find_special};
+use crate::json::scan::{self, find_special, find_special_far};
 use crate::json::text::{Span, Text, has_spans};
 use crate::json::unescape::string_at;
 use crate::json::value::Integer;
@@ -58,6 +58,14 @@ pub struct Templates {
     pub(super) credit: u32,
     /// The boundaries of the last line.
     boundaries: Boundaries,
+}
+
+/// A line that matches a template.
+#[derive(Clone, Copy)]
+struct Match {
+    template: u8,
+    length: usize,
+    escapes: bool,
 }
 
 /// A segment of text, and the kind of value after it.
@@ -156,74 +164,72 @@ impl Templates {
         if bytes.len() - line.bytes().len() < SEGMENT_MAX {
             return None;
         }
-        let text = from_utf8(line.bytes()).ok()?;
-        self.envelope(bytes, text, Some(text.len()))
+        let text = line.text().map(Text::as_str).or_else(|| from_utf8(line.bytes()).ok())?;
+        let found = self.find(bytes, text, Some(text.len()))?;
+        self.envelope(text, found)
     }
 
     /// Takes the next line if it matches a template. The template also finds the end of the line.
     #[inline(always)]
     pub fn read_next<'a, 'l: 'a>(&'a mut self, lines: &mut Lines<'l>) -> Option<Envelope<'a>> {
         let (bytes, text) = lines.ahead()?;
-        let envelope = self.envelope(bytes, text, None)?;
-        lines.take(envelope.line().len()).then_some(envelope)
+        let found = self.find(bytes, text, None).filter(|found| lines.allows(found.length))?;
+        let envelope = self.envelope(text, found);
+        if envelope.is_some() {
+            lines.advance(found.length);
+        }
+        envelope
     }
 
-    /// Reads the message at the start of `text`, up to `length` or a newline. `bytes` begin with the text and can be longer.
+    /// Finds the template of the line at the start of `text`, and stores its boundaries. The line ends at `length` or a
+    /// newline. `bytes` begin with the text and can be longer.
     #[inline(always)]
-    fn envelope<'a>(
-        &'a mut self,
-        bytes: &'a [u8],
-        text: &'a str,
-        length: Option<usize>,
-    ) -> Option<Envelope<'a>> {
-        let Self { segments, known, hits, boundaries, .. } = self;
-        let (mut boundary, mut at, mut escapes) = (1, 0, false);
-        let mut segment = &segments[usize::from(segments[0].next) % SEGMENTS_MAX];
-        let template = loop {
-            let ahead = bytes.get(at..)?.first_chunk()?;
-            if scan::equal_32(ahead, &segment.text) & segment.mask == segment.mask {
-                let start = at + usize::from(segment.length);
+    #[allow(clippy::cast_possible_truncation, reason = "`has_spans` checks the length")]
+    fn find(&mut self, bytes: &[u8], text: &str, length: Option<usize>) -> Option<Match> {
+        if !has_spans(bytes) {
+            return None;
+        }
+        let (segments, boundaries) = (&*self.segments, &mut self.boundaries);
+        // With an offset of 32 bits, the compiler needs no checks for overflow.
+        let (mut boundary, mut at, mut escapes) = (1, 0_u32, false);
+        let mut next = segments[0].next;
+        loop {
+            let segment = &segments[usize::from(next) % SEGMENTS_MAX];
+            if !scan::equal_32(block(bytes, at as usize)?, &segment.text) & segment.mask == 0 {
+                let start = at as usize + usize::from(segment.length);
                 let end = match segment.expect {
                     Expect::String => string(bytes, start, &mut escapes),
                     Expect::Digits => digits(bytes, start),
                     Expect::Scalar => scalar(text.as_bytes(), start),
                     Expect::More => {
-                        at = start;
-                        segment = &segments[usize::from(segment.next) % SEGMENTS_MAX];
+                        (at, next) = (start as u32, segment.next);
                         continue;
                     }
                     Expect::End(template) => {
-                        let is_end = match length {
-                            Some(length) => start == length,
-                            None => bytes.get(start) == Some(&b'\n'),
-                        };
-                        if is_end {
-                            at = start;
-                            break known.get(usize::from(template))?;
+                        if length.map_or_else(|| bytes.get(start) == Some(&b'\n'), |length| start == length) {
+                            return Some(Match { template, length: start, escapes });
                         }
                         None
                     }
                     Expect::Stop => return None,
                 };
                 if let Some(end) = end {
-                    at = end;
-                    #[allow(
-                        clippy::cast_possible_truncation,
-                        reason = "`has_spans` checks the length of the line"
-                    )]
-                    let end = end as u32;
-                    boundaries[boundary % BOUNDARIES] = end;
+                    (at, next) = (end as u32, segment.next);
+                    boundaries[boundary % BOUNDARIES] = at;
                     boundary += 1;
-                    segment = &segments[usize::from(segment.next) % SEGMENTS_MAX];
                     continue;
                 }
             }
-            segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
-        };
-        let text = Text { line: text.get(..at)?, escapes };
-        if !has_spans(text.line.as_bytes()) {
-            return None;
+            next = segment.alternative;
         }
+    }
+
+    /// Returns the message that [`find`](Self::find) has found at the start of `text`.
+    #[inline(always)]
+    fn envelope<'a>(&'a mut self, text: &'a str, found: Match) -> Option<Envelope<'a>> {
+        let (Self { known, hits, boundaries, .. }, escapes) = (self, found.escapes);
+        let template = known.get(usize::from(found.template))?;
+        let text = Text { line: text.get(..found.length)?, escapes };
         let boundaries = &*boundaries;
         let integer = |place: Place| part(text.line, place.range(boundaries)).map(Integer::new);
         let msg_id = match template.msg_id {
@@ -275,10 +281,19 @@ fn part(text: &str, range: Range<usize>) -> Option<&str> {
     text.split_at_checked(range.end)?.0.split_at_checked(range.start).map(|(_, part)| part)
 }
 
+/// The `SIZE` bytes from `start` on.
+#[inline(always)]
+fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
+    bytes.get(start..start + SIZE)?.first_chunk()
+}
+
 /// The end of a string, before its closing quote.
 #[inline(always)]
 fn string(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
-    let end = start + find_special(bytes.get(start..)?)?;
+    let end = match specials(block(bytes, start)?) {
+        0 => start + WIDTH + find_special_far(&bytes[start + WIDTH..])?,
+        specials => start + specials.trailing_zeros() as usize,
+    };
     match bytes[end] {
         b'"' => Some(end),
         _ => string_with_escapes(bytes, end, escapes),
@@ -302,12 +317,11 @@ fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Opti
 /// The end of a short integer without a sign, before a comma or a bracket.
 #[inline(always)]
 pub(super) fn digits(bytes: &[u8], start: usize) -> Option<usize> {
-    let Digits { others, zeros } = scan::digits(bytes.get(start..)?.first_chunk()?);
+    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
     // At most sixteen digits.
-    let length = (others | 1 << WIDTH).trailing_zeros();
-    let is_integer = length == 1 || (length > 1 && zeros & 1 == 0);
-    let end = start + length as usize;
-    (is_integer && matches!(bytes.get(end), Some(b',' | b'}'))).then_some(end)
+    let length = (others_than_digits(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
+    let is_integer = matches!(ahead[0], b'1'..=b'9') || length == 1;
+    (is_integer && matches!(ahead.get(length), Some(b',' | b'}'))).then_some(start + length)
 }
 
 /// The end of a number, `true`, `false` or `null`.

@@ -6,8 +6,8 @@ use serde_core::de::{self, DeserializeSeed, EnumAccess, MapAccess, VariantAccess
 use super::error::{Error, KIND};
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, visit_raw_value};
-use crate::json::members::{Member, Members};
-use crate::json::text::{Span, Text};
+use crate::json::members::Members;
+use crate::json::text::Text;
 use crate::json::value::Value;
 
 #[derive(Clone, Copy)]
@@ -22,8 +22,8 @@ pub(super) struct BodyReader<'de, 'k> {
 impl<'de> BodyReader<'de, '_> {
     #[inline]
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
-        let skips_reserved = !fields.iter().any(|field| is_reserved(field));
-        let members = BodyMembers { body: self, fields, skips_reserved, place: 0, value: None };
+        let reads_unreserved = self.superseded.is_empty() && !fields.iter().any(|field| is_reserved(field));
+        let members = BodyMembers { body: self, fields, reads_unreserved, place: 0, value: "" };
         visitor.visit_map(members).map_err(|error| error.at(self.text().as_ptr().addr(), true))
     }
 
@@ -37,30 +37,56 @@ fn is_reserved(field: &str) -> bool {
     matches!(field, "type" | "msg_id" | "in_reply_to")
 }
 
+/// Returns the place, key and value of the first member from `place` on that a struct with these fields gets.
+fn find_visible<'de>(
+    line: &Text<'de>,
+    members: &Members<'de>,
+    superseded: &[usize],
+    fields: &[&str],
+    mut place: usize,
+) -> Option<(usize, &'de str, &'de str)> {
+    loop {
+        let (key, value) = members.get(*line, place)?;
+        let key = Value::at(*line, key);
+        let is_hidden = key.as_str().is_some_and(|name| is_reserved(&name) && !fields.contains(&&*name));
+        if !is_hidden && superseded.binary_search(&key.raw().as_ptr().addr()).is_err() {
+            return Some((place, key.raw(), &line.line[value.range()]));
+        }
+        place += 1;
+    }
+}
+
 struct BodyMembers<'de, 'k> {
     body: BodyReader<'de, 'k>,
     /// The fields of the struct to read. It gets `type`, `msg_id` and `in_reply_to` only if it has these fields.
     fields: &'static [&'static str],
-    skips_reserved: bool,
+    /// Whether exactly the members that are not reserved are visible.
+    reads_unreserved: bool,
     /// The place of the next member.
     place: usize,
     /// The value of the member whose key was read last.
-    value: Option<Span>,
+    value: &'de str,
 }
 
 impl<'de, 'k> BodyMembers<'de, 'k> {
-    #[inline]
-    fn is_visible(&self, key: &str) -> bool {
-        let name = Value::new(key, self.body.line.escapes, false).as_str();
-        name.is_none_or(|name| !is_reserved(&name) || self.fields.contains(&&*name))
+    /// Returns the key, with its quotes, and the value of the next visible member.
+    #[inline(always)]
+    fn next(&mut self) -> Option<(&'de str, &'de str)> {
+        let BodyReader { line, members, superseded, .. } = self.body;
+        if let (Members::Templated(layout, boundaries), true) = (members, self.reads_unreserved) {
+            let field = layout.unreserved.get(self.place)?;
+            self.place += 1;
+            return Some((&field.name, &line.line[field.value.range(boundaries)]));
+        }
+        let (place, key, value) = find_visible(line, members, superseded, self.fields, self.place)?;
+        self.place = place + 1;
+        Some((key, value))
     }
 
     /// Returns a reader for the value whose key was read last.
     #[inline(always)]
     fn value(&self) -> Reader<'de, 'k> {
-        let value = self.value.expect("serde reads a key before its value");
-        let Text { line, escapes } = *self.body.line;
-        Reader::new(&line[value.range()], escapes, self.body.superseded)
+        Reader::new(self.value, self.body.line.escapes, self.body.superseded)
     }
 }
 
@@ -69,19 +95,10 @@ impl<'de> MapAccess<'de> for BodyMembers<'de, '_> {
 
     #[inline]
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
-        let BodyReader { line, members, superseded, .. } = self.body;
-        while let Some(member) = members.next(*line, &mut self.place, self.skips_reserved) {
-            let Member { name, key, value, may_be_reserved } = member;
-            let is_superseded =
-                || superseded.binary_search(&(line.line.as_ptr().addr() + key.start())).is_ok();
-            if may_be_reserved && !self.is_visible(name) || !superseded.is_empty() && is_superseded() {
-                continue;
-            }
-            self.value = Some(value);
-            let key = seed.deserialize(&mut Reader::of_key(name, line.escapes));
-            return key.map(Some).map_err(|error| error.in_key(self.value().start().1));
-        }
-        Ok(None)
+        let Some((key, value)) = self.next() else { return Ok(None) };
+        self.value = value;
+        let key = seed.deserialize(&mut Reader::of_key(key, self.body.line.escapes));
+        key.map(Some).map_err(|error| error.in_key(value.as_ptr().addr()))
     }
 
     #[inline]

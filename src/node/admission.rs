@@ -1,0 +1,83 @@
+//! Passes input and output through the [`Boundary`](crate::boundary::Boundary), if it is on.
+
+use super::core::Core;
+use crate::boundary::Admission;
+use crate::boundary::chaos::ChaosStats;
+use crate::wire::envelope::Envelope;
+use crate::wire::out::OutBuffer;
+
+/// A message that the boundary has seen, with the place where its output starts.
+#[derive(Clone, Copy)]
+pub(super) enum Admitted {
+    NewRequest(usize),
+    /// A request that the handler must not get again.
+    Duplicate(usize),
+    Other(usize),
+}
+
+impl Core {
+    /// Passes a received message through the boundary. Returns `None` if the boundary is off.
+    #[inline(always)]
+    pub(super) fn admit(&mut self, envelope: &Envelope<'_>, out: &mut OutBuffer) -> Option<Admitted> {
+        let start = self.watch_output(out)?;
+        Some(self.deduplicate(envelope, start, out))
+    }
+
+    #[cold]
+    fn deduplicate(&mut self, envelope: &Envelope<'_>, start: usize, out: &mut OutBuffer) -> Admitted {
+        if !self.is_receiver(envelope) || envelope.body.in_reply_to.is_some() || envelope.body.kind == "init"
+        {
+            return Admitted::Other(start);
+        }
+        let writer = &mut self.writer;
+        match self.boundary.admit(self.now, envelope) {
+            Admission::Handle => return Admitted::NewRequest(start),
+            Admission::Drop => {
+                writer.record_received(envelope, true);
+                writer.counters.duplicates_dropped += 1;
+            }
+            Admission::Reply(reply) => {
+                writer.record_received(envelope, true);
+                writer.counters.duplicates_answered += 1;
+                writer.send_again(out, &envelope.src, &reply.kind, &reply.line);
+                writer.metrics.answered(&envelope.body.kind);
+            }
+        }
+        Admitted::Duplicate(start)
+    }
+
+    /// Passes the output for a received message through the boundary.
+    #[cold]
+    pub(super) fn close(
+        &mut self,
+        admitted: Admitted,
+        envelope: &Envelope<'_>,
+        is_deferred: bool,
+        out: &mut OutBuffer,
+    ) {
+        let (Admitted::NewRequest(start) | Admitted::Duplicate(start) | Admitted::Other(start)) = admitted;
+        self.pass_output(Some(start), true, out);
+        if matches!(admitted, Admitted::NewRequest(_)) && !is_deferred {
+            self.boundary.closed(envelope);
+        }
+    }
+
+    /// Starts to record sent messages, and returns where they start. Returns `None` if the boundary is off.
+    #[inline(always)]
+    pub(super) fn watch_output(&mut self, out: &OutBuffer) -> Option<usize> {
+        self.boundary.is_on().then(|| {
+            self.writer.trace.watch_sent();
+            out.end()
+        })
+    }
+
+    /// Passes the messages since [`watch_output`](Self::watch_output) through the boundary. `are_replies` is `true` if they
+    /// can be replies to admitted requests.
+    pub(super) fn pass_output(&mut self, start: Option<usize>, are_replies: bool, out: &mut OutBuffer) {
+        let Some(start) = start else { return };
+        self.boundary.pass(self.now, self.writer.trace.take_sent(), are_replies, start, out);
+        let ChaosStats { dropped, duplicated, .. } = self.boundary.chaos.stats();
+        self.writer.counters.chaos_dropped = dropped;
+        self.writer.counters.chaos_duplicated = duplicated;
+    }
+}

@@ -1,0 +1,133 @@
+//! Error responses and log entries for bad lines, failed handlers and abandoned requests.
+
+use std::rc::Rc;
+
+use log::{error, warn};
+
+use super::cluster::Cluster;
+use super::core::Core;
+use super::deferred::{Deferred, ReturnAddress};
+use super::message::Message;
+use super::request::Request;
+use crate::json::error::SyntaxError;
+use crate::json::text::excerpt;
+use crate::json::value::Integer;
+use crate::wire::envelope::{Envelope, SchemaError, UncheckedEnvelope};
+use crate::wire::error::{ErrorCode, RpcError};
+use crate::wire::out::OutBuffer;
+
+impl Core {
+    #[cold]
+    pub(super) fn skip_not_json(&mut self, error: &SyntaxError) {
+        self.writer.counters.not_json += 1;
+        warn!("line {}: not JSON: {error}", self.writer.counters.lines);
+    }
+
+    #[cold]
+    pub(super) fn skip_too_long(&mut self, length: u64) {
+        self.writer.counters.too_long += 1;
+        let line = self.writer.counters.lines;
+        warn!(
+            "line {line}: skipped: {length} bytes exceed the maximum length of a line or the available memory"
+        );
+    }
+
+    /// Logs a line that is JSON but not a message. Responds with an error if the line has a sender and a `msg_id`.
+    #[cold]
+    pub(super) fn refuse_malformed(
+        &mut self,
+        unchecked: &UncheckedEnvelope<'_>,
+        error: &SchemaError,
+        out: &mut OutBuffer,
+    ) {
+        self.writer.counters.malformed += 1;
+        warn!("line {}: not a message: {error}", self.writer.counters.lines);
+        let dest = unchecked.dest();
+        let may_answer = match (&self.cluster, &dest) {
+            (Some(cluster), Ok(dest)) => cluster.id() == dest,
+            // Before `init`, the response has the `dest` of the line as its `src`.
+            (cluster, dest) => cluster.is_some() || dest.is_ok(),
+        };
+        if may_answer
+            && !unchecked.claims_to_be_a_reply()
+            && let (Ok(src), Ok(Some(msg_id))) = (unchecked.src(), unchecked.msg_id())
+        {
+            let (start, error) = (self.watch_output(out), RpcError::malformed(error.to_string()));
+            self.reply_error(&src, dest.as_deref().unwrap_or_default(), msg_id, &error, out);
+            self.pass_output(start, false, out);
+        }
+    }
+
+    #[cold]
+    pub(super) fn ignore_misaddressed(&mut self, envelope: &Envelope<'_>) {
+        self.writer.counters.misaddressed += 1;
+        let (line, dest) = (self.writer.counters.lines, excerpt(&envelope.dest));
+        let id = self.cluster.as_ref().map_or("", Cluster::id);
+        warn!("line {line}: ignored: dest is {dest:?}, but this node is {id:?}");
+    }
+
+    /// Sends the client the text of a handler's panic.
+    #[cold]
+    pub(super) fn handle_panic(&mut self, request: &Request<'_>, panic: &str, out: &mut OutBuffer) {
+        let text = format!("the handler of {:?} panicked: {panic}", excerpt(request.kind()));
+        self.handle_failure(request, &RpcError::new(ErrorCode::CRASH, text), out);
+    }
+
+    /// Sends the client the error that a handler returned.
+    #[cold]
+    pub(super) fn handle_failure(&mut self, request: &Request<'_>, error: &RpcError, out: &mut OutBuffer) {
+        let (line, kind) = (self.writer.counters.lines, excerpt(request.kind()));
+        let Some(msg_id) = request.msg_id else {
+            return warn!("line {line}: {kind:?} has no msg_id, so this error is not sent: {error}");
+        };
+        if request.is_answered() {
+            // The handler may have deferred the request and then failed, which dropped the deferred request.
+            let (src, msg_id) = (request.src().as_bytes(), msg_id.as_str().as_bytes());
+            match self.take_abandoned(|address| address.dest[..] == *src && address.msg_id[..] == *msg_id) {
+                Some(deferred) => self.answer_error(deferred, error, out),
+                None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
+            }
+            return;
+        }
+        if error.code == ErrorCode::NOT_SUPPORTED {
+            self.writer.metrics.answered_unknown();
+        } else {
+            self.writer.metrics.answered(request.kind());
+        }
+        self.reply_error(request.src(), &request.envelope.dest, msg_id, error, out);
+    }
+
+    /// Responds with an error to a request from `src` to `dest`.
+    fn reply_error(
+        &mut self,
+        src: &str,
+        dest: &str,
+        msg_id: Integer<'_>,
+        error: &RpcError,
+        out: &mut OutBuffer,
+    ) {
+        self.writer.counters.errors += 1;
+        if self.cluster.is_none() {
+            // Before `init`, the response has the `dest` of the request as its `src`.
+            self.writer.identify(dest);
+        }
+        let mut message = Message::start(&mut self.writer, out, src, "error");
+        message.in_reply_to = msg_id.as_str();
+        message.send_error(error);
+    }
+
+    /// Responds with an error to deferred requests that were dropped without a response.
+    pub(super) fn answer_abandoned(&mut self, out: &mut OutBuffer) {
+        while let Some(deferred) = self.take_abandoned(|_| true) {
+            let error = RpcError::new(ErrorCode::CRASH, "the handler dropped the request without a response");
+            self.answer_error(deferred, &error, out);
+        }
+    }
+
+    fn take_abandoned(&self, is_wanted: impl Fn(&ReturnAddress) -> bool) -> Option<Deferred> {
+        let mut abandoned = self.abandoned.borrow_mut();
+        let place = abandoned.iter().rposition(is_wanted)?;
+        let address = Some(abandoned.swap_remove(place));
+        Some(Deferred { address, abandoned: Rc::clone(&self.abandoned) })
+    }
+}

@@ -1,0 +1,110 @@
+//! Responses to `init` and to deferred requests.
+
+use std::rc::Rc;
+use std::thread;
+
+use log::warn;
+use smallvec::SmallVec;
+
+use super::answer::Answer;
+use super::cluster::Cluster;
+use super::core::Core;
+use super::deferred::{Deferred, ReturnAddress};
+use super::message::{Draft, Message};
+use super::request::{ReplyState, Request};
+use super::tasks::TaskEnd;
+use crate::json::text::excerpt;
+use crate::wire::error::RpcError;
+use crate::wire::out::OutBuffer;
+
+impl Core {
+    /// Responds to `init`. Returns whether it is the first `init`.
+    pub(super) fn init(&mut self, request: &Request<'_>, out: &mut OutBuffer) -> Result<bool, RpcError> {
+        let id =
+            request.typed("node_id", "a non-empty string", |id| id.as_str().filter(|id| !id.is_empty()))?;
+        let nodes = request.typed("node_ids", "an array of strings", |value| {
+            let names = value.as_array()?.map(|name| Some(name.as_str()?.into_owned()));
+            names.collect::<Option<Vec<String>>>()
+        })?;
+        let cluster = Cluster::new(id.into_owned(), nodes);
+        match &self.cluster {
+            Some(known) if *known == cluster => {
+                Message::reply(&mut self.writer, out, request, "init_ok").send().map(|()| false)
+            }
+            Some(known) => Err(RpcError::precondition_failed(format!(
+                "the first init made this node {:?} of {} nodes; a later init cannot make it {:?} of {}",
+                known.id,
+                known.nodes.len(),
+                excerpt(&cluster.id),
+                cluster.nodes.len(),
+            ))),
+            None => {
+                self.identify(cluster);
+                Message::reply(&mut self.writer, out, request, "init_ok").send()?;
+                self.writer.metrics.restart(self.now);
+                Ok(true)
+            }
+        }
+    }
+
+    /// See [`Context::defer`](super::Context::defer).
+    pub(super) fn defer(&mut self, request: &Request<'_>) -> Deferred {
+        let msg_id = request.msg_id.filter(|_| !request.is_answered());
+        request.reply_state.set(ReplyState::Deferred);
+        let address = msg_id.map(|msg_id| ReturnAddress {
+            dest: SmallVec::from_slice(request.src().as_bytes()),
+            msg_id: SmallVec::from_slice(msg_id.as_str().as_bytes()),
+            kind: self.writer.metrics.kind(request.kind()),
+            arrived: self.arrived(),
+            until: self.now + self.config.answer_within,
+        });
+        Deferred { address, abandoned: Rc::clone(&self.abandoned) }
+    }
+
+    /// See [`Context::answer`](super::Context::answer).
+    pub(super) fn answer<'m>(
+        &'m mut self,
+        deferred: Deferred,
+        kind: &str,
+        out: &'m mut OutBuffer,
+    ) -> Message<'m> {
+        let is_late = deferred.address.as_ref().is_some_and(|address| self.is_late(address));
+        let writer = &mut self.writer;
+        writer.start(out, deferred.address.as_ref().map_or(&[], |address| &address.dest), kind);
+        writer.draft = Draft::Deferred { request: deferred, is_late };
+        Message { writer, out, in_reply_to: "", request: None }
+    }
+
+    /// See [`Context::answer_error`](super::Context::answer_error).
+    pub(super) fn answer_error(&mut self, deferred: Deferred, error: &RpcError, out: &mut OutBuffer) {
+        if let Some(address) = &deferred.address {
+            // A late response is counted as late, not as an error.
+            self.writer.counters.errors += u64::from(!self.is_late(address));
+            self.answer(deferred, "error", out).send_error(error);
+        }
+    }
+
+    /// Whether the client has timed out. A response to a peer is never late.
+    #[inline]
+    fn is_late(&self, address: &ReturnAddress) -> bool {
+        address.until < self.now && !self.writer.peers.contains_key(address.dest())
+    }
+
+    /// Sends the response of a task that has ended.
+    pub(super) fn end_task(&mut self, end: thread::Result<TaskEnd>, out: &mut OutBuffer) {
+        match end {
+            Err(_) => self.writer.counters.panics += 1,
+            Ok((Some(deferred), answer)) => {
+                match answer.and_then(|Answer(body)| body.kind.clone().map(|_| body)) {
+                    Ok(body) => {
+                        let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
+                        sent.expect("its fields are valid");
+                    }
+                    Err(error) => self.answer_error(deferred, &error, out),
+                }
+            }
+            Ok((None, Ok(_))) => {}
+            Ok((None, Err(error))) => warn!("a background task failed: {error}"),
+        }
+    }
+}
