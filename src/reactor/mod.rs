@@ -27,7 +27,7 @@ use self::fd::Descriptor;
 pub use self::log::log_to_stderr;
 use self::log::report;
 pub(crate) use self::log::{install_logger, log_panics};
-use self::spin::{READS_MAX, Spin};
+use self::spin::Spin;
 use self::trace_file::TraceFile;
 use crate::node::{Handler, Node};
 use crate::store::{Folder, Store as _};
@@ -318,16 +318,18 @@ impl Reactor {
         if !is_idle || self.is_stopping || due.is_some_and(|due| due <= self.now) {
             return Ok(false);
         }
-        let mut has_input = false;
-        for _ in 0..READS_MAX {
+        for empty_reads in 0..spin::READS_MAX {
             self.input = Input::Ready;
-            has_input = self.read()?;
-            if has_input {
+            if self.read()? {
+                self.spin.succeeded(empty_reads);
+                return Ok(true);
+            }
+            if self.now() - self.now > spin::TIME_MAX {
                 break;
             }
         }
-        self.spin.record(has_input);
-        Ok(has_input)
+        self.spin.failed();
+        Ok(false)
     }
 
     /// Waits for events until `due` at the latest, and stores the events.

@@ -5,25 +5,32 @@
 
 use crate::time::Duration;
 
-/// Maximum reads of one spin. They take about 15 µs.
-pub(super) const READS_MAX: u32 = 64;
+/// Maximum duration of a spin.
+pub(super) const TIME_MAX: Duration = Duration::from_micros(20);
+
+/// Maximum reads of a spin. In virtual time, the clock does not end a spin.
+pub(super) const READS_MAX: u32 = 128;
 
 /// A spin follows only a request that arrived within this time after the previous turn.
-const SOON: Duration = Duration::from_micros(50);
+const SOON: Duration = Duration::from_micros(30);
 
 /// Maximum time without a poll. Only a poll reports signals.
 const UNPOLLED_MAX: Duration = Duration::from_millis(1);
 
-/// Maximum number of spins that are skipped after a spin without input.
-const PENALTY_MAX: u32 = 4096;
+/// Number of useful spins that pay for a spin without input.
+const FAILURE: u32 = 8;
+
+/// At this debt, [`SKIPS`] spins are skipped.
+const DEBT_MAX: u32 = 8 * FAILURE;
+const SKIPS: u32 = 4096;
 
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(super) struct Spin {
     /// Number of spins to skip.
     skips: u32,
-    /// The value of `skips` after the last failure. It grows if spins fail, as when the client needs this processor.
-    penalty: u32,
+    /// The unpaid cost of spins without input.
+    debt: u32,
 }
 
 impl Spin {
@@ -37,13 +44,17 @@ impl Spin {
         is_due
     }
 
-    /// Records whether a spin found input.
-    pub(super) fn record(&mut self, has_input: bool) {
-        if has_input {
-            self.penalty -= self.penalty.div_ceil(4);
-        } else {
-            self.penalty = (2 * self.penalty).clamp(1, PENALTY_MAX);
-            self.skips = self.penalty;
+    /// Records a spin that found input after this number of empty reads.
+    pub(super) fn succeeded(&mut self, empty_reads: u32) {
+        // Only an empty read shows that the client does not need this processor.
+        self.debt = self.debt.saturating_sub(empty_reads.min(1));
+    }
+
+    /// Records a spin without input.
+    pub(super) const fn failed(&mut self) {
+        self.debt += FAILURE;
+        if self.debt >= DEBT_MAX {
+            (self.skips, self.debt) = (SKIPS, DEBT_MAX / 2);
         }
     }
 }
@@ -52,24 +63,21 @@ impl Spin {
 mod tests {
     use super::*;
 
-    /// Counts the spins of 100,000 turns.
-    fn spins(spin: &mut Spin, waited: Duration, unpolled: Duration, has_input: bool) -> u32 {
-        let mut spins = 0;
-        for _ in 0..100_000 {
-            if spin.is_due(waited, unpolled) {
-                spin.record(has_input);
-                spins += 1;
-            }
-        }
-        spins
-    }
-
     #[test]
-    fn only_successful_spins_are_frequent() {
-        let (spin, tick) = (&mut Spin::default(), Duration::from_micros(1));
-        assert_eq!(spins(spin, SOON + tick, UNPOLLED_MAX, true), 0);
-        assert_eq!(spins(spin, SOON, UNPOLLED_MAX + tick, true), 0);
-        assert!(spins(spin, SOON, UNPOLLED_MAX, false) < 40);
-        assert!(spins(spin, SOON, UNPOLLED_MAX, true) >= 100_000 - PENALTY_MAX);
+    fn only_useful_spins_are_frequent() {
+        let (mut spin, tick) = (Spin::default(), Duration::from_micros(1));
+        assert!(!spin.is_due(SOON + tick, UNPOLLED_MAX) && !spin.is_due(SOON, UNPOLLED_MAX + tick));
+        for (fails_each, empty_reads, expected) in
+            [(1, 0, 0..200), (10, 0, 0..2_000), (10, 5, 95_000..100_001)]
+        {
+            let mut spins = 0;
+            for _ in 0..100_000 {
+                if spin.is_due(SOON, UNPOLLED_MAX) {
+                    spins += 1;
+                    if spins % fails_each == 0 { spin.failed() } else { spin.succeeded(empty_reads) }
+                }
+            }
+            assert!(expected.contains(&spins), "{spins} spins, expected {expected:?}");
+        }
     }
 }

@@ -324,14 +324,20 @@ fn the_flags_of_a_shared_pipe_never_change() {
     assert!(child.wait().unwrap().success());
 }
 
-#[test]
-fn a_terminal_can_be_stdin_and_stdout() {
+/// Opens a pseudo-terminal. Returns its controlling side and the terminal.
+pub fn open_terminal() -> (File, File) {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
     let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
     grantpt(&controller).unwrap();
     unlockpt(&controller).unwrap();
     let name = ptsname(&controller, Vec::new()).unwrap().into_string().unwrap();
     let terminal = File::options().read(true).write(true).open(name).unwrap();
+    (controller.into(), terminal)
+}
+
+#[test]
+fn a_terminal_can_be_stdin_and_stdout() {
+    let (mut controller, terminal) = open_terminal();
     let mut child = messenger(&[])
         .stdin(terminal.try_clone().unwrap())
         .stdout(terminal.try_clone().unwrap())
@@ -339,7 +345,6 @@ fn a_terminal_can_be_stdin_and_stdout() {
         .spawn()
         .unwrap();
     let _watchdog = watch(&child);
-    let mut controller = File::from(controller);
     // All lines at once, as when they are pasted. A terminal returns one per read.
     controller.write_all(format!("{INIT}\n{}\n{}\n", echo(1, "1"), echo(2, "2")).as_bytes()).unwrap();
     let mut screen = BufReader::new(controller.try_clone().unwrap());
@@ -393,6 +398,23 @@ fn signals_end_a_node_normally() {
         node.child.stderr.take().unwrap().read_to_string(&mut stderr).unwrap();
         assert!(stderr.contains("n1: 2 lines in, 2 messages out"), "{stderr}");
     }
+}
+
+#[test]
+fn a_signal_ends_a_node_whose_client_never_pauses() {
+    let mut node = Node::initialised();
+    let (id, request) = (node.child.id(), echo(1, "1") + "\n");
+    for count in 1.. {
+        if count == 10_000 {
+            thread::spawn(move || kill(id, "TERM"));
+        }
+        let _ = node.stdin.as_mut().unwrap().write_all(request.as_bytes());
+        match node.line() {
+            end if end.is_empty() && count >= 10_000 => break,
+            line => assert_eq!(line, echo_ok(1, "1", count)),
+        }
+    }
+    assert!(node.child.wait().unwrap().success());
 }
 
 #[test]
