@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
+	"reflect"
 	"sync"
 	"time"
 )
@@ -109,7 +109,7 @@ func (n *Node) handle(request Message) {
 		for _, other := range body["node_ids"].([]any) {
 			ids = append(ids, other.(string))
 		}
-		if n.id != "" && (n.id != id || !slices.Equal(n.ids, ids)) {
+		if n.id != "" && (n.id != id || !reflect.DeepEqual(n.ids, ids)) {
 			n.fail(request, 22, "this node is "+n.id+" already")
 			return
 		}
