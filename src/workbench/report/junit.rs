@@ -1,9 +1,9 @@
 //! Verdicts as `JUnit` XML, which build servers read.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::time::Duration;
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use crate::workbench::format::Escaped;
 
 /// A test, or a task of a grade.
 #[derive(Clone, Debug)]
@@ -33,23 +33,30 @@ pub enum CaseOutcome {
 /// # Errors
 /// No error is known, because the text is written to memory.
 pub fn junit(suite: &str, cases: &[Case]) -> io::Result<String> {
-    let mut tests = TestSuite::new(suite);
+    let count = |is: fn(&CaseOutcome) -> bool| cases.iter().filter(|case| is(&case.outcome)).count();
+    let failures = count(|outcome| matches!(outcome, CaseOutcome::Failed(_)));
+    let errors = count(|outcome| matches!(outcome, CaseOutcome::Error(_)));
+    let counts = format!(r#"tests="{}" skipped="0" failures="{failures}" errors="{errors}""#, cases.len());
+    let (suite, mut xml) = (escaped(suite), Vec::new());
+    writeln!(xml, r#"<?xml version="1.0" encoding="UTF-8"?>"#)?;
+    writeln!(xml, r#"<testsuites name="messenger" {counts}>"#)?;
+    writeln!(xml, r#"    <testsuite name="{suite}" {counts}>"#)?;
     for Case { name, took, outcome } in cases {
-        let failed = |kind, reason: &String| {
-            let mut status = TestCaseStatus::non_success(kind);
-            status.set_message(reason.as_str()).set_description(reason.as_str());
-            status
-        };
-        let status = match outcome {
-            CaseOutcome::Passed => TestCaseStatus::success(),
-            CaseOutcome::Failed(reason) => failed(NonSuccessKind::Failure, reason),
-            CaseOutcome::Error(reason) => failed(NonSuccessKind::Error, reason),
-        };
-        let mut case = TestCase::new(name.as_str(), status);
-        case.set_classname(suite).set_time(*took);
-        tests.add_test_case(case);
+        let (name, time) = (escaped(name), took.as_secs_f64());
+        writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#)?;
+        if let CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) = outcome {
+            let element = if matches!(outcome, CaseOutcome::Failed(_)) { "failure" } else { "error" };
+            let reason = escaped(reason);
+            writeln!(xml, r#"            <{element} message="{reason}">{reason}</{element}>"#)?;
+        }
+        writeln!(xml, "        </testcase>")?;
     }
-    let mut report = Report::new("messenger");
-    report.add_test_suite(tests);
-    report.to_string().map_err(io::Error::other)
+    writeln!(xml, "    </testsuite>\n</testsuites>")?;
+    String::from_utf8(xml).map_err(io::Error::other)
+}
+
+/// Escapes a text for an attribute or an element, and keeps its line breaks.
+fn escaped(text: &str) -> String {
+    let lines: Vec<_> = text.lines().map(|line| Escaped(line).to_string().replace('"', "&quot;")).collect();
+    lines.join("&#10;")
 }
