@@ -71,15 +71,35 @@ fn java_repeats() {
     }
 }
 
+/// Builds a Go program in a folder. Returns its path, or `None` if Go is not installed.
+fn build_go(folder: &str, source: &str) -> Option<String> {
+    let program = crate::support::folder(folder).join("node").to_str().unwrap().to_owned();
+    let Ok(status) = Command::new("go").args(["build", "-o", &program, source]).status() else {
+        return skip("go is not installed");
+    };
+    assert!(status.success());
+    Some(program)
+}
+
 #[test]
 fn go_repeats() {
-    let program = folder("virtual-go-program").join("node");
-    let program = program.to_str().unwrap();
-    let compiled = Command::new("go").args(["build", "-o", program, &script("node.go")]).status();
-    if compiled.is_ok_and(|status| status.success()) {
-        assert_repeats("go", &[program]);
-    } else {
-        skip::<()>("go is not installed");
+    if let Some(program) = build_go("virtual-go-program", &script("node.go")) {
+        assert_repeats("go", &[&program]);
+    }
+}
+
+#[test]
+fn goroutines_do_not_wait_long_for_the_monitor_thread() {
+    let Some(program) = build_go("virtual-monitor-program", &script("../monitor.go")) else { return };
+    let folder = folder("virtual-monitor");
+    // In virtual time, latencies do not depend on the machine.
+    for (case, millis) in [("plain", 6.0), ("one-processor", 100.0), ("blocked", 100.0)] {
+        let words = "-w echo --sim --node-count 1 --time-limit 10 --seed 1 --json --bin";
+        let args: Vec<_> = words.split(' ').chain([&program, "--", case]).collect();
+        let (status, stdout) = outcome(&test(&folder, &args));
+        let results: serde_json::Value = serde_json::from_str(&stdout).unwrap();
+        let longest = results["stats"]["all"]["latencies_ms"]["1"].as_f64().unwrap();
+        assert!(status == Some(0) && (5.0..millis).contains(&longest), "{case}: {stdout}");
     }
 }
 
@@ -117,6 +137,35 @@ except subprocess.TimeoutExpired:
     pass
 assert 3 <= time.monotonic() - start < 3.01, time.monotonic() - start";
     let (status, stdout) = test_echo(&folder("virtual-children"), begin);
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
+fn epoll_reports_timeouts_edges_and_signals() {
+    let begin = "
+import threading
+(read, write), epoll, start = os.pipe(), select.epoll(), time.monotonic()
+epoll.register(read, select.EPOLLIN | select.EPOLLET)
+threading.Timer(1.5, os.write, [write, b'x']).start()
+assert [len(epoll.poll(1)) for _ in range(3)] == [0, 1, 0]
+signal.signal(signal.SIGALRM, lambda *_: os.write(write, b'x'))
+signal.alarm(1)
+assert epoll.poll(5)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+epoll.register(ctypes.CDLL(None).signalfd(-1, (ctypes.c_long * 16)(1 << signal.SIGALRM - 1), 0))
+signal.alarm(1)
+assert epoll.poll(5)
+assert 4.5 <= time.monotonic() - start < 4.51, time.monotonic() - start";
+    let (status, stdout) = test_echo(&folder("virtual-epoll"), begin);
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
+fn a_timerfd_does_not_disturb_a_read_of_stdin() {
+    let begin = "
+libc = ctypes.CDLL(None)
+libc.timerfd_settime(libc.timerfd_create(1, 0), 0, (ctypes.c_long * 4)(0, 10**7, 0, 10**7), None)";
+    let (status, stdout) = test_echo(&folder("virtual-timerfd"), begin);
     assert_eq!(status, Some(0), "{stdout}");
 }
 
@@ -251,28 +300,7 @@ if is_third:
 #[test]
 fn explore_finds_a_bug_in_a_program_and_its_plan_repeats_it() {
     let folder = folder("virtual-explore");
-    // The node sends each value once, so a partition or a lost message loses it.
-    let path = folder.join("node.py");
-    let text = "
-import json, sys
-values = []
-for line in sys.stdin:
-    message = json.loads(line)
-    body = message['body']
-    def send(dest, body):
-        print(json.dumps(dict(src=message['dest'], dest=dest, body=body)), flush=True)
-    if body['type'] == 'init':
-        nodes = body['node_ids']
-    elif 'message' in body and body['message'] not in values:
-        values.append(body['message'])
-        for node in nodes:
-            if node != message['dest'] and 'msg_id' in body:
-                send(node, dict(type='broadcast', message=body['message']))
-    if 'msg_id' in body:
-        reply = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'])
-        send(message['src'], dict(reply, messages=values) if body['type'] == 'read' else reply)
-";
-    fs::write(&path, text).unwrap();
+    let path = PathBuf::from(script("../broadcast_once.py"));
     let store = folder.to_str().unwrap();
     let mut explore = messenger(&["explore", "--store", store]);
     let words = "-w broadcast --seeds 20 --jobs 1 --check-determinism --node-count 5 --nemesis partition --bin python3 --";

@@ -89,14 +89,14 @@ pub fn run(
         program,
         seed: world.settings().seed,
         tracer: Tracer::new(nodes.end)?,
-        outputs: nodes
-            .clone()
-            .map(|node| Ok((node, Output::new(program, node)?)))
-            .collect::<io::Result<_>>()?,
+        outputs: BTreeMap::new(),
         now: Instant::START,
         messages: 0,
     };
-    nodes.clone().try_for_each(|node| test.start(node))?;
+    for node in nodes.clone() {
+        test.outputs.insert(node, Output::new(program, node)?);
+        test.start(node)?;
+    }
     let driven = test.drive(world, &mut each_turn);
     let mut ending = Ending { cut_short: driven.err().map(|error| error.to_string()), ..Ending::default() };
     if let Some(node) = world.failure().map(|failure| failure.node)
@@ -208,16 +208,18 @@ impl Test<'_> {
             return Ok(false);
         };
         let inbox = world.inbox(place);
+        if inbox.is_empty() && node.is_idle() {
+            return Ok(false);
+        }
         let fed = if inbox.is_empty() { 0 } else { node.feed(inbox.waiting()) };
         inbox.consume(fed);
         self.tracer.settle(place)?;
         let Some(node) = &mut self.tracer.nodes[place] else { return Ok(false) };
-        let (out, err) = (std::mem::take(&mut node.out), std::mem::take(&mut node.err));
         let output = self.outputs.get_mut(&place).expect("each node has one");
         let Output { lines, written, stderr, .. } = output;
-        stderr.take(&err, world, self.program)?;
-        written.count(&out);
-        let mut rest = &*out;
+        stderr.take(&node.err, world, self.program)?;
+        written.count(&node.out);
+        let mut rest = &*node.out;
         while !rest.is_empty() {
             let space = lines.space();
             let (read, after) = rest.split_at(rest.len().min(space.len()));
@@ -229,6 +231,9 @@ impl Test<'_> {
                 world.handle_line(self.now, place, line);
             }
         }
+        let is_busy = fed > 0 || !node.out.is_empty();
+        node.out.clear();
+        node.err.clear();
         if let Some(call) = &node.unsupported {
             let text =
                 format!("n{place} used {call}, which virtual time does not support: test it in real time");
@@ -237,7 +242,7 @@ impl Test<'_> {
         if node.status.is_some() || node.is_closed {
             world.fail(place, ended(node.status), None);
         }
-        Ok(fed > 0 || !out.is_empty())
+        Ok(is_busy)
     }
 }
 

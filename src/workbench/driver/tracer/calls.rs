@@ -13,7 +13,7 @@ use super::arch::{Call, TIME};
 use super::clock::POLL_SPINS;
 use super::memory::{read, read_time, read_words, write};
 use super::node::Node;
-use super::procfs::{file_info, file_name, is_nonblocking, signals};
+use super::procfs::{file_name, is_nonblocking, signals};
 use super::thread::{Action, Attempt, State, TimerKind, Wait};
 
 /// Maximum bytes that one write puts into a pipe completely or not at all.
@@ -33,7 +33,7 @@ impl Node {
         let thread = &mut self.threads[at];
         let tid = thread.tid;
         let call = Call::read(tid)?;
-        thread.attempt = None;
+        (thread.attempt, thread.is_at_epoll) = (None, false);
         let former = thread.call.replace(call).map(|former| former.number());
         let is_repeated = std::mem::take(&mut thread.is_repeated) && former == Some(call.number());
         if thread.is_piped && !is_repeated {
@@ -133,14 +133,14 @@ impl Node {
             libc::SYS_futex => self.futex(at, call),
             libc::SYS_epoll_wait | libc::SYS_epoll_pwait => {
                 let timeout = u64::try_from(call.int(3)).ok().map(|millis| millis * MILLISECOND);
-                if timeout == Some(0) && self.may_poll(at) {
+                if timeout == Some(0) && self.may_poll(at, POLL_SPINS) {
                     return Ok(Action::Make);
                 }
-                Action::Try(call.with_arg(3, 0), after(self, timeout), Attempt::Poll(Vec::new()))
+                self.wait_for_epoll(at, call, after(self, timeout))
             }
             libc::SYS_poll => {
                 let timeout = u64::try_from(call.int(2)).ok().map(|millis| millis * MILLISECOND);
-                if timeout == Some(0) && self.may_poll(at) {
+                if timeout == Some(0) && self.may_poll(at, POLL_SPINS) {
                     return Ok(Action::Make);
                 }
                 Action::Try(call.with_arg(2, 0), after(self, timeout), Attempt::Poll(Vec::new()))
@@ -164,30 +164,7 @@ impl Node {
                 write(tid, call.scratch(), &[0; 16]);
                 Action::Try(call.with_arg(place, call.scratch()), after(self, timeout), Attempt::Poll(sets))
             }
-            libc::SYS_read | libc::SYS_readv => {
-                if self.unread() == 0 && self.is_same_stdin(&file_info(tid, call.int(0))) {
-                    return Ok(Action::Hold(Wait::Stdin, u64::MAX, 0));
-                }
-                let name = file_name(tid, call.int(0));
-                if self.is_stdin(&name) {
-                    if self.unread() > 0 || is_nonblocking(tid, call.int(0)) {
-                        self.threads[at].spins = 0;
-                        Action::Make
-                    } else {
-                        Action::Hold(Wait::Stdin, u64::MAX, 0)
-                    }
-                } else if call.number() == libc::SYS_read
-                    && (name.ends_with("urandom") || name.ends_with("random"))
-                {
-                    Action::Return(self.fill(tid, arg(1), arg(2)))
-                } else if name.has_root() {
-                    Action::Make
-                } else {
-                    // The read may make room in the pipe for a writer.
-                    self.note_change();
-                    Self::read_when_ready(tid, call)
-                }
-            }
+            libc::SYS_read | libc::SYS_readv => self.read(at, call),
             libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_accept | libc::SYS_accept4 => {
                 Self::read_when_ready(tid, call)
             }
@@ -235,6 +212,10 @@ impl Node {
             | libc::SYS_rt_sigqueueinfo
             | libc::SYS_rt_tgsigqueueinfo
             | libc::SYS_pidfd_send_signal => self.send_signal(call),
+            libc::SYS_signalfd | libc::SYS_signalfd4 => {
+                self.descriptors.may_copy = false;
+                Action::Make
+            }
             libc::SYS_alarm => {
                 let first = arg(0) * 1_000 * MILLISECOND;
                 self.set_timer(at, TimerKind::Alarm, if first > 0 { self.clock + first } else { 0 }, 0);
@@ -293,6 +274,49 @@ impl Node {
                 Action::Make
             }
         })
+    }
+
+    /// Handles a wait for an epoll instance. If the tracer can poll the instance, the wait takes one stop instead of four.
+    fn wait_for_epoll(&mut self, at: usize, call: &Call, until: u64) -> Action {
+        let process = self.threads[at].process;
+        match (until > self.clock).then(|| self.descriptors.has_events(process, call.int(0))).flatten() {
+            Some(true) if self.may_poll(at, 1) => Action::Make,
+            Some(false) => {
+                self.threads[at].is_at_epoll = true;
+                Action::Hold(Wait::Change { is_stale: false }, until, 0)
+            }
+            _ => Action::Try(call.with_arg(3, 0), until, Attempt::Poll(Vec::new())),
+        }
+    }
+
+    fn read(&mut self, at: usize, call: &Call) -> Action {
+        let (tid, process, fd) = (self.threads[at].tid, self.threads[at].process, call.int(0));
+        if let Some(is_nonblocking) = self.descriptors.is_stdin_nonblocking(process, fd) {
+            return self.read_stdin(at, is_nonblocking);
+        }
+        let name = file_name(tid, fd);
+        if self.is_stdin(&name) {
+            self.descriptors.note_stdin(process, fd);
+            self.read_stdin(at, is_nonblocking(tid, fd))
+        } else if call.number() == libc::SYS_read && (name.ends_with("urandom") || name.ends_with("random")) {
+            Action::Return(self.fill(tid, call.arg(1), call.arg(2)))
+        } else if name.has_root() {
+            Action::Make
+        } else {
+            // The read may make room in the pipe for a writer.
+            self.note_change();
+            Self::read_when_ready(tid, call)
+        }
+    }
+
+    fn read_stdin(&mut self, at: usize, is_nonblocking: bool) -> Action {
+        if is_nonblocking || self.unread() > 0 {
+            self.threads[at].spins = 0;
+            return Action::Make;
+        }
+        self.has_input = false;
+        self.note_reader();
+        Action::Hold(Wait::Stdin, u64::MAX, 0)
     }
 
     /// Makes a call that reads from a pipe or socket as soon as there is data.

@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 use super::arch::Call;
 use super::launch::run_call;
 use super::memory::{read_time, read_words, write, write_time};
+use super::monitor;
 use super::node::{Node, TURNS_MAX};
 use super::thread::{Action, MONOTONIC_START, State, Timer, TimerKind, Wait};
 use super::vdso::{READS, show};
@@ -25,13 +26,8 @@ const SPINS_MAX: u32 = 4096;
 /// Weight of a call that yields or polls. A call that reads the time has weight 1.
 pub(super) const POLL_SPINS: u32 = 16;
 
-/// Sleep of the monitor thread of a busy Go program, in nanoseconds.
-///
-/// The monitor looks for threads that are blocked or run for long. In real time, its sleeps slowly grow to 10 ms. Here
-/// it soon sleeps 10 ms at a time, and starts 10 ms after a wake-up. Otherwise, it would cause half of the stops of a Go
-/// program.
-const GO_MONITOR: u64 = 20_000;
-pub(super) const MONITOR_DELAY: u64 = 10_000_000;
+/// Length of the third and later short sleeps in a row, in nanoseconds.
+const POLLING_SLEEP: u64 = 10_000_000;
 
 impl Node {
     /// Sets the time of a node that waits. A spinning thread may have moved the node's clock ahead.
@@ -105,12 +101,12 @@ impl Node {
         (above % POLL_SPINS < count).then_some(until)
     }
 
-    /// Counts a poll without a timeout. If the thread does not spin, returns `true`: it may poll without the tracer.
-    pub(super) fn may_poll(&mut self, at: usize) -> bool {
+    /// Counts a poll that does not wait. If the thread does not spin, returns `true`: it may poll without the tracer.
+    pub(super) fn may_poll(&mut self, at: usize, count: u32) -> bool {
         let spins = &mut self.threads[at].spins;
         let may_poll = *spins < SPINS_MAX;
         if may_poll {
-            *spins += POLL_SPINS;
+            *spins += count;
         }
         may_poll
     }
@@ -147,14 +143,20 @@ impl Node {
             let is_absolute = call.int(1) & libc::TIMER_ABSTIME != 0;
             self.deadline(read_time(tid, call.arg(2), 1), is_absolute, call.int(0) == libc::CLOCK_REALTIME)
         };
-        // Some programs poll with short sleeps.
+        let (length, process) = (until.saturating_sub(self.clock), self.threads[at].process);
+        // The monitor is the first thread that a Go program starts.
+        let is_second = || self.threads[..at].iter().filter(|thread| thread.process == process).count() == 1;
+        let is_monitor = self.threads[at].is_go && length == monitor::FIRST_SLEEP && is_second();
         let thread = &mut self.threads[at];
-        let length = until.saturating_sub(self.clock);
+        thread.is_monitor |= is_monitor;
+        if thread.is_monitor {
+            until = until.max(self.clock + monitor::DELAY);
+        }
         if length <= SHORT {
+            // Some programs poll with short sleeps.
             thread.short_sleeps += 1;
             if thread.short_sleeps > 2 {
-                thread.is_monitor = length == GO_MONITOR;
-                until = self.clock + MONITOR_DELAY;
+                until = self.clock + POLLING_SLEEP;
             }
         }
         Action::Hold(Wait::Sleep, until, 0)
@@ -189,25 +191,33 @@ impl Node {
 
     /// Time of the node's next timeout, timer or turn, in nanoseconds. A paused node has no next time.
     pub(super) fn next_due(&self) -> Option<u64> {
+        Some(self.idle_until.unwrap_or_else(|| self.earliest()))
+            .filter(|&due| due < u64::MAX && !self.is_paused)
+    }
+
+    /// The earliest deadline of the node, or `u64::MAX`.
+    pub(super) fn earliest(&self) -> u64 {
         let held = self.threads.iter().filter(|thread| matches!(thread.state, State::Held(_)));
         let next_turn = (self.turns >= TURNS_MAX).then_some(self.clock + 10_000_000);
         let timers = self.timers.iter().map(|timer| timer.due);
-        let all = held.map(|thread| thread.deadline).chain(timers).chain(next_turn);
-        all.filter(|&due| due < u64::MAX && !self.is_paused).min()
+        held.map(|thread| self.due(thread)).chain(timers).chain(next_turn).min().unwrap_or(u64::MAX)
     }
 
     /// Sets the time, and ends the waits and timers that are due.
     pub(super) fn handle_timeout(&mut self, now: u64) {
         self.set_time(now);
         self.turns = 0;
-        if self.is_paused {
+        let is_due = |due: u64| due < now;
+        if self.is_paused || self.idle_until.is_some_and(|until| !is_due(until)) {
             return;
         }
-        let is_due = |due: u64| due < now;
-        let mut due: Vec<_> = self.threads.iter().enumerate().collect();
-        due.retain(|(_, thread)| matches!(thread.state, State::Held(_)) && is_due(thread.deadline));
-        due.sort_by_key(|(_, thread)| thread.deadline);
-        for at in due.into_iter().map(|(at, _)| at).collect::<Vec<_>>() {
+        self.idle_until = None;
+        let held =
+            self.threads.iter().enumerate().filter(|(_, thread)| matches!(thread.state, State::Held(_)));
+        let mut due: Vec<_> =
+            held.map(|(at, thread)| (self.due(thread), at)).filter(|&(due, _)| is_due(due)).collect();
+        due.sort_unstable();
+        for (_, at) in due {
             self.end_wait(at);
         }
         for place in 0..self.timers.len() {
@@ -241,6 +251,8 @@ impl Node {
             write(tid, addr, &(fd | 1 << 32).to_ne_bytes());
             let _ = run_call(tid, call, libc::SYS_poll, &[addr, 1, u64::MAX]);
         }
+        // The thread may be resumed without new registers. Then it has to make its own call.
+        let _ = call.again().write(tid);
         self.note_change();
     }
 }

@@ -32,7 +32,7 @@ impl Node {
             }
             return Ok(());
         };
-        self.has_output = true;
+        (self.has_output, self.idle_until) = (true, None);
         self.threads[at].busy_since = None;
         unless_gone(match stop {
             Stop::Call => self.handle_call(at),
@@ -82,6 +82,7 @@ impl Node {
         let mut thread = Thread::new(child, of, from, State::Running);
         thread.clears = if has(libc::CLONE_CHILD_CLEARTID) { clears } else { 0 };
         thread.is_piped = self.threads[at].is_piped;
+        thread.is_go = self.threads[at].is_go;
         self.threads.push(thread);
         self.make_ready(self.threads.len() - 1, None);
         if is_vfork {
@@ -194,7 +195,7 @@ impl Node {
         let call = Call::read(tid)?;
         if interrupted.is_some() && call.is_interrupted() {
             // The thread was blocked in a call that is not traced, such as a write to a full pipe.
-            (thread.call, thread.deadline) = (Some(call), u64::MAX);
+            (thread.call, thread.deadline, thread.is_at_epoll) = (Some(call), u64::MAX, false);
             thread.state = State::Held(Wait::Change { is_stale: false });
         } else if interrupted != Some(Interrupted::Busy) {
             ptrace::cont(tid, None)?;

@@ -4,8 +4,8 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use super::arch::Call;
-use super::clock::MONITOR_DELAY;
 use super::memory::{read_time, read_u32, write};
+use super::monitor;
 use super::node::Node;
 use super::thread::{Action, State, Wait};
 
@@ -79,8 +79,9 @@ impl Node {
             let thread = &mut self.threads[at];
             thread.result = 0;
             if thread.is_monitor {
-                (thread.state, thread.deadline) = (State::Held(Wait::Sleep), self.clock + MONITOR_DELAY);
+                (thread.state, thread.deadline) = (State::Held(Wait::Sleep), self.clock + monitor::DELAY);
             } else {
+                self.turn.has_woken = true;
                 self.end_wait(at);
             }
         }

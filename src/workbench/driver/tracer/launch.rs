@@ -17,7 +17,7 @@ use super::memory;
 use super::stop::{Stop, wait};
 
 /// System calls that always stop the thread.
-const TRACED: [i64; 47] = [
+const TRACED: [i64; 49] = [
     libc::SYS_clock_gettime,
     libc::SYS_gettimeofday,
     TIME,
@@ -52,6 +52,8 @@ const TRACED: [i64; 47] = [
     libc::SYS_pidfd_send_signal,
     libc::SYS_rt_sigtimedwait,
     libc::SYS_rt_sigsuspend,
+    libc::SYS_signalfd,
+    libc::SYS_signalfd4,
     libc::SYS_pause,
     libc::SYS_alarm,
     libc::SYS_setitimer,

@@ -11,10 +11,12 @@
 mod arch;
 mod calls;
 mod clock;
+mod descriptors;
 mod events;
 mod futex;
 mod launch;
 mod memory;
+mod monitor;
 mod node;
 mod processor;
 mod procfs;
@@ -36,8 +38,11 @@ use nix::unistd::Pid;
 
 pub(super) use self::node::Node;
 use self::processor::Processor;
-use self::stop::{Stop, wait};
+use self::stop::{Stop, try_wait, wait};
 use crate::time::Instant;
+
+/// Up to this number of nodes, a wait for any thread costs less than an additional system call.
+const FEW_NODES: usize = 5;
 
 /// The nodes of a test. The tracer belongs to the OS thread that created it.
 pub(super) struct Tracer {
@@ -63,10 +68,15 @@ impl Tracer {
 
     /// Lets a node run until it waits.
     pub(super) fn settle(&mut self, place: usize) -> io::Result<()> {
+        let has_many = self.nodes.len() > FEW_NODES;
         while let Some(node) = &mut self.nodes[place]
-            && node.run_next()?
+            && let Some(running) = node.run_next()?
         {
-            let (tid, stop) = wait(None)?;
+            // A wait for any thread examines all threads of the test. Often the thread has already stopped again.
+            let (tid, stop) = match has_many.then(|| try_wait(running)).flatten() {
+                Some(stop) => (running, stop),
+                None => wait(None)?,
+            };
             self.ticker.stops.fetch_add(1, Ordering::Relaxed);
             if tid == self.ticker.tid {
                 ptrace::cont(tid, None)?;

@@ -1,7 +1,8 @@
 //! The processes and threads of a node. One thread runs at a time; all others are stopped.
 
 use std::collections::VecDeque;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 
@@ -10,13 +11,15 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rustix::buffer::spare_capacity;
 
 use super::arch::Call;
+use super::descriptors::Descriptors;
 use super::launch::launch;
 use super::memory;
-use super::procfs::{file_info, file_name, state_letter};
+use super::procfs::{file_name, state_letter};
 use super::stop::{Stop, wait};
-use super::thread::{State, Thread, Timer, Wait};
+use super::thread::{State, Thread, Timer, Turn, Wait};
 use super::vdso::map_clock_page;
 
 /// Bytes of the pipes to and from a node, if the system allows it.
@@ -37,8 +40,7 @@ pub(in super::super) struct Node {
     pub(super) place: u64,
     child: Child,
     stdin: ChildStdin,
-    /// Flags and inode of the node's stdin at the start.
-    stdin_info: Vec<u8>,
+    pub(super) descriptors: Descriptors,
     /// Names of the pipes in `/proc`.
     stdin_name: PathBuf,
     stdout_name: PathBuf,
@@ -62,7 +64,12 @@ pub(in super::super) struct Node {
     pub(super) early: Vec<Pid>,
     ready: VecDeque<Pid>,
     /// Whether a thread that reads stdin got input that other threads may poll for.
-    has_input: bool,
+    pub(super) has_input: bool,
+    /// The node's earliest deadline, if all threads wait and nothing has changed since it was computed.
+    pub(super) idle_until: Option<u64>,
+    pub(super) turn: Turn,
+    /// Whether a Go program is known to run goroutines while a thread blocks in a read of stdin.
+    pub(super) has_spare_processor: bool,
     /// Number of turns of threads since time last advanced.
     pub(super) turns: u32,
     pub(super) timers: Vec<Timer>,
@@ -98,8 +105,8 @@ impl Node {
         let mut node = Self {
             place,
             child,
+            descriptors: Descriptors::new(rustix::fs::fstat(&stdin)?.st_ino, place),
             stdin,
-            stdin_info: file_info(tid, 0),
             stdin_name: file_name(tid, 0),
             stdout_name: file_name(tid, 1),
             stdout,
@@ -115,6 +122,9 @@ impl Node {
             early: Vec::new(),
             ready: VecDeque::new(),
             has_input: false,
+            idle_until: None,
+            turn: Turn::default(),
+            has_spare_processor: false,
             turns: 0,
             timers: Vec::new(),
             pages: Vec::new(),
@@ -147,7 +157,7 @@ impl Node {
             Err(_) => 0,
         };
         if written > 0 {
-            self.busy_turns = 0;
+            (self.busy_turns, self.idle_until) = (0, None);
             self.has_input = false;
             for at in 0..self.threads.len() {
                 match self.threads[at].state {
@@ -179,41 +189,28 @@ impl Node {
         self.stdin_name == name
     }
 
-    /// Whether a file is the node's stdin, with unchanged flags. Always `false` on old kernels.
-    pub(super) fn is_same_stdin(&self, info: &[u8]) -> bool {
-        info == self.stdin_info && info.windows(4).any(|field| field == b"ino:")
-    }
-
     /// Reads the node's stdout and stderr. Returns the number of new bytes.
     pub(super) fn drain(&mut self) -> usize {
         let before = self.out.len() + self.err.len();
-        let mut buffer = [0; 16384];
-        while self.out.len() < OUT_MAX {
-            match self.stdout.read(&mut buffer) {
-                Ok(0) => self.is_closed = true,
-                Ok(count) => {
-                    self.out.extend_from_slice(&buffer[..count]);
-                    continue;
-                }
-                Err(_) => {}
-            }
-            break;
-        }
-        while let Ok(count @ 1..) = self.stderr.read(&mut buffer) {
-            self.err.extend_from_slice(&buffer[..count]);
-        }
+        self.is_closed |= self.out.len() < OUT_MAX && read_pipe(&self.stdout, &mut self.out);
+        read_pipe(&self.stderr, &mut self.err);
         self.has_output = self.out.len() >= OUT_MAX;
         self.out.len() + self.err.len() - before
     }
 
-    /// Resumes the next thread if no thread runs. Returns `false` if all threads wait.
-    pub(super) fn run_next(&mut self) -> io::Result<bool> {
+    /// Whether all threads wait, and all output is read.
+    pub(in super::super) const fn is_idle(&self) -> bool {
+        self.idle_until.is_some() && !self.has_output
+    }
+
+    /// Resumes the next thread if no thread runs. Returns the running thread, or `None` if all threads wait.
+    pub(super) fn run_next(&mut self) -> io::Result<Option<Pid>> {
         loop {
-            if self.threads.iter().any(|thread| matches!(thread.state, State::Running)) {
-                return Ok(true);
+            if let Some(thread) = self.threads.iter().find(|thread| matches!(thread.state, State::Running)) {
+                return Ok(Some(thread.tid));
             }
             if self.is_paused || self.unsupported.is_some() || self.turns >= TURNS_MAX {
-                return Ok(false);
+                return Ok(None);
             }
             let next = self.ready.pop_front().and_then(|tid| self.find(tid));
             let is_stale =
@@ -223,17 +220,32 @@ impl Node {
                 let State::Ready(registers) = thread.state else { continue };
                 thread.state = State::Running;
                 self.turns += 1;
+                let follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
+                self.turn = Turn { follows_poll, has_woken: false };
                 let tid = thread.tid;
                 self.show_time(at);
                 let resumed = registers.map_or(Ok(()), |registers| registers.write(tid));
                 unless_gone(resumed.and_then(|()| Ok(ptrace::cont(tid, None)?)))?;
             } else if let Some(at) = self.threads.iter().position(is_stale) {
-                self.repeat(at);
+                self.check_again(at);
             } else if std::mem::take(&mut self.has_input) && self.unread() > 0 {
                 self.note_change();
             } else {
-                return Ok(false);
+                self.idle_until = Some(self.earliest());
+                return Ok(None);
             }
+        }
+    }
+
+    /// Checks whether the call of a thread with a stale wait can succeed.
+    fn check_again(&mut self, at: usize) {
+        let thread = &mut self.threads[at];
+        let epoll = thread.call.filter(|_| thread.is_at_epoll).map(|call| call.int(0));
+        match epoll.and_then(|epoll| self.descriptors.has_events(thread.process, epoll)) {
+            // No other thread is ready, so this thread gets the events.
+            Some(true) => self.make_ready(at, None),
+            Some(false) => thread.state = State::Held(Wait::Change { is_stale: false }),
+            None => self.repeat(at),
         }
     }
 
@@ -313,6 +325,7 @@ impl Node {
             match kind {
                 libc::AT_NULL => break,
                 libc::AT_SYSINFO_EHDR => vdso = Some((addr, value)),
+                libc::AT_PHDR => self.threads[at].is_go = is_go(tid, value),
                 libc::AT_RANDOM => {
                     let random: [u8; 16] = std::array::from_fn(|_| self.rng.u8(..));
                     memory::write(tid, value, &random);
@@ -357,6 +370,27 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.kill();
+    }
+}
+
+/// Whether the program with its ELF program headers at this address is written in Go.
+fn is_go(tid: Pid, headers: u64) -> bool {
+    /// Type and name of the note with Go's build id, which is in the first page of the program.
+    const NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
+    let mut page = [0; 4096];
+    memory::read(tid, headers, &mut page);
+    memchr::memmem::find(&page, NOTE).is_some()
+}
+
+/// Appends the contents of a pipe, up to about [`OUT_MAX`] bytes. Returns whether the pipe is closed.
+fn read_pipe(pipe: impl AsFd, to: &mut Vec<u8>) -> bool {
+    loop {
+        to.reserve(16 * 1024);
+        let read = rustix::io::read(&pipe, spare_capacity(to));
+        // After a short read, a pipe is empty.
+        if to.len() < to.capacity() || to.len() >= OUT_MAX {
+            return read == Ok(0);
+        }
     }
 }
 

@@ -1,17 +1,18 @@
 //! Keeps a tracer and its nodes on one processor: they take turns, and a switch between processors costs more than the
 //! turn.
 
-use std::sync::Mutex;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
+use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
-/// Number of tests of this process on each processor.
-static TESTS: Mutex<Vec<usize>> = Mutex::new(Vec::new());
+/// Maximum claims of one processor. Further tests stay on their present processor.
+const CLAIMS_MAX: usize = 16;
 
 /// The processor of a test. Dropping this value releases the processor.
 pub(super) struct Processor {
-    number: usize,
+    _claim: Option<UnixDatagram>,
     /// The processors that the thread could use before.
     before: CpuSet,
 }
@@ -20,28 +21,44 @@ impl Processor {
     /// Moves this thread, and what it starts, to the processor with the fewest tests. `None` if the system refuses.
     pub(super) fn take() -> Option<Self> {
         let this_thread = Pid::from_raw(0);
-        let before = sched_getaffinity(this_thread).ok()?;
-        let allowed: Vec<_> =
-            (0..CpuSet::count()).filter(|&number| before.is_set(number).unwrap_or(false)).collect();
-        let mut tests = TESTS.lock().ok()?;
-        tests.resize(CpuSet::count(), 0);
-        // Tests of other processes start with another processor.
-        let first = std::process::id() as usize % allowed.len().max(1);
-        let (after, before_first) = (allowed[first..].iter(), allowed[..first].iter());
-        let &number = after.chain(before_first).min_by_key(|&&number| tests[number])?;
+        let (before, present) = (sched_getaffinity(this_thread).ok()?, sched_getcpu().ok()?);
+        let all = (present..CpuSet::count()).chain(0..present);
+        let allowed: Vec<_> = all.filter(|&number| before.is_set(number).unwrap_or(false)).collect();
+        let (number, claim) = claim("messenger-processor", &allowed).unzip();
         let mut only = CpuSet::new();
-        only.set(number).ok()?;
+        only.set(number.unwrap_or(present)).ok()?;
         sched_setaffinity(this_thread, &only).ok()?;
-        tests[number] += 1;
-        Some(Self { number, before })
+        Some(Self { _claim: claim, before })
     }
 }
 
 impl Drop for Processor {
     fn drop(&mut self) {
         let _ = sched_setaffinity(Pid::from_raw(0), &self.before);
-        if let Ok(mut tests) = TESTS.lock() {
-            tests[self.number] -= 1;
-        }
+    }
+}
+
+/// Claims the first processor with the fewest claims.
+///
+/// A claim is the name of an abstract socket: other processes see it, and it ends with its owner. The socket is never read.
+fn claim(prefix: &str, allowed: &[usize]) -> Option<(usize, UnixDatagram)> {
+    (0..CLAIMS_MAX).find_map(|rank| {
+        allowed.iter().find_map(|&number| {
+            let name = SocketAddr::from_abstract_name(format!("{prefix}-{number}-{rank}")).ok()?;
+            Some((number, UnixDatagram::bind_addr(&name).ok()?))
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claims_alternate_between_processors_up_to_the_limit() {
+        let prefix = format!("messenger-test-{}", std::process::id());
+        let claims: Vec<_> = std::iter::from_fn(|| claim(&prefix, &[3, 1])).collect();
+        let numbers: Vec<_> = claims.iter().map(|(number, _)| *number).collect();
+        assert_eq!(numbers, [3, 1].repeat(CLAIMS_MAX));
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the properties of a thread from `/proc`. A thread that has exited has no files there.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read as _;
 use std::path::PathBuf;
 
 use nix::libc;
@@ -33,25 +34,28 @@ pub(super) fn file_name(tid: Pid, fd: i32) -> PathBuf {
     fs::read_link(format!("/proc/{tid}/fd/{fd}")).unwrap_or_default()
 }
 
-/// Flags of an open file, and the number of its inode.
-pub(super) fn file_info(tid: Pid, fd: i32) -> Vec<u8> {
-    fs::read(format!("/proc/{tid}/fdinfo/{fd}")).unwrap_or_default()
+/// The value of the line that begins with `name`.
+pub(super) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| line.strip_prefix(name)).map(str::trim_ascii)
 }
 
 /// Whether an open file is non-blocking.
 pub(super) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
-    let info = String::from_utf8(file_info(tid, fd)).unwrap_or_default();
-    let flags = info.lines().find_map(|line| line.strip_prefix("flags:"));
-    let flags = flags.and_then(|flags| i32::from_str_radix(flags.trim(), 8).ok());
+    // The flags are in the second line, so one short read is enough.
+    let mut info = [0; 64];
+    let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
+    is_nonblocking_in(&String::from_utf8_lossy(&info[..length.unwrap_or(0)]))
+}
+
+/// Whether the text of a file in `fdinfo` has the flag `O_NONBLOCK`.
+pub(super) fn is_nonblocking_in(info: &str) -> bool {
+    let flags = field(info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok());
     flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0)
 }
 
 /// The pending signals of a thread and its process, and the signals that the thread blocks: a bit for each signal.
 pub(super) fn signals(tid: Pid) -> (u64, u64) {
     let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
-    let mask = |name| {
-        let line = status.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
-    };
+    let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
     (mask("SigPnd:") | mask("ShdPnd:"), mask("SigBlk:"))
 }

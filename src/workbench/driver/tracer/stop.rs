@@ -8,6 +8,10 @@ use nix::libc;
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, waitpid};
 
+/// Includes all threads, but not those that other OS threads trace.
+const OPTIONS: WaitOptions =
+    WaitOptions::from_bits_retain((libc::__WALL | libc::__WNOTHREAD).cast_unsigned());
+
 /// Why a thread stopped.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Stop {
@@ -31,11 +35,9 @@ pub(super) enum Stop {
 
 /// Waits until this thread stops. With `None`, waits for any thread that this OS thread traces.
 pub(super) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
-    // Ignore threads that other OS threads trace.
-    let options = WaitOptions::from_bits_retain((libc::__WALL | libc::__WNOTHREAD).cast_unsigned());
     let tid = tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw()));
     loop {
-        match tid.map_or_else(|| rustix::process::wait(options), |tid| waitpid(Some(tid), options)) {
+        match tid.map_or_else(|| rustix::process::wait(OPTIONS), |tid| waitpid(Some(tid), OPTIONS)) {
             Ok(Some((tid, status))) => {
                 return Ok((Pid::from_raw(tid.as_raw_pid()), Stop::of(status.as_raw())));
             }
@@ -43,6 +45,13 @@ pub(super) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
             Err(error) => return Err(error.into()),
         }
     }
+}
+
+/// Takes the stop of a thread without waiting.
+pub(super) fn try_wait(tid: Pid) -> Option<Stop> {
+    let tid = rustix::process::Pid::from_raw(tid.as_raw())?;
+    let (_, status) = waitpid(Some(tid), OPTIONS | WaitOptions::NOHANG).ok()??;
+    Some(Stop::of(status.as_raw()))
 }
 
 impl Stop {

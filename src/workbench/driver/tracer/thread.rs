@@ -26,6 +26,8 @@ pub(super) struct Thread {
     /// The result of the call after a timeout.
     pub(super) result: i64,
     pub(super) is_repeated: bool,
+    /// Whether the thread is held at the start of a wait for an epoll instance, which the tracer can poll itself.
+    pub(super) is_at_epoll: bool,
     /// The call that the thread makes without waiting.
     pub(super) attempt: Option<Attempt>,
     /// Whether the thread's call reads from a descriptor that has data.
@@ -36,7 +38,9 @@ pub(super) struct Thread {
     pub(super) spins: u32,
     /// Number of consecutive sleeps of at most 0.1 ms.
     pub(super) short_sleeps: u32,
-    /// Whether the thread is the monitor of a Go program: see [`GO_MONITOR`](super::clock::GO_MONITOR).
+    /// Whether the thread belongs to a Go program.
+    pub(super) is_go: bool,
+    /// Whether the thread is the [monitor](super::monitor) of a Go program.
     pub(super) is_monitor: bool,
     /// The thread's processor time at the first tick that found it running, in nanoseconds.
     pub(super) busy_since: Option<u64>,
@@ -96,16 +100,27 @@ impl Thread {
             deadline: u64::MAX,
             result: 0,
             is_repeated: false,
+            is_at_epoll: false,
             attempt: None,
             is_readable: false,
             clears: 0,
             spins: 0,
             short_sleeps: 0,
+            is_go: false,
             is_monitor: false,
             busy_since: None,
             interrupted: None,
         }
     }
+}
+
+/// Facts about the turn of the running thread.
+#[derive(Default)]
+pub(super) struct Turn {
+    /// Whether the thread has waited for an epoll instance before this turn.
+    pub(super) follows_poll: bool,
+    /// Whether the thread has woken another thread.
+    pub(super) has_woken: bool,
 }
 
 /// The tracer's reaction to a call.

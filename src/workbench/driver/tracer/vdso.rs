@@ -17,6 +17,12 @@ use super::stop::wait;
 /// Every 256th read of the clock is a system call. The reads between use the clock page.
 pub(super) const READS: u32 = 256;
 
+/// Where the header of an ELF file has the offset of the section headers.
+const SECTION_HEADERS: usize = 40;
+
+/// Bytes of the instruction `jmp` with a distance of 32 bits.
+const JUMP_BYTES: usize = 5;
+
 /// `clock_gettime`. Each read returns one nanosecond more. The 256th read is a system call, which stops the thread.
 #[rustfmt::skip]
 const CLOCK_GETTIME: [u8; 57] = [
@@ -67,11 +73,16 @@ pub(super) fn map_clock_page(tid: Pid, vdso: u64) -> Option<u64> {
     let length = read(tid, vdso, &mut image);
     image.truncate(length);
     let memory = OpenOptions::new().write(true).open(format!("/proc/{tid}/mem")).ok()?;
-    let replace = |name: &[u8], code: &[u8]| {
-        let (offset, size) = function(&image, name)?;
-        (size >= code.len()).then_some(())?;
-        memory.write_all_at(code, vdso + offset).ok()?;
-        Some(vdso + offset)
+    // In some kernels, a function is only a jump. So the new code replaces the section headers, which no loader reads.
+    let mut free = u64::from_ne_bytes(*image.get(SECTION_HEADERS..)?.first_chunk()?);
+    let mut replace = |name: &[u8], code: &[u8]| {
+        let (offset, _) = function(&image, name).filter(|(_, size)| *size >= JUMP_BYTES)?;
+        let start = free;
+        free += code.len() as u64;
+        let [a, b, c, d] = u32::try_from(start.checked_sub(offset + JUMP_BYTES as u64)?).ok()?.to_ne_bytes();
+        memory.write_all_at(code, vdso + start).ok()?;
+        memory.write_all_at(&[0xE9, a, b, c, d], vdso + offset).ok()?;
+        Some(vdso + start)
     };
     let date = replace(b"__vdso_gettimeofday\0", &GETTIMEOFDAY)?;
     // mov eax, 201; syscall; ret.

@@ -1,0 +1,57 @@
+//! The monitor thread of a Go program (`sysmon`), which would cause most stops of the program.
+//!
+//! The monitor preempts goroutines that run for long, and takes Go's processors away from threads that block in system
+//! calls. It sleeps between 20 µs and 10 ms at a time. Here it sleeps 1 ms or more, and a second while it has no such work.
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use super::node::Node;
+use super::thread::{State, Thread, Wait};
+
+/// The monitor's first sleep, in nanoseconds.
+pub(super) const FIRST_SLEEP: u64 = 20_000;
+
+/// Minimum sleep of the monitor, and its delay after a wake-up, in nanoseconds.
+pub(super) const DELAY: u64 = 1_000_000;
+
+/// Additional delay of a monitor without work, in nanoseconds.
+const IDLE_DELAY: u64 = 1_000_000_000;
+
+impl Node {
+    /// The time at which the wait of a held thread ends, in nanoseconds.
+    pub(super) fn due(&self, thread: &Thread) -> u64 {
+        let is_idle = thread.is_monitor && !self.needs_monitor(thread.process);
+        thread.deadline.saturating_add(if is_idle { IDLE_DELAY } else { 0 })
+    }
+
+    /// Whether goroutines may wait for a processor: a thread is busy, or blocked threads may hold all processors.
+    fn needs_monitor(&self, process: Pid) -> bool {
+        let mut others = self.threads.iter().filter(|thread| thread.process == process && !thread.is_monitor);
+        let mut readers = 0;
+        let may_block = |thread: &Thread| match (thread.state, &thread.call) {
+            (State::Held(Wait::Stdin), _) => {
+                readers += 1;
+                readers > 1 || !self.has_spare_processor
+            }
+            // Idle threads of the runtime. The C library waits with `FUTEX_WAIT_BITSET`.
+            (State::Held(Wait::Futex { .. }), Some(call)) => {
+                call.int(1) & libc::FUTEX_CMD_MASK != libc::FUTEX_WAIT
+            }
+            (State::Held(Wait::Change { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
+            _ => true,
+        };
+        others.any(may_block)
+    }
+
+    /// Notes that a thread blocks in a read of stdin, where it keeps its processor.
+    pub(super) fn note_reader(&mut self) {
+        if self.turn.has_woken {
+            // Go wakes a thread only if there is a processor for it.
+            self.has_spare_processor = true;
+        } else if self.turn.follows_poll {
+            // Perhaps no thread waits for timers and sockets in place of this one.
+            self.has_spare_processor = false;
+        }
+    }
+}
