@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
 use super::feed::{self, Feed};
+use super::logs::Logs;
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_value};
 use crate::json::to_json::ToJson;
@@ -49,6 +50,7 @@ pub struct Kafka {
     /// The offset after the highest offset of all logs.
     end: u64,
     keys: BTreeMap<Box<str>, Key>,
+    messages: Logs,
     /// This node's entries that some other node may lack, and the number of entries before them.
     unsent: VecDeque<OwnedValue>,
     forgotten: u64,
@@ -59,15 +61,15 @@ pub struct Kafka {
     log: DiskLog,
 }
 
-/// A key's log.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Key {
-    messages: BTreeMap<u64, OwnedValue>,
+    /// The number of the key's log.
+    log: usize,
     committed: Option<u64>,
 }
 
-enum Entry {
-    Message(Box<str>, u64, OwnedValue),
+enum Entry<'a> {
+    Message(Box<str>, u64, Value<'a>),
     Watermark(u64),
     Committed(Box<str>, u64),
 }
@@ -143,15 +145,16 @@ impl Handler for Kafka {
 
 impl Kafka {
     /// Returns the messages from these offsets on, as many as fit in a response.
-    fn poll(&self, offsets: BTreeMap<Box<str>, u64>) -> BTreeMap<Box<str>, Vec<(u64, &OwnedValue)>> {
+    fn poll(&self, offsets: BTreeMap<Box<str>, u64>) -> BTreeMap<Box<str>, Vec<(u64, Value<'_>)>> {
         let mut room = MESSAGE_BYTES;
         let end = self.watermarks.iter().min().copied().unwrap_or_default();
         let messages = |(name, from): (Box<str>, u64)| {
-            let messages = self.keys.get(&name)?.messages.range(from..end.max(from));
+            let messages =
+                self.messages.read(self.keys.get(&name)?.log, from).take_while(|(offset, _)| *offset < end);
             let messages = messages.map_while(|(offset, message)| {
                 let has_room = room > 0;
                 room = room.saturating_sub(message.raw().len() + 16);
-                has_room.then_some((*offset, message))
+                has_room.then_some((offset, message))
             });
             Some((name, messages.collect()))
         };
@@ -169,15 +172,14 @@ impl Kafka {
     }
 
     /// Applies entries of any node. An entry that was applied before has no effect.
-    fn apply(&mut self, entries: impl IntoIterator<Item = Entry>) {
+    fn apply<'a>(&mut self, entries: impl IntoIterator<Item = Entry<'a>>) {
         for entry in entries {
             match entry {
                 Entry::Message(key, offset, message) => {
                     let author = self.author(offset);
-                    let length = message.raw().len();
-                    let known = self.keys.entry(key).or_default().messages.insert(offset, message);
-                    if author == self.place && known.is_none() {
-                        self.bytes += length;
+                    let log = self.key(key).log;
+                    if self.messages.insert(log, offset, message) && author == self.place {
+                        self.bytes += message.raw().len();
                     }
                     self.end = self.end.max(offset + 1);
                     // A message also raises the watermark of its node, which sends no separate watermark for it.
@@ -189,11 +191,17 @@ impl Kafka {
                     self.watermarks[author] = self.watermarks[author].max(offset);
                 }
                 Entry::Committed(key, offset) => {
-                    let key = self.keys.entry(key).or_default();
+                    let key = self.key(key);
                     key.committed = key.committed.max(Some(offset));
                 }
             }
         }
+    }
+
+    /// Returns a key. Adds the key if it is new.
+    fn key(&mut self, name: Box<str>) -> &mut Key {
+        let log = self.keys.len();
+        self.keys.entry(name).or_insert(Key { log, committed: None })
     }
 
     /// The index of the node that uses an offset.
@@ -222,8 +230,8 @@ impl Kafka {
         let watermarks = self.watermarks.iter().map(|watermark| vec![to_value(&("w", "", watermark))]);
         let mut states: Vec<_> = watermarks.collect();
         for (name, key) in &self.keys {
-            for (offset, message) in &key.messages {
-                states[self.author(*offset)].push(to_value(&("m", name, offset, message)));
+            for (offset, message) in self.messages.read(key.log, 0) {
+                states[self.author(offset)].push(to_value(&("m", name, offset, message)));
             }
             states[self.place].extend(key.committed.map(|offset| to_value(&("c", name, offset))));
         }
@@ -262,7 +270,7 @@ impl Feed for Kafka {
 }
 
 /// Returns the entries of a record, and whether they are this node's own entries.
-fn read_entries(record: Value<'_>) -> Option<(bool, Vec<Entry>)> {
+fn read_entries(record: Value<'_>) -> Option<(bool, Vec<Entry<'_>>)> {
     let parts: Vec<Value<'_>> = record.as_array()?.collect();
     Some(match &*parts.first()?.as_str()? {
         "stream" | "heard" => (false, read_array(*parts.last()?)?),
@@ -270,16 +278,16 @@ fn read_entries(record: Value<'_>) -> Option<(bool, Vec<Entry>)> {
     })
 }
 
-fn read_array(entries: Value<'_>) -> Option<Vec<Entry>> {
+fn read_array(entries: Value<'_>) -> Option<Vec<Entry<'_>>> {
     entries.as_array()?.map(read_entry).collect()
 }
 
-fn read_entry(entry: Value<'_>) -> Option<Entry> {
+fn read_entry(entry: Value<'_>) -> Option<Entry<'_>> {
     let mut parts = entry.as_array()?;
     let (kind, key) = (parts.next()?.as_str()?, parts.next()?.as_str()?.into());
     let offset = parts.next()?.as_integer()?.as_u64()?;
     Some(match &*kind {
-        "m" if offset < OFFSET_MAX => Entry::Message(key, offset, parts.next()?.detach()),
+        "m" if offset < OFFSET_MAX => Entry::Message(key, offset, parts.next()?),
         "w" if offset < OFFSET_MAX => Entry::Watermark(offset),
         "c" => Entry::Committed(key, offset),
         _ => return None,

@@ -8,6 +8,7 @@ pub mod g_set;
 mod gossip;
 pub mod kafka;
 pub mod lin_kv;
+mod logs;
 pub mod object;
 #[cfg(feature = "workbench")]
 pub mod own;

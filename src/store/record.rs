@@ -46,9 +46,10 @@ impl Records {
         self.ends.is_empty()
     }
 
-    /// Removes all records, and keeps the memory.
+    /// Removes all records, and keeps up to 1 MiB for their bytes.
     pub fn clear(&mut self) {
         self.bytes.clear();
+        self.bytes.shrink_to(1 << 20);
         self.ends.clear();
         self.replaces = false;
     }
