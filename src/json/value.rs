@@ -239,8 +239,15 @@ impl<'a> Integer<'a> {
     }
 
     /// The value, if it fits into a `u64`.
+    #[inline]
     pub fn as_u64(self) -> Option<u64> {
-        self.0.parse().ok()
+        match self.0.as_bytes() {
+            // The digits are checked, and 19 of them cannot overflow.
+            digits @ [b'0'..=b'9', ..] if digits.len() < 20 => {
+                Some(digits.iter().fold(0, |number, digit| 10 * number + u64::from(digit & 15)))
+            }
+            _ => self.0.parse().ok(),
+        }
     }
 }
 

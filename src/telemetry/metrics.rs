@@ -191,7 +191,8 @@ impl Metrics {
     #[inline(never)]
     fn count_other(&mut self, kind: KindId, arrived: Instant) {
         // Search only recent entries, because the requests of a turn usually have few types.
-        let mut recent = self.unwritten.iter_mut().rev().take(8);
+        let mut recent =
+            self.unwritten.iter_mut().rev().take(8).take_while(|recent| recent.arrived >= arrived);
         match recent.find(|recent| recent.kind == kind && recent.arrived == arrived) {
             Some(known) => known.count += 1,
             None => self.unwritten.push(Unwritten { kind, arrived, count: 1 }),

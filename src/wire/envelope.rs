@@ -75,6 +75,16 @@ impl<'a> Body<'a> {
         self.members.iter(text).map(move |(key, _)| name_at(text, key))
     }
 
+    /// The first field that is not known, other than `type`, `msg_id` and `in_reply_to`.
+    #[cfg(feature = "workbench")]
+    pub(crate) fn unknown_name(&self, is_known: impl Fn(&str) -> bool) -> Option<Cow<'a, str>> {
+        if let Members::Templated(layout, _) = self.members {
+            let mut names = layout.unreserved.iter().map(|field| &field.name[1..field.name.len() - 1]);
+            return names.find(|name| !is_known(name)).map(Cow::Borrowed);
+        }
+        self.names().find(|name| !matches!(&**name, "type" | "msg_id" | "in_reply_to") && !is_known(name))
+    }
+
     /// Returns a copy that outlives the line.
     pub fn detach(&self) -> OwnedBody {
         let Self { text, members, .. } = self;

@@ -44,8 +44,9 @@ impl Data {
     /// Creates a list of these values.
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         let items: Vec<Self> = items.into_iter().collect();
-        if let Some(integers) = items.iter().map(Self::as_int).collect() {
-            return Self::Ints(integers);
+        if items.iter().all(|item| item.as_int().is_some()) {
+            // With a known length, the vector has no spare capacity.
+            return Self::Ints(items.iter().map(|item| item.as_int().unwrap_or_default()).collect());
         }
         let pair = |item: &Self| item.as_ints().and_then(|pair| <[i64; 2]>::try_from(pair).ok());
         let pairs: Option<Vec<[i64; 2]>> = items.iter().map(pair).collect();
@@ -190,7 +191,10 @@ impl From<Value<'_>> for Data {
             }
             Kind::Object => {
                 let members = value.as_object().into_iter().flatten();
-                Self::Map(members.map(|(key, value)| (Self::from(key), Self::from(value))).collect())
+                let mut members: Vec<_> =
+                    members.map(|(key, value)| (Self::from(key), Self::from(value))).collect();
+                members.shrink_to_fit();
+                Self::Map(members)
             }
         }
     }
@@ -262,10 +266,11 @@ impl From<&str> for Data {
 /// Serializes the value as it is in a message.
 impl serde::Serialize for Data {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut text = Vec::new();
-        self.write_json(&mut text);
-        let text = String::from_utf8(text).map_err(serde::ser::Error::custom)?;
-        Value::of_checked(&text).serialize(serializer)
+        match self {
+            Self::Int(integer) => serializer.serialize_i64(*integer),
+            Self::Text(text) => serializer.serialize_str(text),
+            other => Value::of_checked(&other.to_string()).serialize(serializer),
+        }
     }
 }
 
@@ -314,7 +319,7 @@ impl fmt::Display for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut json = Vec::new();
         self.write_json(&mut json);
-        f.write_str(&String::from_utf8_lossy(&json))
+        f.write_str(str::from_utf8(&json).map_err(|_| fmt::Error)?)
     }
 }
 

@@ -185,7 +185,7 @@ pub(super) const VERSION: i64 = 1;
 /// If the writer fails.
 pub fn write_jsonl(history: &[Invocation], out: &mut impl Write) -> io::Result<()> {
     let mut line = Vec::new();
-    for (index, event) in events(history).into_iter().enumerate() {
+    for (index, event) in events(history).enumerate() {
         line.clear();
         event.write(index, &mut line);
         out.write_all(&line)?;
@@ -205,7 +205,7 @@ pub(super) struct Event<'a> {
 }
 
 /// All events in the order of the file.
-pub(super) fn events(history: &[Invocation]) -> Vec<Event<'_>> {
+pub(super) fn events(history: &[Invocation]) -> impl Iterator<Item = Event<'_>> {
     let ends_only = processes_of_ends(history);
     // For each process: when its last operation ended, and how many of its operations had ended in that microsecond.
     let mut last: HashMap<usize, (Instant, usize)> = HashMap::new();
@@ -223,7 +223,7 @@ pub(super) fn events(history: &[Invocation]) -> Vec<Event<'_>> {
         last.insert(of.process, (completed, turn));
     }
     events.sort_unstable();
-    events.into_iter().map(|(at, _, is_end, place)| Event::of(at, is_end, &history[place])).collect()
+    events.into_iter().map(|(at, _, is_end, place)| Event::of(at, is_end, &history[place]))
 }
 
 /// Returns the processes whose operations overlap. They come from a file that had only completions of operations.

@@ -30,6 +30,7 @@
 pub mod checker;
 mod clients;
 mod cluster;
+mod collect;
 pub mod data;
 mod disk;
 mod drawing;

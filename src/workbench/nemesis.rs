@@ -177,7 +177,7 @@ impl Nemesis {
     /// Ends all faults, the earliest first.
     pub fn heal(&mut self, now: Instant, network: &mut Network) -> Vec<ProcessCommand> {
         let mut open: Vec<_> = self.sources().filter(|&place| self.sources[place].open.is_some()).collect();
-        open.sort_unstable_by_key(|&place| self.sources[place].open);
+        open.sort_by_cached_key(|&place| self.sources[place].open);
         open.into_iter().flat_map(|place| self.end(place, now, network)).collect()
     }
 

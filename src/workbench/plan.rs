@@ -75,6 +75,16 @@ impl Plan {
     /// # Errors
     /// Errors of the writer.
     pub fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
+        let mut operations = self.operations.as_ref().map(|operations| operations.iter().cloned());
+        self.write_with(operations.as_mut().map(|operations| operations as _), out)
+    }
+
+    /// Writes the plan with these operations instead of its own.
+    pub(super) fn write_with(
+        &self,
+        operations: Option<&mut dyn Iterator<Item = PlannedOperation>>,
+        mut out: &mut dyn io::Write,
+    ) -> io::Result<()> {
         let settings = &self.settings;
         let text = |time: Duration| Time(time).to_string();
         let models: Vec<&str> = settings.transactions.models.iter().map(|model| model.name()).collect();
@@ -108,10 +118,10 @@ impl Plan {
             writeln!(out, "  \"{name}\": {value},")?;
         }
         let faults = settings.planned_faults.iter().map(|fault| json!(fault.to_string()).to_string());
-        write_rows("faults", faults, out)?;
-        if let Some(operations) = &self.operations {
+        write_rows("faults", faults, &mut out)?;
+        if let Some(operations) = operations {
             writeln!(out, ",")?;
-            write_rows("operations", operations.iter().map(PlannedOperation::to_json), out)?;
+            write_rows("operations", operations.map(|operation| operation.to_json()), &mut out)?;
         }
         writeln!(out, "\n}}")
     }
@@ -151,7 +161,7 @@ impl Plan {
         let mut operations = operations.transpose()?;
         // The file can list operations in any order. Operations with the same time keep their order.
         if let Some(operations) = &mut operations {
-            operations.sort_by_key(|operation| operation.at);
+            operations.sort_by_cached_key(|operation| operation.at);
         }
         Ok(Self { workload, settings, operations })
     }

@@ -14,6 +14,7 @@ use super::workload::{Finding, Workload, reason_prefix};
 use super::world::{Failure, UnexpectedReplies, World};
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::{Seconds, counted, with_clients};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -115,7 +116,7 @@ impl Judgement {
         let elected = if workload.may_need_a_leader() { began + recovery } else { began };
         let counted = || history.iter().filter(|of| !of.is_probe && workload.counts(of.operation.f));
         let successful = counted().filter(|of| of.answer().is_some());
-        let with_success: BTreeSet<&str> = successful.map(|of| of.operation.f).collect();
+        let with_success: BTreeSet<&str> = successful.map(|of| of.operation.f).collect_each();
         let operations: Vec<_> = counted()
             .map(|invocation| stats::CountedOperation {
                 kind: invocation.operation.f,

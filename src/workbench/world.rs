@@ -4,6 +4,7 @@
 //! its node: to a process in real time, or to a node in virtual time.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use super::checker::UNKNOWN_NODE;
 use super::clients::{Clients, Cluster};
@@ -242,6 +243,11 @@ impl World {
         &self.clients.silence.slow
     }
 
+    /// Whether the nodes have their time to recover before the final phase.
+    pub fn is_recovering(&self) -> bool {
+        self.clients.are_recovering()
+    }
+
     /// Whether clients send probes to unresponsive nodes.
     pub const fn is_probing(&self) -> bool {
         !self.clients.silence.is_decided()
@@ -291,6 +297,15 @@ impl World {
 impl Plan {
     /// Creates a plan that repeats a test.
     pub fn of(world: &World) -> Self {
+        Self { operations: Some(planned_operations(world).collect()), ..Self::without_operations(world) }
+    }
+
+    /// Writes the plan of a test, without a copy of all operations in memory.
+    pub(super) fn write_of(world: &World, out: &mut dyn io::Write) -> io::Result<()> {
+        Self::without_operations(world).write_with(Some(&mut planned_operations(world)), out)
+    }
+
+    fn without_operations(world: &World) -> Self {
         let (workload, started) = (world.workload(), world.started());
         let ended = started + world.run_time();
         let fault = |window: &Window| PlannedFault {
@@ -304,13 +319,16 @@ impl Plan {
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
-        let invocations = world.history().iter().filter(|of| !of.is_final && !of.is_probe);
-        let operations = invocations.map(|invocation| PlannedOperation {
-            at: invocation.interval.invoked - started,
-            // Each new process of a worker has the number of the last process plus the number of workers.
-            worker: invocation.process % settings.workers,
-            operation: invocation.operation.clone(),
-        });
-        Self { workload, operations: Some(operations.collect()), settings }
+        Self { workload, settings, operations: None }
     }
+}
+
+fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
+    let invocations = world.history().iter().filter(|of| !of.is_final && !of.is_probe);
+    invocations.map(|invocation| PlannedOperation {
+        at: invocation.interval.invoked - world.started(),
+        // Each new process of a worker has the number of the last process plus the number of workers.
+        worker: invocation.process % world.settings().workers,
+        operation: invocation.operation.clone(),
+    })
 }

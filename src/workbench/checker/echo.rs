@@ -60,7 +60,8 @@ pub fn check<'a>(exchanges: impl IntoIterator<Item = Exchange<'a>>) -> EchoResul
         Some(Mismatch { answered, sent: sent.to_string(), received })
     };
     let refused = |&Exchange { answered, sent, received }: &Exchange<'_>| {
-        Some(Refused { answered, sent: sent.to_string(), reason: received.err()?.to_owned() })
+        let reason = received.err()?.to_owned();
+        Some(Refused { answered, sent: sent.to_string(), reason })
     };
     let mismatches: Findings<_> = exchanges.iter().filter_map(mismatch).collect();
     let refused: Findings<_> = exchanges.iter().filter_map(refused).collect();

@@ -168,10 +168,10 @@ pub fn check_counter(adds: &[(Interval, Add)], reads: &[CounterRead]) -> ObjectR
     const EXACT: usize = 64;
 
     let mut adds: Vec<_> = adds.iter().filter(|(_, add)| add.completion != Completion::Fail).collect();
-    adds.sort_by_key(|(interval, _)| interval.invoked);
+    adds.sort_by_cached_key(|(interval, _)| interval.invoked);
     let mut adds = adds.into_iter().peekable();
     let mut reads: Vec<&CounterRead> = reads.iter().collect();
-    reads.sort_by_key(|(_, interval, _)| interval.invoked);
+    reads.sort_by_cached_key(|(_, interval, _)| interval.invoked);
     // The sum of the adds that completed before the read, and the adds that are still open.
     let (mut sum, mut open) = (0_i128, Vec::new());
     let mut wrong = Vec::new();
@@ -200,7 +200,7 @@ pub fn check_counter(adds: &[(Interval, Add)], reads: &[CounterRead]) -> ObjectR
             wrong.push(Wrong { operation, anomaly: "wrong-value", text });
         }
     }
-    wrong.sort_by_key(|wrong| wrong.operation);
+    wrong.sort_by_cached_key(|wrong| wrong.operation);
     ObjectResults::of(reads.len(), wrong, None)
 }
 

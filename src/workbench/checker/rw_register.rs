@@ -114,11 +114,11 @@ fn successive(history: &Transactions, accesses: &[Access], source: Source) -> Ve
         }
     };
     let mut touched: Vec<&Access> = accesses.iter().collect();
-    touched.sort_by_key(|access| of(access));
+    touched.sort_by_cached_key(|access| of(access));
     let mut pairs = Vec::new();
     for accesses in touched.chunk_by(|a, b| of(a).0 == of(b).0) {
         let mut ended: Vec<&Access> = accesses.to_vec();
-        ended.sort_by_key(|access| of(access).2);
+        ended.sort_by_cached_key(|access| of(access).2);
         let mut ended = ended.into_iter().peekable();
         // The completed transactions that no other completed transaction follows.
         let mut newest: Vec<&Access> = Vec::new();

@@ -23,6 +23,7 @@ use super::settings::Settings;
 use super::workload::{Client, RequestBody, Rpc, Workload};
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
+use crate::workbench::collect::CollectEach as _;
 
 /// The cluster, with the reminders of clients.
 pub type Cluster = cluster::Cluster<Reminder>;
@@ -187,7 +188,7 @@ impl Clients {
 
     /// Replaces the operations by the operations of a recorded history.
     pub fn record(&mut self, history: Vec<Invocation>) {
-        self.client_of = history.iter().map(|of| (of.process, of.process)).collect();
+        self.client_of = history.iter().map(|of| (of.process, of.process)).collect_each();
         self.operations.history = history;
     }
 
@@ -221,6 +222,10 @@ impl Clients {
     /// Whether the test is over.
     pub fn are_done(&self) -> bool {
         self.phase == Phase::Done
+    }
+
+    pub fn are_recovering(&self) -> bool {
+        self.phase == Phase::Recovering
     }
 
     /// Operations of the plan that have not started.

@@ -29,7 +29,8 @@ pub(super) enum Due<R> {
 /// both tests equal.
 pub(super) fn take_due<R>(agenda: &mut Agenda<R>, now: Instant) -> Option<SmallVec<[Due<R>; 4]>> {
     let (at, first) = agenda.pop_expired(now)?;
-    let mut events = SmallVec::from_iter([first]);
+    let mut events = SmallVec::new();
+    events.push(first);
     while agenda.next_deadline() == Some(at)
         && let Some((_, event)) = agenda.pop_expired(now)
     {

@@ -56,7 +56,7 @@ pub struct Cluster<R> {
     pub has_every_client: bool,
     pub journal: Journal,
     /// Parses the output of nodes; `None` while it parses a line.
-    reader: Option<Reader>,
+    reader: Option<Box<Reader>>,
     /// Parses requests to services and unusual messages of nodes.
     parser: Parser,
     /// Buffer for the body of a request.

@@ -327,7 +327,7 @@ impl<'a> Pairing<'a> {
         }
         // If several files were joined into one, the operations are not in order.
         for (_, history) in &mut histories {
-            history.sort_by_key(|of| of.interval.invoked);
+            history.sort_by_cached_key(|of| of.interval.invoked);
         }
         match &mut histories[..] {
             [] => histories.push((None, Vec::new())),
@@ -350,7 +350,7 @@ fn sort_events(events: &mut [(u64, Option<i64>)]) -> Vec<Instant> {
     }
     let place = |event: &(u64, Option<i64>)| indices.partition_point(|index| Some(*index) < event.1);
     let instants = events.iter().map(place).map(at).collect();
-    events.sort_unstable_by_key(|event| event.1);
+    events.sort_by_cached_key(|event| event.1);
     instants
 }
 
@@ -377,7 +377,7 @@ fn clock(times: &[i128], has_decimals: bool, notation: Option<Notation>) -> Opti
     let nanos = |time: i128| if is_seconds { time } else { time / BILLION };
     let start = if nanos(first) > YEAR { first } else { 0 };
     let mut order: Vec<usize> = (0..times.len()).collect();
-    order.sort_unstable_by_key(|&place| times[place]);
+    order.sort_by_cached_key(|&place| times[place]);
     let (mut instants, mut next) = (vec![Instant::START; times.len()], 0);
     for places in order.chunk_by(|&one, &other| times[one] == times[other]) {
         let micros = u64::try_from(nanos(times[places[0]] - start) / 1_000).unwrap_or_default().max(next);

@@ -14,7 +14,7 @@ use crate::workbench::workload::Workload;
 /// If the writer fails.
 pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
     let mut line = Vec::new();
-    for (index, event) in history::events(history).into_iter().enumerate() {
+    for (index, event) in history::events(history).enumerate() {
         let Event { at, kind, invocation, value, error } = event;
         let has_micro_operations = ["txn", "send", "poll"].contains(&invocation.operation.f);
         let micro_operations = if has_micro_operations { &MICRO_OPERATIONS[..] } else { &[] };
@@ -71,6 +71,12 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
                 write_value(value, depth + 2, micro_operations, out);
             }
             out.push(b'}');
+        }
+        // Lists of integers differ from JSON only in their commas.
+        Data::Ints(_) | Data::Beginning(..) | Data::Pairs(_) => {
+            let start = out.len();
+            value.write_json(out);
+            out[start..].iter_mut().for_each(|byte| *byte = if *byte == b',' { b' ' } else { *byte });
         }
         list if list.item_count().is_some() => {
             out.push(b'[');

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::workbench::checker::Verdict;
+use crate::workbench::collect::CollectEach as _;
 
 /// The line that Maelstrom prints last.
 pub const fn last_line(verdict: Verdict) -> &'static str {
@@ -35,11 +36,11 @@ pub(super) fn results(results: &Value) -> String {
         json!({"valid?": *ok != 0, "count": count(counts), "ok-count": ok, "fail-count": fail, "info-count": info})
     };
     let by_f = stats["by_kind"].as_object().into_iter().flatten();
-    let by_f: Map<_, _> = by_f.map(|(f, counts)| (f.clone(), counted(counts))).collect();
+    let by_f: Map<_, _> = by_f.map(|(f, counts)| (f.clone(), counted(counts))).collect_each();
     let mut all = counted(&stats["all"]);
     (all["valid?"], all["by-f"]) = (stats["valid"].clone(), by_f.into());
     let details = workload["details"].as_object().into_iter().flatten().map(detail);
-    let details: Map<_, _> = details.chain([("valid?".to_owned(), workload["valid"].clone())]).collect();
+    let details: Map<_, _> = details.chain([("valid?".to_owned(), workload["valid"].clone())]).collect_each();
     let availability = &results["availability"];
     let whole = json!({
         "stats": all,
@@ -64,7 +65,7 @@ fn detail((name, value): (&String, &Value)) -> (String, Value) {
         let floor = |ms: &Value| ms.as_f64().unwrap_or_default().floor().into();
         let quantiles = value.as_object().into_iter().flatten();
         let quantiles = quantiles.map(|(quantile, ms)| (quantile.clone(), floor(ms)));
-        return (format!("{name}-latencies"), Value::Object(quantiles.collect()));
+        return (format!("{name}-latencies"), Value::Object(quantiles.collect_each()));
     }
     let name = match value {
         Value::Number(_) if name == "attempts" => "attempt-count".to_owned(),
@@ -93,7 +94,7 @@ fn edn(value: &Value, column: usize) -> String {
             };
             let mut members: Vec<_> = members.iter().map(member).collect();
             // The verdict comes last, as in Jepsen.
-            members.sort_by_key(|member| member.starts_with(":valid? "));
+            members.sort_by_cached_key(|member| member.starts_with(":valid? "));
             let flat = format!("{{{}}}", members.join(", "));
             if column + flat.len() <= WIDTH && !flat.contains('\n') {
                 return flat;

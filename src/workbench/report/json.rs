@@ -7,6 +7,7 @@ use super::super::journal::Traffic;
 use super::super::world::Failure;
 use super::finished::Report;
 use crate::time::Instant;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::millis;
 
 pub fn results(report: &Report<'_>) -> Value {
@@ -81,6 +82,6 @@ fn stats_json(report: &stats::Stats) -> Value {
         })
     };
     let kinds: serde_json::Map<_, _> =
-        report.kinds.iter().map(|(kind, counted)| (kind.clone(), counts(counted))).collect();
+        report.kinds.iter().map(|(kind, counted)| (kind.clone(), counts(counted))).collect_each();
     json!({"valid": verdict_json(report.verdict), "all": counts(&report.all), "by_kind": kinds})
 }

@@ -51,14 +51,14 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     let is_whole = world.history().len() <= HISTORY_WRITTEN;
     let history = write_whole(&folder.join("history.jsonl"), |file| {
         let mut file = Lines { file, left: HISTORY_BYTES };
-        write_jsonl(&written, &mut file)?;
+        let end = write_jsonl(&written, &mut file);
         let cut = format!(r#"{{"type":"info","process":"nemesis","f":"{CUT}","value":null}}"#);
-        file.end(is_whole, &cut)
+        file.end(end, is_whole, &cut)
     });
     let edn = write_whole(&folder.join("history.edn"), |file| {
         let mut file = Lines { file, left: HISTORY_BYTES };
-        write_edn(&written, world.workload(), &mut file)?;
-        file.end(is_whole, &format!("{{:type :info, :process :nemesis, :f :{CUT}, :value nil}}"))
+        let end = write_edn(&written, world.workload(), &mut file);
+        file.end(end, is_whole, &format!("{{:type :info, :process :nemesis, :f :{CUT}, :value nil}}"))
     });
     let journal = write_whole(&folder.join("journal.jsonl"), |file| {
         let mut line = Vec::new();
@@ -70,7 +70,7 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     });
     // A plan without some of the operations would be another test.
     let plan = if is_whole {
-        write_whole(&folder.join("plan.json"), |file| Plan::of(world).write(file))
+        write_whole(&folder.join("plan.json"), |file| Plan::write_of(world, file))
     } else {
         Ok(())
     };
@@ -96,7 +96,7 @@ fn written(world: &World) -> Cow<'_, [Invocation]> {
     }
 }
 
-/// A file of a limited size. Each write is a line. Lines after the limit are left out.
+/// A file of a limited size. Each write is a line. A line beyond the limit is an error.
 struct Lines<'a, W> {
     file: &'a mut W,
     /// Bytes until the limit. It is 0 after a line was left out.
@@ -104,8 +104,11 @@ struct Lines<'a, W> {
 }
 
 impl<W: Write> Lines<'_, W> {
-    /// Writes `cut` as the last line if operations are missing.
-    fn end(self, is_whole: bool, cut: &str) -> io::Result<()> {
+    /// Writes `cut` as the last line if operations are missing. `end` is the result of the last write.
+    fn end(self, end: io::Result<()>, is_whole: bool, cut: &str) -> io::Result<()> {
+        if self.left > 0 {
+            end?;
+        }
         if is_whole && self.left > 0 { Ok(()) } else { writeln!(self.file, "{cut}") }
     }
 }
@@ -113,9 +116,10 @@ impl<W: Write> Lines<'_, W> {
 impl<W: Write> Write for Lines<'_, W> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.left = self.left.saturating_sub(line.len());
-        if self.left > 0 {
-            self.file.write_all(line)?;
+        if self.left == 0 {
+            return Err(io::ErrorKind::FileTooLarge.into());
         }
+        self.file.write_all(line)?;
         Ok(line.len())
     }
 
@@ -127,7 +131,7 @@ impl<W: Write> Write for Lines<'_, W> {
 /// Writes a file. An error contains the path of the file.
 fn write_whole(path: &Path, write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<()> {
     let written = File::create(path).and_then(|file| {
-        let mut file = BufWriter::new(file);
+        let mut file = BufWriter::with_capacity(64 << 10, file);
         write(&mut file)?;
         file.flush()
     });

@@ -19,6 +19,7 @@ use super::pictures::write_picture;
 use crate::json::text::beginning;
 use crate::json::write::WriteJson;
 use crate::time::Instant;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::counted;
 
 /// The styles of the timeline, for the style sheet of the page.
@@ -52,26 +53,32 @@ pub fn write(report: &Report<'_>, found: &[Picture], html: &mut String) -> fmt::
     }
     let lanes = Lanes::of(world);
     html.push_str(SECTION);
-    element(html, "application/json", "timeline-data", &data(report, &lanes))?;
+    element(html, "application/json", "timeline-data", [data(report, &lanes)])?;
     let count = world.history().len().clamp(1, OPERATIONS_MAX);
     let most = (ANSWERS_MAX / count).min(ANSWER_MAX);
     let operations = world.history().iter().take(count);
-    let operations: Vec<String> = operations.map(|invocation| operation(&lanes, invocation, most)).collect();
-    element(html, "text/plain", "timeline-operations", &operations.join("\n"))?;
+    let operations = operations.map(|invocation| operation(&lanes, invocation, most));
+    element(html, "text/plain", "timeline-operations", operations)?;
     // The journal of a recorded history has only `init` messages, which are not part of the history.
     let entries = if world.is_recorded() { &[] } else { world.journal().entries() };
     let is_large = entries.iter().map(|entry| entry.body.len()).sum::<usize>() > BODIES_MAX;
-    let messages: Vec<String> = entries.iter().map(|entry| message(world, entry, is_large)).collect();
-    element(html, "text/plain", "timeline-messages", &messages.join("\n"))?;
+    let messages = entries.iter().map(|entry| message(world, entry, is_large));
+    element(html, "text/plain", "timeline-messages", messages)?;
     found.iter().try_for_each(|picture| write_picture(html, picture))?;
     html.push_str(LIST);
     write!(html, "<script>\n//<![CDATA[\n{SCRIPT}//]]>\n</script>\n</section>\n")
 }
 
 /// Writes JSON for the script. Escapes `<` and `&`, which occur only in the strings of JSON.
-fn element(html: &mut String, kind: &str, id: &str, text: &str) -> fmt::Result {
-    let text = text.replace('&', "\\u0026").replace('<', "\\u003c");
-    writeln!(html, "<script type=\"{kind}\" id=\"{id}\">\n{text}\n</script>")
+fn element(html: &mut String, kind: &str, id: &str, lines: impl IntoIterator<Item = String>) -> fmt::Result {
+    writeln!(html, "<script type=\"{kind}\" id=\"{id}\">")?;
+    for (place, mut line) in lines.into_iter().enumerate() {
+        if memchr::memchr2(b'&', b'<', line.as_bytes()).is_some() {
+            line = line.replace('&', "\\u0026").replace('<', "\\u003c");
+        }
+        html.extend([if place > 0 { "\n" } else { "" }, &line]);
+    }
+    writeln!(html, "\n</script>")
 }
 
 /// The lane of each client, and the end of the timeline.
@@ -159,13 +166,13 @@ fn data(report: &Report<'_>, lanes: &Lanes<'_>) -> String {
         Address::Service(service) => Some(service.name()),
         _ => None,
     });
-    let mut kinds: BTreeSet<_> = history.iter().map(|of| of.operation.f).collect();
+    let mut kinds: BTreeSet<_> = history.iter().map(|of| of.operation.f).collect_each();
     kinds.retain(|f| world.workload().writes_once(f));
     let offending = report.results.offending(history);
     json!({
         "nodes": nodes.map(|node| Address::Node(node).to_string()).collect::<Vec<_>>(),
         "workers": lanes.count,
-        "services": services.collect::<BTreeSet<_>>(),
+        "services": services.collect_each::<BTreeSet<&str>>(),
         "faults": faults,
         "offending": offending.into_iter().filter(|index| *index < OPERATIONS_MAX).collect::<Vec<_>>(),
         "once": kinds,

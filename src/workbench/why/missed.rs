@@ -10,6 +10,7 @@ use super::carried::{holds, is_about};
 use super::evidence::{Evidence, first, is_there, numbers};
 use super::reason::Why;
 use crate::time::Instant;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::{Seconds, counted, list};
 
 /// Maximum number of responses that are followed back to the node or service that sent them.
@@ -200,7 +201,7 @@ impl<'a> Reader<'a> {
             Some(_) => return None,
         };
         if let Some(example) = carrying.first() {
-            let others: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect();
+            let others: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect_each();
             let what = match &mark.key {
                 Some(key) => format!("key {key} and {}", mark.value),
                 None => mark.value.to_string(),

@@ -15,6 +15,7 @@ use crate::json::text::excerpt;
 use crate::json::value::Value;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::thousands;
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
@@ -332,7 +333,9 @@ pub trait Finding: fmt::Debug {
 
     /// The `details` for `results.json`.
     fn json(&self) -> Json {
-        self.details().into_iter().map(|detail| (detail.key.to_owned(), detail.value)).collect()
+        Json::Object(
+            self.details().into_iter().map(|detail| (detail.key.to_owned(), detail.value)).collect_each(),
+        )
     }
 
     /// The `details` for the report page.

@@ -7,6 +7,7 @@ use super::contract::Picture;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::isolation::{Cycle, Member, Step, meaning};
 use crate::workbench::checker::models::Anomaly;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::drawing::{FAINT, INK, LINE, open, rectangle, text};
 use crate::workbench::format::Seconds;
 
@@ -63,7 +64,7 @@ impl<'a> Drawing<'a> {
     fn of(cycle: &'a Cycle) -> Self {
         let members = &cycle.members;
         let lanes: BTreeMap<Option<usize>, String> =
-            members.iter().rev().map(|member| (member.process, lane_name(member))).collect();
+            members.iter().rev().map(|member| (member.process, lane_name(member))).collect_each();
         let y = |member: &Member| MARGIN + 40 + lanes.range(..member.process).count() * LANE;
         let mut boxes: Vec<Placed> =
             members.iter().map(|member| Placed { x: 0, y: y(member), width: 0, cells: Vec::new() }).collect();

@@ -65,7 +65,8 @@ struct Sayings;
 
 impl Generator for Sayings {
     fn next(&mut self, _: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        Operation::new("echo", &*format!("Please echo {}", cx.rng.u8(0..128)))
+        let text = ["Please echo ", itoa::Buffer::new().format(cx.rng.u8(0..128))].concat();
+        Operation::new("echo", Data::Text(text.into()))
     }
 }
 

@@ -7,6 +7,7 @@ use super::contract::Picture;
 use crate::time::Instant;
 use crate::workbench::checker::linearizable::{Action, Anomaly, RegisterOperation};
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::drawing::{FAINT, INK, LINE, WRONG, end_link, link, open, rectangle, text};
 
 /// Maximum number of operations in the picture. It shows the last operations of the order.
@@ -91,7 +92,8 @@ impl<'a> Drawing<'a> {
         for (column, &(_, event, number)) in events.iter().enumerate() {
             bars[number].columns[event as usize] = Some(column);
         }
-        let mut lanes: BTreeMap<u64, usize> = all.iter().map(|operation| (operation.process, 0)).collect();
+        let mut lanes: BTreeMap<u64, usize> =
+            all.iter().map(|operation| (operation.process, 0)).collect_each();
         lanes.values_mut().enumerate().for_each(|(number, lane)| *lane = number);
         Self { anomaly, bars, lanes, columns: events.len() }
     }

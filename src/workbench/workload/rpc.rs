@@ -224,9 +224,9 @@ impl Rpc {
             return malformed(format!("type: expected {:?}, found {:?}", self.reply, excerpt(&body.kind)));
         }
         let fields = self.reply_fields.iter().map(|field| field.name);
-        let known = ["type", "in_reply_to", "msg_id"].into_iter().chain(fields);
-        if let Some(name) = body.names().find(|name| !known.clone().any(|known| known == *name)) {
-            let known = known.collect::<Vec<_>>().join(", ");
+        if let Some(name) = body.unknown_name(|name| fields.clone().any(|known| known == name)) {
+            let known =
+                ["type", "in_reply_to", "msg_id"].into_iter().chain(fields).collect::<Vec<_>>().join(", ");
             return malformed(format!("expected no fields but {known}, found {:?}", excerpt(&name)));
         }
         for Field { name, shape, .. } in self.reply_fields {

@@ -31,7 +31,7 @@ pub fn draw(report: &SetFullResults, history: &[Invocation]) -> Option<Picture> 
     let reads = history.iter().enumerate();
     let mut reads: Vec<(usize, &Invocation, &[i64])> =
         reads.filter_map(|(place, of)| Some((place, of, of.answer().and_then(Data::as_ints)?))).collect();
-    reads.sort_by_key(|(_, of, _)| of.interval.invoked);
+    reads.sort_by_cached_key(|(_, of, _)| of.interval.invoked);
     let columns = columns(&rows, &reads);
     if columns.is_empty() {
         return None;

@@ -18,6 +18,7 @@ use super::{cycle_picture, order_picture};
 use crate::json::text::excerpt;
 use crate::time::Duration;
 use crate::wire::error::ErrorCode;
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::question::{Mark, Missed, Question};
 use crate::workbench::settings::Settings;
 
@@ -222,7 +223,7 @@ pub fn initial_value(history: &[Invocation]) -> Option<i64> {
         let micro_ops = txns.flat_map(Data::items).filter(move |micro_op| is_read(micro_op) == of_reads);
         micro_ops.filter_map(|micro_op| micro_op.item(2)?.as_int()).filter(|value| *value <= 0)
     };
-    let written: BTreeSet<i64> = values(false).collect();
+    let written: BTreeSet<i64> = values(false).collect_each();
     values(true).find(|value| !written.contains(value))
 }
 
@@ -334,7 +335,7 @@ impl Finding for IsolationResults {
             let of = json!({"forbidden": finding.is_forbidden, "count": finding.total, "examples": examples});
             (finding.anomaly.name().to_owned(), of)
         };
-        let anomalies: serde_json::Map<_, _> = self.findings.iter().map(anomaly).collect();
+        let anomalies: serde_json::Map<_, _> = self.findings.iter().map(anomaly).collect_each();
         let undecided: Vec<_> = self.undecided.iter().map(|anomaly| anomaly.name()).collect();
         let transactions = json!({"ok": self.ok, "info": self.info, "fail": self.failed});
         let strongest = self.strongest_left.map(Model::name);

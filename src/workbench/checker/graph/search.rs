@@ -43,7 +43,7 @@ pub fn search(graph: &Graph, orders: &[Order], weight: Weight<'_>, mut budget: u
     let mut found = Found::default();
     let mut numbers = vec![NONE; graph.vertices()];
     let mut components = graph.components(Class::G2, all);
-    components.sort_unstable_by_key(|component| component.iter().min().copied());
+    components.sort_by_cached_key(|component| component.iter().min().copied());
     for component in components {
         let (whole, names) = graph.induced(component, kind::DATA | kind::HUB | all, &mut numbers);
         let mut local = vec![NONE; whole.vertices()];

@@ -24,6 +24,7 @@ use super::models::{Anomaly, Model, Order, Refuted};
 use super::transactions::{Action, NONE, Transactions, number};
 use super::{Completion, Verdict};
 use crate::time::Instant;
+use crate::workbench::collect::CollectEach as _;
 
 /// Searches for cycles, with client order and real-time order if the models need them. Returns all results.
 pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Notes) -> IsolationResults {
@@ -50,7 +51,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     let mut orders = Vec::new();
     // The transactions in the order of their invocations.
     let mut by_time: Vec<u32> = (0..number(transactions.len())).collect();
-    by_time.sort_by_key(|&index| transactions.all[index as usize].interval.invoked);
+    by_time.sort_by_cached_key(|&index| transactions.all[index as usize].interval.invoked);
     if models.iter().any(|model| model.needs_process_order()) {
         orders.push(Order::Process);
         add_process_order(transactions, &by_time, &mut edges);
@@ -97,7 +98,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     let is_forbidden = |anomaly: Anomaly| models.iter().any(|model| model.forbids(anomaly));
     let findings = notes.by_anomaly.into_values();
     report.findings = findings.map(|of| Finding { is_forbidden: is_forbidden(of.anomaly), ..of }).collect();
-    report.findings.sort_by_key(|finding| {
+    report.findings.sort_by_cached_key(|finding| {
         let order = match finding.anomaly {
             Anomaly::Cycle(_, order) => order,
             _ => Order::Data,
@@ -106,7 +107,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     });
     let undecided = found.undecided.into_iter().map(|(class, order)| Anomaly::Cycle(class, order));
     let undecided: BTreeSet<Anomaly> =
-        undecided.filter(|&anomaly| is_forbidden(anomaly) && !report.has(anomaly)).collect();
+        undecided.filter(|&anomaly| is_forbidden(anomaly) && !report.has(anomaly)).collect_each();
     report.undecided = undecided.into_iter().collect();
     let forbidden = report.findings.iter().filter(|finding| finding.is_forbidden);
     report.refuted = Refuted::by(&forbidden.map(|finding| finding.anomaly).collect::<Vec<_>>());

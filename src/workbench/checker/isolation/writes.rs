@@ -81,7 +81,7 @@ impl Search<'_> {
             groups.parts.clear();
             for group in changed {
                 let mut members = groups.members[group].clone();
-                members.sort_by_key(|&member| transactions[member as usize].interval.invoked);
+                members.sort_by_cached_key(|&member| transactions[member as usize].interval.invoked);
                 // A large group is ordered in parts. Each round splits the group at other places.
                 let first =
                     if members.len() > GROUP_MAX { GROUP_MAX / (1 + round % 2) } else { members.len() };
@@ -165,7 +165,7 @@ impl Search<'_> {
                         cycle.steps.len() == 2 && cycle.steps.iter().all(|step| step.1 != kind::RW);
                     (is_plain, is_late(pair), example)
                 });
-                examples.sort_by_key(|&(is_plain, is_late, _)| (is_plain, is_late));
+                examples.sort_by_cached_key(|&(is_plain, is_late, _)| (is_plain, is_late));
                 let [(_, _, mut example), (is_plain, _, opposite)] = examples;
                 if !is_plain {
                     let proof = opposite.sentences.join("; ");
@@ -225,7 +225,7 @@ impl Search<'_> {
         let mut pairs = Vec::new();
         for writes in self.keys() {
             let mut writes = writes.to_vec();
-            writes.sort_by_key(|&write| places[self.versions.writers[write as usize] as usize]);
+            writes.sort_by_cached_key(|&write| places[self.versions.writers[write as usize] as usize]);
             pairs.extend(writes.windows(2).map(|pair| (pair[0], pair[1])));
         }
         pairs
@@ -397,7 +397,7 @@ impl Puzzle {
                 if place(key, one) < place(key, other) { (key, one, other) } else { (key, other, one) }
             }));
         }
-        open.sort_by_key(|&(key, _, later)| place(key, later));
+        open.sort_by_cached_key(|&(key, _, later)| place(key, later));
         let mut decided = Vec::new();
         let is_possible = self.decide(self.table.clone(), open, &mut decided, steps)?;
         let writers = decided.into_iter().map(|(key, old, new)| (writer(key, old), writer(key, new)));

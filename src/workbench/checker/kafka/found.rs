@@ -40,7 +40,7 @@ impl<'a> Found<'a> {
         for at_offset in sightings.chunk_by(|a, b| (a.key, a.offset) == (b.key, b.offset)) {
             self.add_repeated(Kind::InconsistentOffsets, at_offset);
         }
-        sightings.sort_by_key(|sighting| sighting.message);
+        sightings.sort_by_cached_key(|sighting| sighting.message);
         for of_message in sightings.chunk_by(|a, b| a.message == b.message) {
             self.add_repeated(Kind::Duplicate, of_message);
         }

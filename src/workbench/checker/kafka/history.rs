@@ -137,6 +137,11 @@ impl History {
         }))
     }
 
+    /// Frees the index of messages. After this, no message may be added.
+    pub(crate) fn finish(self) -> Self {
+        Self { message_ids: HashMap::default(), ..self }
+    }
+
     /// Adds an operation.
     pub fn push(&mut self, operation: LogOperation) {
         self.operations.push(operation);

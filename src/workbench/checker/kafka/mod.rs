@@ -15,7 +15,7 @@ mod logs;
 mod process;
 mod sentence;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
 use self::found::Found;
 pub use self::history::{Action, Commit, History, Key, LogOperation, Message, Payload, Start};
@@ -157,7 +157,7 @@ pub fn check(history: &History) -> KafkaResults {
     found.in_commits();
     let mut cases = found.cases;
     let anomalies = logs.describe(&mut cases);
-    let mut is_known = BTreeSet::new();
+    let mut is_known = HashSet::new();
     let broken = cases.values().flatten().filter(|case| is_known.insert(case.key));
 
     let sent = logs.facts.iter().filter(|message| message.sent_ok.is_some()).count();
@@ -207,30 +207,37 @@ fn by_process(history: &History) -> BTreeMap<u64, Vec<u32>> {
         processes.entry(operation.process).or_default().push(place);
     }
     for places in processes.values_mut() {
-        places.sort_by_key(|&place| history.operations[place as usize].interval.invoked);
+        places.sort_by_cached_key(|&place| history.operations[place as usize].interval.invoked);
     }
     processes
 }
 
 /// Returns the processes whose final polls all failed. The final polls begin at offset 0. A process is left out if a later
-/// process of the same node polled successfully.
+/// process of the same node polled its keys successfully.
 fn blind(history: &History, processes: &BTreeMap<u64, Vec<u32>>) -> Vec<u64> {
     let (mut blind, mut seeing) = (Vec::new(), Vec::new());
     for places in processes.values() {
         let is_rewind = |of: &LogOperation| matches!(of.action, Action::Assign { start: Start::Rewind, .. });
         let operations = places.iter().map(|&place| &history.operations[place as usize]);
         let mut operations = operations.skip_while(|of| !is_rewind(of));
-        let Some(&LogOperation { process, node, interval, .. }) = operations.next() else { continue };
+        let Some(&LogOperation { process, node, interval, action: Action::Assign { ref keys, .. }, .. }) =
+            operations.next()
+        else {
+            continue;
+        };
         let polls = operations.filter(|of| matches!(of.action, Action::Poll { .. }));
         let polls: Vec<Completion> = polls.map(|of| of.completion).collect();
         if polls.contains(&Completion::Ok) {
-            seeing.push((node, interval.invoked));
+            seeing.push((node, interval.invoked, keys.iter().copied().collect::<HashSet<_>>()));
         } else if !polls.is_empty() {
-            blind.push((process, node, interval.invoked));
+            blind.push((process, node, interval.invoked, keys));
         }
     }
-    blind.retain(|(_, node, since)| {
-        node.is_none() || !seeing.iter().any(|(other, later)| other == node && later > since)
+    blind.retain(|(_, node, since, keys)| {
+        node.is_none()
+            || !seeing.iter().any(|(other, later, polled)| {
+                other == node && later > since && keys.iter().all(|key| polled.contains(key))
+            })
     });
     blind.into_iter().map(|(process, ..)| process).collect()
 }

@@ -1,6 +1,6 @@
 //! The messages that a process polled and sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::history::{Key, Spot, Start};
 
@@ -19,11 +19,13 @@ impl Process {
         if start == Start::Rewind {
             *self = Self::default();
         }
-        self.read.retain(|key, _| keys.contains(key));
-        self.sent.retain(|key, _| keys.contains(key));
-        self.position.retain(|key, _| keys.contains(key));
+        let assigned: HashSet<Key> = keys.iter().copied().collect();
+        self.read.retain(|key, _| assigned.contains(key));
+        self.sent.retain(|key, _| assigned.contains(key));
+        self.position.retain(|key, _| assigned.contains(key));
+        let committed = if start == Start::Committed { committed } else { &[] };
         for key in keys {
-            let committed = committed.iter().rfind(|(of, _)| of == key && start == Start::Committed);
+            let committed = committed.iter().rfind(|(of, _)| of == key);
             self.position.entry(*key).or_insert(committed.map_or(-1, |(_, offset)| *offset));
         }
     }

@@ -149,7 +149,7 @@ impl Logs<'_> {
             }
             Kind::InconsistentOffsets => {
                 let mut sends = [send(case.other.message?)?, send(message)?];
-                sends.sort_by_key(|&place| self.history.operations[place].interval.completed);
+                sends.sort_by_cached_key(|&place| self.history.operations[place].interval.completed);
                 Some(Cause::SameOffset { first: sends[0], again: sends[1] })
             }
             _ => None,

@@ -181,6 +181,18 @@ fn unseen_messages_are_uncertain_if_all_final_polls_of_a_process_failed() {
 }
 
 #[test]
+fn a_later_process_replaces_failed_final_polls_only_if_it_has_their_keys() {
+    for (key, verdict) in [("x", Verdict::Invalid), ("y", Verdict::Unknown)] {
+        let mut script = Script::default();
+        script.send(0, "x", 1, 0).rewind(1, &["x"]);
+        script.push(1, Completion::Info, Action::Poll { lists: Vec::new(), commit: Commit::None });
+        script.rewind(2, &[key]).poll(2, key, &[]);
+        script.history.operations.iter_mut().for_each(|operation| operation.node = Some(0));
+        assert_eq!(script.verdict(), verdict);
+    }
+}
+
+#[test]
 fn lag_and_unseen_messages_are_measured_over_time() {
     let mut script = Script::default();
     script.send(0, "x", 1, 0).send(0, "x", 2, 1).assign(1, &["x"], &[]).poll(1, "x", &[(0, 1)]);

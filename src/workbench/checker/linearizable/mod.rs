@@ -63,7 +63,7 @@ impl Origin {
         let Some(value) = seen.needs() else { return Self::Written };
         let writes = operations.iter().filter(|of| of.writes() == Some(value) && **of != seen);
         let mut writes: Vec<&RegisterOperation> = writes.copied().collect();
-        writes.sort_by_key(|of| of.interval.invoked);
+        writes.sort_by_cached_key(|of| of.interval.invoked);
         match (writes.first(), writes.iter().find(|of| of.completion != Completion::Fail)) {
             (None, _) => Self::Nobody,
             (Some(first), None) => Self::Failed(**first),

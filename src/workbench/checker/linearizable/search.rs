@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::super::Completion;
 use super::operation::{Action, RegisterOperation};
+use crate::workbench::collect::CollectEach as _;
 
 /// Number of operations in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
@@ -86,9 +87,9 @@ impl<'a> Search<'a> {
     pub(super) fn new(operations: &[&'a RegisterOperation], steps: u64) -> Self {
         let ended = |completion| operations.iter().copied().filter(move |of| of.completion == completion);
         let mut sure: Vec<_> = ended(Completion::Ok).collect();
-        sure.sort_by_key(|operation| operation.completed());
+        sure.sort_by_cached_key(|operation| operation.completed());
         let mut by_request: Vec<_> = (0..sure.len()).collect();
-        by_request.sort_by_key(|&choice| sure[choice].interval.invoked);
+        by_request.sort_by_cached_key(|&choice| sure[choice].interval.invoked);
         let end = sure.len();
         let ring = [&[end], &by_request[..], &[end]].concat();
         let (mut next, mut previous) = (vec![end; end + 1], vec![end; end + 1]);
@@ -97,7 +98,7 @@ impl<'a> Search<'a> {
         }
 
         let (mut needed, unneeded) = needed(&sure, ended(Completion::Info).collect());
-        needed.sort_by_key(|operation| operation.interval.invoked);
+        needed.sort_by_cached_key(|operation| operation.interval.invoked);
         let mut sorts = BTreeMap::<Action, Vec<_>>::new();
         for operation in needed {
             sorts.entry(operation.action).or_default().push(operation);
@@ -289,7 +290,7 @@ fn needed<'a>(
 ) -> (Vec<&'a RegisterOperation>, Vec<&'a RegisterOperation>) {
     let mut unneeded = Vec::new();
     loop {
-        let values: BTreeSet<_> = sure.iter().chain(&open).filter_map(|of| of.needs()).collect();
+        let values: BTreeSet<_> = sure.iter().chain(&open).filter_map(|of| of.needs()).collect_each();
         let before = unneeded.len();
         unneeded.extend(open.extract_if(.., |of| of.writes().is_none_or(|value| !values.contains(&value))));
         if unneeded.len() == before {

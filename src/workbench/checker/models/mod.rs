@@ -387,7 +387,7 @@ impl Refuted {
         let has_others = all().any(|anomaly| anomaly != Anomaly::GarbageRead);
         let telling = |anomaly: &Anomaly| !has_others || *anomaly != Anomaly::GarbageRead;
         let mut weakest: Vec<Model> = all().filter(telling).flat_map(Anomaly::refutes).copied().collect();
-        weakest.sort_unstable_by_key(|model| model.name());
+        weakest.sort_by_cached_key(|model| model.name());
         weakest.dedup();
         let is_minimal =
             |model: &&Model| !weakest.iter().any(|&other| other != **model && model.implies(other));
@@ -395,7 +395,7 @@ impl Refuted {
         let is_refuted = |model: &Model| all().any(|anomaly| model.forbids(anomaly));
         let mut also_not: Vec<Model> =
             Model::all().filter(|model| is_refuted(model) && !not.contains(model)).collect();
-        also_not.sort_unstable_by_key(|model| model.name());
+        also_not.sort_by_cached_key(|model| model.name());
         Self { not, also_not }
     }
 }

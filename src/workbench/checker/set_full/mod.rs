@@ -129,14 +129,14 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
         }
     }
     let mut reads: Vec<_> = reads.iter().collect();
-    reads.sort_by_key(|read| read.interval.invoked);
+    reads.sort_by_cached_key(|read| read.interval.invoked);
     for (number, &read) in (1..).zip(&reads) {
         for &value in read.elements {
             elements.entry(value).or_insert(Element::NEW).shown_in(number, read);
         }
     }
     let mut elements: Vec<_> = elements.into_iter().collect();
-    elements.sort_unstable_by_key(|(value, _)| *value);
+    elements.sort_by_cached_key(|(value, _)| *value);
 
     let read = |number: usize| reads.get(number.wrapping_sub(1));
     let (mut lost, mut stale, mut never_read) = (Vec::new(), Vec::new(), Vec::new());

@@ -9,6 +9,7 @@ use super::super::rpc::{MalformedReply, Reply, RequestBody};
 use super::messages::{COMMIT, LIST, POLL, SEND};
 use super::value::{assign, assigned, highest, keys_of, sent};
 use crate::workbench::checker::kafka::Start;
+use crate::workbench::collect::CollectEach as _;
 
 #[derive(Debug, Default)]
 pub(super) struct Consumer {
@@ -33,7 +34,7 @@ impl Client for Consumer {
             "assign" => {
                 let (keys, start) = assigned(&operation.value);
                 if start == Start::Rewind {
-                    self.offsets = keys.into_iter().map(|key| (key, 0)).collect();
+                    self.offsets = keys.into_iter().map(|key| (key, 0)).collect_each();
                     return Step::ok(operation.value.clone());
                 }
                 request.call(&LIST).field("keys", keys_of(&operation.value));
@@ -63,7 +64,7 @@ impl Client for Consumer {
                 let (keys, _) = assigned(&operation.value);
                 let mut offsets = std::mem::take(&mut self.offsets);
                 let mut next = |key: &str| offsets.remove(key).unwrap_or(0);
-                self.offsets = keys.into_iter().map(|key| (key.clone(), next(&key))).collect();
+                self.offsets = keys.into_iter().map(|key| (key.clone(), next(&key))).collect_each();
                 Step::ok(assign(keys_of(&operation.value).clone(), "zero", Some(reply.data("offsets"))))
             }
             // The response to the commit.

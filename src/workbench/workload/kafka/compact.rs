@@ -27,7 +27,7 @@ pub(super) fn compact(history: &[Invocation]) -> History {
             action,
         });
     }
-    compact
+    compact.finish()
 }
 
 fn message(history: &mut History, key: Key, value: &Data) -> Message {
@@ -45,7 +45,7 @@ fn send_action(history: &mut History, value: &Data, is_acknowledged: bool) -> Op
 }
 
 fn poll_action(history: &mut History, value: &Data) -> Action {
-    let mut lists = Vec::new();
+    let mut lists = Vec::with_capacity(polled(value).count());
     for (key, list) in polled(value) {
         let key = history.key(&key_text(key));
         let mut pairs = Vec::with_capacity(list.item_count().unwrap_or_default());

@@ -1,6 +1,6 @@
 //! The generator of `kafka`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::super::data::Data;
 use super::super::super::history::{Invocation, Operation, Outcome};
@@ -22,12 +22,19 @@ const CRASH_EACH: Duration = Duration::from_secs(30);
 /// Maximum pause between two final polls of a client.
 const FINAL_PAUSE: Duration = Duration::from_millis(400);
 
+/// Maximum of keys times clients at which each client polls all keys in the final phase. In a larger test, the clients of a
+/// node divide the keys among themselves.
+const FINAL_KEYS_MAX: usize = 100_000;
+
 #[derive(Debug)]
 pub(super) struct Logs {
     keys: KeyPool,
     /// The operation that follows the last `assign`.
     pending: Option<Operation>,
     known: BTreeMap<Box<str>, Ends>,
+    /// The keys with an acknowledged message that no poll has returned.
+    behind: BTreeSet<Box<str>>,
+    nodes: usize,
     crash_each: Duration,
     crash_at: Option<Instant>,
     workers: Vec<Worker>,
@@ -57,7 +64,7 @@ enum LastSteps {
     #[default]
     Before,
     Crashed,
-    /// The worker has assigned all keys and polls after a pause.
+    /// The worker has assigned its keys and polls after a pause.
     Waiting,
     Polling,
 }
@@ -69,6 +76,8 @@ impl Logs {
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), Some(settings.max_writes_per_key)),
             pending: None,
             known: BTreeMap::new(),
+            behind: BTreeSet::new(),
+            nodes: settings.nodes.max(1),
             crash_each: Duration::from_micros(CRASH_EACH.as_micros() / workers as u64),
             crash_at: None,
             workers: vec![Worker::default(); workers],
@@ -89,8 +98,7 @@ impl Logs {
     fn assign(&self, key: i64, cx: &mut GeneratorContext<'_>) -> Operation {
         let mut keys: Vec<Box<str>> = vec![key.to_string().into()];
         if cx.rng.u32(0..3) == 0 {
-            let behind = self.known.iter().filter(|(_, ends)| ends.sent > ends.polled).map(|(key, _)| key);
-            let others: Vec<_> = behind.filter(|other| **other != keys[0]).cloned().collect();
+            let others: Vec<_> = self.behind.iter().filter(|other| **other != keys[0]).cloned().collect();
             keys.extend(others);
         }
         Operation::new("assign", Data::list(keys.into_iter().map(Data::Text)))
@@ -106,10 +114,33 @@ impl Logs {
         (key, message.map_or_else(poll, send))
     }
 
-    /// Whether a worker's final polls returned all known messages.
+    /// The keys that a worker polls in the final phase. Each key is polled at each node that has a client.
+    fn final_keys(&self, worker: usize) -> impl Iterator<Item = (&str, &Ends)> {
+        let is_large = self.known.len() * self.workers.len() > FINAL_KEYS_MAX;
+        // Workers are assigned to nodes in turn.
+        let parts =
+            if is_large { (self.workers.len() - worker % self.nodes).div_ceil(self.nodes) } else { 1 };
+        let part = worker / self.nodes % parts;
+        // The part of a key must not change if a final poll shows a new key.
+        let is_own = move |key: &str| key.parse().unwrap_or(0) % parts == part;
+        self.known.iter().map(|(key, ends)| (&**key, ends)).filter(move |(key, _)| is_own(key))
+    }
+
+    /// Whether a worker's final polls returned all known messages of its keys.
     fn has_all(&self, worker: usize) -> bool {
         let reached = &self.workers[worker].reached;
-        self.known.iter().all(|(key, ends)| reached.get(key).copied() >= ends.sent.max(ends.polled))
+        self.final_keys(worker).all(|(key, ends)| reached.get(key).copied() >= ends.sent.max(ends.polled))
+    }
+
+    /// Raises the ends of a key.
+    fn note(&mut self, key: Box<str>, sent: Option<i64>, polled: Option<i64>) {
+        let ends = self.known.entry(key.clone()).or_default();
+        *ends = Ends { sent: ends.sent.max(sent), polled: ends.polled.max(polled) };
+        if ends.sent > ends.polled {
+            self.behind.insert(key);
+        } else {
+            self.behind.remove(&key);
+        }
     }
 }
 
@@ -152,25 +183,23 @@ impl Generator for Logs {
         match invocation.operation.f {
             "send" => {
                 let Some((key, offset, _)) = sent(answer, true) else { return };
-                let ends = self.known.entry(key).or_default();
-                ends.sent = ends.sent.max(offset);
+                self.note(key, offset, None);
             }
             "poll" => {
-                let of = &mut self.workers[worker];
-                of.goes_on = false;
+                self.workers[worker].goes_on = false;
                 for (key, offset) in highest(answer) {
+                    let of = &mut self.workers[worker];
                     let reached = of.reached.entry(key.clone()).or_insert(i64::MIN);
                     of.goes_on |= offset > *reached;
                     *reached = offset.max(*reached);
-                    let ends = self.known.entry(key).or_default();
-                    ends.polled = ends.polled.max(Some(offset));
+                    self.note(key, None, Some(offset));
                 }
             }
             _ => {}
         }
     }
 
-    /// The worker crashes, assigns all keys from the beginning, and polls until it has all messages. After a timeout it
+    /// The worker crashes, assigns its keys from the beginning, and polls until it has all messages. After a timeout it
     /// starts again, unlike a client of Maelstrom.
     fn final_step(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
         let of = &mut self.workers[worker];
@@ -183,7 +212,7 @@ impl Generator for Logs {
                 of.last = LastSteps::Polling;
                 of.assigned = Some(cx.process);
                 of.reached.clear();
-                let keys = Data::list(self.known.keys().cloned().map(Data::Text));
+                let keys = Data::list(self.final_keys(worker).map(|(key, _)| key.into()));
                 FinalStep::Do(Operation::new("assign", assign(keys, "beginning", None)))
             }
             LastSteps::Polling => {
@@ -213,6 +242,22 @@ mod tests {
     use std::collections::HashSet;
 
     use super::*;
+
+    #[test]
+    fn in_a_large_test_each_key_is_polled_once_at_each_node() {
+        let (nodes, workers) = (3, 10);
+        let mut logs = Logs::new(&Settings { nodes, workers, ..Settings::default() });
+        let keys = FINAL_KEYS_MAX / workers;
+        (0..keys).for_each(|key| logs.note(key.to_string().into(), Some(0), None));
+        assert!((0..workers).all(|worker| logs.final_keys(worker).count() == keys));
+        logs.note("not a number".into(), Some(0), None);
+        for node in 0..nodes {
+            let polled = (node..workers).step_by(nodes).flat_map(|worker| logs.final_keys(worker));
+            let mut polled: Vec<_> = polled.map(|(key, _)| key).collect();
+            polled.sort_unstable();
+            assert!(polled.into_iter().eq(logs.known.keys().map(|key| &**key)), "n{node}");
+        }
+    }
 
     #[test]
     fn a_process_first_assigns_keys_and_then_sends_and_polls_as_often() {

@@ -7,6 +7,7 @@ use std::ops::Range;
 use super::super::contract::Picture;
 use crate::time::Instant;
 use crate::workbench::checker::kafka::{Action, History, KafkaResults, Key, Lag, Message};
+use crate::workbench::collect::CollectEach as _;
 use crate::workbench::drawing::{
     COLOURS, Chart, FAINT, INK, SERIES_MAX, Scale, file_name, float, micros, open, rectangle, short, text,
 };
@@ -46,8 +47,8 @@ pub(super) fn draw(history: &History, report: &KafkaResults) -> Vec<Picture> {
         let caption = format!("Age of the oldest message that a client had not polled yet, by {by}");
         Some(Picture { file: format!("lag-by-{by}.svg"), caption, svg: svg? })
     };
-    let by_process = lags(&report.lags_by_process, |lag| format!("process {}", lag.process));
-    let by_key = lags(&report.lags_by_key, |lag| format!("key {}", report.key_name(lag.key)));
+    let by_process = lags(&report.lags_by_process, &|lag| format!("process {}", lag.process));
+    let by_key = lags(&report.lags_by_key, &|lag| format!("key {}", report.key_name(lag.key)));
     let charts = [unseen(report), of_lags("client", by_process), of_lags("key", by_key)];
     grids.chain(charts.into_iter().flatten()).collect()
 }
@@ -101,7 +102,7 @@ impl<'a> Grid<'a> {
             let label = format!("{}  process {}{node}: {what}", Seconds(at), operation.process);
             rows.push((at, Row { label, is_write, cells }));
         }
-        rows.sort_by_key(|(at, _)| *at);
+        rows.sort_by_cached_key(|(at, _)| *at);
         let mut rows: Vec<Row> = rows.into_iter().map(|(_, row)| row).collect();
         let left_out = rows.len().saturating_sub(ROWS_MAX);
         if left_out > 0 {
@@ -193,7 +194,7 @@ fn unseen(report: &KafkaResults) -> Option<Picture> {
     }
     let peak = |row: &[Option<usize>]| row.iter().flatten().copied().max();
     let mut keys: Vec<Key> = counts.keys().copied().collect();
-    keys.sort_by_key(|key| (Reverse(peak(&counts[key])), *key));
+    keys.sort_by_cached_key(|key| Reverse(peak(&counts[key])));
     let mut series: Vec<(String, Vec<f64>)> = Vec::new();
     for (place, key) in keys.iter().enumerate() {
         let mut last = 0;
@@ -228,7 +229,7 @@ fn unseen(report: &KafkaResults) -> Option<Picture> {
 }
 
 /// A chart of lags. Each of the largest lags has its own colour.
-fn lags(lags: &[Lag], name: impl Fn(&Lag) -> String) -> Option<String> {
+fn lags(lags: &[Lag], name: &dyn Fn(&Lag) -> String) -> Option<String> {
     let end = lags.iter().map(|lag| lag.at).max()?;
     let mut worst: BTreeMap<String, u64> = BTreeMap::new();
     for lag in lags {
@@ -237,7 +238,7 @@ fn lags(lags: &[Lag], name: impl Fn(&Lag) -> String) -> Option<String> {
     }
     let most = worst.values().copied().max()?.max(1);
     let mut names: Vec<String> = worst.keys().cloned().collect();
-    names.sort_by_key(|name| Reverse(worst[name]));
+    names.sort_by_cached_key(|name| Reverse(worst[name]));
     if names.len() > SERIES_MAX {
         names.truncate(SERIES_MAX);
         names.push("others".to_owned());
@@ -245,12 +246,12 @@ fn lags(lags: &[Lag], name: impl Fn(&Lag) -> String) -> Option<String> {
     let names: Vec<_> = names.into_iter().zip(COLOURS).collect();
     let seconds = |lag: u64| micros(Instant::from_micros(lag)) / 1e6;
     let mut chart = Chart::new("behind", " s", Scale::up_to(seconds(most)), end, &names);
-    let colours: BTreeMap<&str, &str> = names.iter().map(|(name, colour)| (&**name, *colour)).collect();
+    let colours: BTreeMap<&str, &str> = names.iter().map(|(name, colour)| (&**name, *colour)).collect_each();
     let dot = |lag: &Lag| {
         let colour = colours.get(&*name(lag)).copied().unwrap_or(COLOURS[SERIES_MAX]);
         (colour, chart.cell(lag.at, seconds(lag.lag.as_micros())))
     };
-    let dots: BTreeSet<_> = lags.iter().map(dot).collect();
+    let dots: BTreeSet<_> = lags.iter().map(dot).collect_each();
     for (colour, cell) in dots {
         chart.dot(cell, colour);
     }
