@@ -212,12 +212,19 @@ fn run_program(
     // The bar is drawn only if stderr is a terminal.
     let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is well formed");
     let progress = ProgressBar::new(world.settings().time_limit.as_micros() / 1000).with_style(style);
+    let mut is_recovering = false;
     let each_turn = |world: &World, now: Instant| {
         let elapsed = (now - world.started()).as_micros() / 1000;
         // Update the bar at most every 100 ms, because each update costs time.
-        if elapsed >= progress.position() + 100 {
+        if elapsed >= progress.position() + 100 || is_recovering != world.is_recovering() {
+            is_recovering = world.is_recovering();
+            let phase = if is_recovering { ", waiting for recovery" } else { "" };
             progress.set_position(elapsed);
-            progress.set_message(format!("{} s, {} operations", elapsed / 1000, world.history().len()));
+            progress.set_message(format!(
+                "{} s, {} operations{phase}",
+                elapsed / 1000,
+                world.history().len()
+            ));
         }
     };
     let ending = if args.sim {

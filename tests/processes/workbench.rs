@@ -513,3 +513,18 @@ fn log_options_write_messages_and_stderr_of_nodes() {
         assert!(stderr.contains(words), "expected {words:?} in:\n{stderr}");
     }
 }
+
+#[test]
+fn the_progress_line_names_the_wait_for_recovery() {
+    let (mut controller, terminal) = crate::reactor::open_terminal();
+    let mut command = messenger(&["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]);
+    command.arg("--store").arg(folder("progress")).env("TERM", "xterm").env_remove("NO_COLOR");
+    let mut child = command.stdout(std::process::Stdio::null()).stderr(terminal).spawn().unwrap();
+    drop(command);
+    let mut screen = Vec::new();
+    // On Linux, the read fails when the terminal is closed.
+    let _ = std::io::Read::read_to_end(&mut controller, &mut screen);
+    child.wait().unwrap();
+    let screen = String::from_utf8_lossy(&screen);
+    assert!(screen.contains("operations, waiting for recovery"), "{screen}");
+}
