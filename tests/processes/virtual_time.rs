@@ -141,6 +141,19 @@ assert 3 <= time.monotonic() - start < 3.01, time.monotonic() - start";
 }
 
 #[test]
+fn a_child_can_exit_while_its_threads_wait_for_their_turn() {
+    let begin = "
+import _thread
+if os.fork() == 0:
+    for _ in range(20):
+        _thread.start_new_thread(int, ())
+    os._exit(0)
+os.wait()";
+    let (status, stdout) = test_echo(&folder("virtual-exit"), begin);
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
 fn epoll_reports_timeouts_edges_and_signals() {
     let begin = "
 import threading

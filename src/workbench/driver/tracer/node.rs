@@ -212,17 +212,17 @@ impl Node {
             if self.is_paused || self.unsupported.is_some() || self.turns >= TURNS_MAX {
                 return Ok(None);
             }
-            let next = self.ready.pop_front().and_then(|tid| self.find(tid));
             let is_stale =
                 |thread: &Thread| matches!(thread.state, State::Held(Wait::Change { is_stale: true }));
-            if let Some(at) = next {
+            if let Some(tid) = self.ready.pop_front() {
+                // A thread can end with its process while it waits for its turn.
+                let Some(at) = self.find(tid) else { continue };
                 let thread = &mut self.threads[at];
                 let State::Ready(registers) = thread.state else { continue };
                 thread.state = State::Running;
                 self.turns += 1;
                 let follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
                 self.turn = Turn { follows_poll, has_woken: false };
-                let tid = thread.tid;
                 self.show_time(at);
                 let resumed = registers.map_or(Ok(()), |registers| registers.write(tid));
                 unless_gone(resumed.and_then(|()| Ok(ptrace::cont(tid, None)?)))?;
