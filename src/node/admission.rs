@@ -48,7 +48,7 @@ impl Core {
 
     /// Passes the output for a received message through the boundary.
     #[cold]
-    pub(super) fn close(
+    pub(super) fn pass_responses(
         &mut self,
         admitted: Admitted,
         envelope: &Envelope<'_>,

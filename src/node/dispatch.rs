@@ -17,6 +17,8 @@ use crate::wire::out::HIGH_WATER;
 use crate::wire::reader::Read;
 
 /// Handles a line of input, and returns whether the output has room for more.
+///
+/// With a trait object, the reader is compiled once for all handlers.
 pub(super) type TakeLine<'a> = &'a mut dyn FnMut(Read<'_>) -> bool;
 
 /// Returns the [`TakeLine`] of a handler.
@@ -32,7 +34,7 @@ pub(super) fn take_line<H: Handler>(
                 let is_deferred = !matches!(admitted, Some(Admitted::Duplicate(_)))
                     && handle_message(handler, envelope, cx);
                 if let Some(admitted) = admitted {
-                    cx.core.close(admitted, envelope, is_deferred, cx.out);
+                    cx.core.pass_responses(admitted, envelope, is_deferred, cx.out);
                 }
             }
             Read::NotMessage(unchecked, error) => cx.core.refuse_malformed(unchecked, &error, cx.out),

@@ -195,7 +195,8 @@ impl Templates {
         let mut next = segments[0].next;
         loop {
             let segment = &segments[usize::from(next) % SEGMENTS_MAX];
-            if !scan::equal_32(block(bytes, at as usize)?, &segment.text) & segment.mask == 0 {
+            let differing = !scan::equal_32(block(bytes, at as usize)?, &segment.text);
+            if differing & segment.mask == 0 {
                 let start = at as usize + usize::from(segment.length);
                 let end = match segment.expect {
                     Expect::String => string(bytes, start, &mut escapes),

@@ -1,4 +1,4 @@
-//! Collects into ordered maps and sets with less code.
+//! Collects into ordered maps and sets with less machine code, for a shorter build.
 
 /// See [`collect_each`](Self::collect_each).
 pub(crate) trait CollectEach: Iterator + Sized {

@@ -123,6 +123,12 @@ fn test_echo(folder: &Path, begin: &str) -> (Option<i32>, String) {
     outcome(&test(folder, &[&args[..], &[path.to_str().unwrap()]].concat()))
 }
 
+#[track_caller]
+fn assert_valid_echo(name: &str, begin: &str) {
+    let (status, stdout) = test_echo(&folder(name), begin);
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
 #[test]
 fn children_signals_and_timers_run_in_virtual_time() {
     let begin = "
@@ -136,8 +142,7 @@ try:
 except subprocess.TimeoutExpired:
     pass
 assert 3 <= time.monotonic() - start < 3.01, time.monotonic() - start";
-    let (status, stdout) = test_echo(&folder("virtual-children"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-children", begin);
 }
 
 #[test]
@@ -149,8 +154,7 @@ if os.fork() == 0:
         _thread.start_new_thread(int, ())
     os._exit(0)
 os.wait()";
-    let (status, stdout) = test_echo(&folder("virtual-exit"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-exit", begin);
 }
 
 #[test]
@@ -169,8 +173,7 @@ epoll.register(ctypes.CDLL(None).signalfd(-1, (ctypes.c_long * 16)(1 << signal.S
 signal.alarm(1)
 assert epoll.poll(5)
 assert 4.5 <= time.monotonic() - start < 4.51, time.monotonic() - start";
-    let (status, stdout) = test_echo(&folder("virtual-epoll"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-epoll", begin);
 }
 
 #[test]
@@ -178,8 +181,7 @@ fn a_timerfd_does_not_disturb_a_read_of_stdin() {
     let begin = "
 libc = ctypes.CDLL(None)
 libc.timerfd_settime(libc.timerfd_create(1, 0), 0, (ctypes.c_long * 4)(0, 10**7, 0, 10**7), None)";
-    let (status, stdout) = test_echo(&folder("virtual-timerfd"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-timerfd", begin);
 }
 
 #[test]
@@ -191,8 +193,7 @@ while time.monotonic() < end:
     os.write(write, b'x')
     select.select([read], [], [])
     os.read(read, 1)";
-    let (status, stdout) = test_echo(&folder("virtual-wake"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-wake", begin);
 }
 
 #[test]
@@ -202,8 +203,7 @@ import threading
 def spin():
     while True: pass
 threading.Thread(target=spin, daemon=True).start()";
-    let (status, stdout) = test_echo(&folder("virtual-busy"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-busy", begin);
 }
 
 #[test]
@@ -228,8 +228,7 @@ for number in range(3000):
     last = now
     if number % 7 == 0:
         time.process_time()";
-    let (status, stdout) = test_echo(&folder("virtual-clocks"), begin);
-    assert_eq!(status, Some(0), "{stdout}");
+    assert_valid_echo("virtual-clocks", begin);
 }
 
 #[test]

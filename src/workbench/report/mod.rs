@@ -51,14 +51,14 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     let is_whole = world.history().len() <= HISTORY_WRITTEN;
     let history = write_whole(&folder.join("history.jsonl"), |file| {
         let mut file = Lines { file, left: HISTORY_BYTES };
-        let end = write_jsonl(&written, &mut file);
+        let result = write_jsonl(&written, &mut file);
         let cut = format!(r#"{{"type":"info","process":"nemesis","f":"{CUT}","value":null}}"#);
-        file.end(end, is_whole, &cut)
+        file.end(result, is_whole, &cut)
     });
     let edn = write_whole(&folder.join("history.edn"), |file| {
         let mut file = Lines { file, left: HISTORY_BYTES };
-        let end = write_edn(&written, world.workload(), &mut file);
-        file.end(end, is_whole, &format!("{{:type :info, :process :nemesis, :f :{CUT}, :value nil}}"))
+        let result = write_edn(&written, world.workload(), &mut file);
+        file.end(result, is_whole, &format!("{{:type :info, :process :nemesis, :f :{CUT}, :value nil}}"))
     });
     let journal = write_whole(&folder.join("journal.jsonl"), |file| {
         let mut line = Vec::new();
@@ -104,10 +104,10 @@ struct Lines<'a, W> {
 }
 
 impl<W: Write> Lines<'_, W> {
-    /// Writes `cut` as the last line if operations are missing. `end` is the result of the last write.
-    fn end(self, end: io::Result<()>, is_whole: bool, cut: &str) -> io::Result<()> {
+    /// Writes `cut` as the last line if operations are missing. Returns the error in `result`, unless the limit caused it.
+    fn end(self, result: io::Result<()>, is_whole: bool, cut: &str) -> io::Result<()> {
         if self.left > 0 {
-            end?;
+            result?;
         }
         if is_whole && self.left > 0 { Ok(()) } else { writeln!(self.file, "{cut}") }
     }
