@@ -108,21 +108,26 @@ impl Layout {
     }
 }
 
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "see `Place`")]
 impl Offset {
     #[inline(always)]
-    fn resolve(self, boundaries: &Boundaries) -> usize {
+    fn resolve(&self, boundaries: &Boundaries) -> usize {
         boundaries[usize::from(self.boundary) % BOUNDARIES] as usize + usize::from(self.bytes)
     }
 }
 
+#[allow(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "the bytes of a copy have to be shifted out of a register"
+)]
 impl Place {
     #[inline(always)]
-    pub(crate) fn range(self, boundaries: &Boundaries) -> Range<usize> {
+    pub(crate) fn range(&self, boundaries: &Boundaries) -> Range<usize> {
         self.start.resolve(boundaries)..self.end.resolve(boundaries)
     }
 
     #[inline(always)]
-    pub(crate) fn span(self, boundaries: &Boundaries, escapes: bool) -> Span {
+    pub(crate) fn span(&self, boundaries: &Boundaries, escapes: bool) -> Span {
         let Range { start, end } = self.range(boundaries);
         if self.is_plain && !escapes { Span::plain(start, end) } else { Span::new(start, end) }
     }

@@ -8,6 +8,7 @@ pub mod error;
 pub(crate) mod index;
 pub(crate) mod lanes;
 pub(crate) mod members;
+pub(crate) mod naturals;
 pub(crate) mod parser;
 pub mod read;
 pub(crate) mod scan;

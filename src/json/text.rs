@@ -109,8 +109,10 @@ pub(crate) fn excerpt(text: &str) -> Cow<'_, str> {
 
 /// The first `count` characters of a text, and an ellipsis if there are more.
 pub(crate) fn beginning(text: &str, count: usize) -> Cow<'_, str> {
-    match text.char_indices().nth(count) {
-        Some((end, _)) => Cow::Owned(format!("{}…", &text[..end])),
+    // `Chars::nth` counts many characters at once.
+    let mut rest = text.chars();
+    match rest.nth(count) {
+        Some(next) => Cow::Owned([&text[..text.len() - rest.as_str().len() - next.len_utf8()], "…"].concat()),
         None => Cow::Borrowed(text),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::naturals::naturals_len;
 use super::scan::find_special;
 
 /// A position in a text that is one value, whose grammar is checked.
@@ -62,13 +63,18 @@ impl<'a> Walk<'a> {
 /// The place of the next key or value inside brackets, from `at` on. Returns `None` at the closing bracket.
 #[inline(always)]
 pub(crate) fn next_inside(text: &[u8], mut at: usize) -> Option<Range<usize>> {
-    loop {
-        match text.get(at)? {
-            b'"' => return Some(at..at + string_len(&text[at..])),
-            b',' | b':' | ..=b' ' => at += 1,
-            b']' | b'}' => return None,
-            _ => return Some(at..at + value_len(&text[at..])),
+    // Usually a key or string follows one separator.
+    if let Some([b',' | b':', b'"']) = text.get(at..at + 2) {
+        at += 1;
+    } else {
+        while matches!(text.get(at)?, b',' | b':' | ..=b' ') {
+            at += 1;
         }
+    }
+    match &text[at..] {
+        rest @ [b'"', ..] => Some(at..at + string_len(rest)),
+        [b']' | b'}', ..] => None,
+        rest => Some(at..at + value_len(rest)),
     }
 }
 
@@ -103,6 +109,11 @@ fn string_len(text: &[u8]) -> usize {
 
 #[inline(never)]
 fn nested_len(text: &[u8]) -> usize {
+    if let [b'[', b'0'..=b'9', ..] = text
+        && let Some(length) = naturals_len(text)
+    {
+        return length;
+    }
     let (mut at, mut depth) = (0, 0_usize);
     while let Some(byte) = text.get(at) {
         match byte {

@@ -65,6 +65,7 @@ impl<'a> Body<'a> {
     }
 
     /// The whole body, an object.
+    #[inline]
     pub fn value(&self) -> Value<'a> {
         Value::at(self.text, self.members.body(self.text))
     }

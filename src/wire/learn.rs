@@ -13,6 +13,7 @@ use super::template::{
 };
 use crate::json::cursor::Cursor;
 use crate::json::members::{BOUNDARIES, Field, Layout, Offset, Place, SLOTS_MAX};
+use crate::json::naturals::naturals_len;
 use crate::json::parser::{Parser, cursor_of};
 
 impl Templates {
@@ -110,7 +111,8 @@ impl Templates {
             if segment.text() == text && segment.expect.is_like(expect) {
                 return Some(place);
             }
-            if segment.expect.rank() < expect.rank() {
+            // Frequent templates are usually learned first, so older segments stay in front.
+            if segment.expect.rank() <= expect.rank() {
                 earlier = place;
             }
             place = segment.alternative;
@@ -172,6 +174,7 @@ impl TemplateDraft<'_> {
         let expect = match byte {
             b'"' => Expect::String,
             b'0'..=b'9' if digits(self.bytes, span.start) == Some(span.end) => Expect::Digits,
+            b'[' if naturals_len(&self.bytes[span.clone()]).is_some() => Expect::Naturals,
             // The number of values in an array or object can differ between messages.
             b'{' | b'[' => return None,
             _ => Expect::Scalar,
@@ -189,7 +192,8 @@ impl TemplateDraft<'_> {
                 self.boundaries.push(slot.end);
             }
         }
-        let place = Place { start, end: self.offset(span.end)?, is_plain: expect != Expect::Scalar };
+        let is_plain = matches!(expect, Expect::String | Expect::Digits);
+        let place = Place { start, end: self.offset(span.end)?, is_plain };
         let start = Offset { bytes: start.bytes.checked_add(quote)?, ..start };
         let inside = Some(Place { start, end: self.offset(slot.end)?, is_plain: false });
         match (name, expect) {

@@ -109,6 +109,8 @@ impl LineBuffer {
         if self.end - self.start > self.limit || self.skipped.is_some() {
             *self.skipped.get_or_insert(0) += (self.end - self.start) as u64;
             self.clear();
+        } else if self.start == self.end {
+            self.clear();
         } else if self.start > 0 {
             self.bytes.copy_within(self.start..self.end, 0);
             self.end -= self.start;
@@ -238,8 +240,11 @@ impl<'a> Iterator for Lines<'a> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<NextLine<'a>> {
+        if self.is_empty() {
+            return None;
+        }
         let start = *self.start;
-        let (length, escapes) = find_line(&self.bytes[start..self.whole])?;
+        let (length, escapes) = find_line(&self.bytes[start..])?;
         *self.start = start + length + 1;
         if self.skipped.is_some() || length > self.limit {
             return Some(NextLine::TooLong(self.skipped.take().unwrap_or(0) + length as u64));

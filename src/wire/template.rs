@@ -7,6 +7,7 @@
 //! each slot. All other lines are parsed as JSON.
 
 use std::borrow::Cow;
+use std::num::NonZeroUsize;
 use std::ops::Range;
 
 use simdutf8::basic::from_utf8;
@@ -16,6 +17,7 @@ use super::lines::{Line, Lines, MARGIN};
 use crate::json::cursor::{escape_len, is_scalar};
 use crate::json::lanes::{WIDTH, others_than_digits, specials};
 use crate::json::members::{BOUNDARIES, Boundaries, Layout, Members, Place};
+use crate::json::naturals::naturals_len;
 use crate::json::scan::{self, find_special, find_special_far};
 use crate::json::text::{Span, Text, has_spans};
 use crate::json::unescape::string_at;
@@ -58,14 +60,15 @@ pub struct Templates {
     pub(super) credit: u32,
     /// The boundaries of the last line.
     boundaries: Boundaries,
+    /// Whether the last line has a backslash.
+    escapes: bool,
 }
 
 /// A line that matches a template.
 #[derive(Clone, Copy)]
 struct Match {
     template: u8,
-    length: usize,
-    escapes: bool,
+    length: NonZeroUsize,
 }
 
 /// A segment of text, and the kind of value after it.
@@ -94,6 +97,8 @@ pub(super) enum Expect {
     Digits,
     /// Any number, `true`, `false` or `null`.
     Scalar,
+    /// An array of such integers as [`Digits`](Self::Digits) allows.
+    Naturals,
     /// The end of the line, which is a message of this template.
     End(u8),
     /// No segment matched the line.
@@ -118,7 +123,7 @@ impl Expect {
     /// scalar, then more text. After more text, no other alternative is tried.
     pub(super) const fn rank(self) -> u8 {
         match self {
-            Self::String | Self::Digits | Self::End(_) | Self::Stop => 0,
+            Self::String | Self::Digits | Self::Naturals | Self::End(_) | Self::Stop => 0,
             Self::Scalar => 1,
             Self::More => 2,
         }
@@ -153,6 +158,7 @@ impl Templates {
             hits: 0,
             credit: CREDIT_MAX,
             boundaries: [0; BOUNDARIES],
+            escapes: false,
         }
     }
 
@@ -165,7 +171,7 @@ impl Templates {
             return None;
         }
         let text = line.text().map(Text::as_str).or_else(|| from_utf8(line.bytes()).ok())?;
-        let found = self.find(bytes, text, Some(text.len()))?;
+        let found = self.find(bytes, Some(NonZeroUsize::new(text.len())?))?;
         self.envelope(text, found)
     }
 
@@ -173,71 +179,76 @@ impl Templates {
     #[inline(always)]
     pub fn read_next<'a, 'l: 'a>(&'a mut self, lines: &mut Lines<'l>) -> Option<Envelope<'a>> {
         let (bytes, text) = lines.ahead()?;
-        let found = self.find(bytes, text, None).filter(|found| lines.allows(found.length))?;
+        let found = self.find(bytes, None).filter(|found| lines.allows(found.length.get()))?;
         let envelope = self.envelope(text, found);
         if envelope.is_some() {
-            lines.advance(found.length);
+            lines.advance(found.length.get());
         }
         envelope
     }
 
-    /// Finds the template of the line at the start of `text`, and stores its boundaries. The line ends at `length` or a
-    /// newline. `bytes` begin with the text and can be longer.
+    /// Finds the template of the line at the start of `bytes`, and stores its boundaries. The line ends at `length` or a
+    /// newline.
     #[inline(always)]
     #[allow(clippy::cast_possible_truncation, reason = "`has_spans` checks the length")]
-    fn find(&mut self, bytes: &[u8], text: &str, length: Option<usize>) -> Option<Match> {
+    fn find(&mut self, bytes: &[u8], length: Option<NonZeroUsize>) -> Option<Match> {
         if !has_spans(bytes) {
             return None;
         }
         let (segments, boundaries) = (&*self.segments, &mut self.boundaries);
         // With an offset of 32 bits, the compiler needs no checks for overflow.
-        let (mut boundary, mut at, mut escapes) = (1, 0_u32, false);
+        let (mut boundary, mut at) = (1, 0_u32);
+        self.escapes = false;
         let mut next = segments[0].next;
         loop {
-            let segment = &segments[usize::from(next) % SEGMENTS_MAX];
-            let differing = !scan::equal_32(block(bytes, at as usize)?, &segment.text);
-            if differing & segment.mask == 0 {
-                let start = at as usize + usize::from(segment.length);
-                let end = match segment.expect {
-                    Expect::String => string(bytes, start, &mut escapes),
-                    Expect::Digits => digits(bytes, start),
-                    Expect::Scalar => scalar(text.as_bytes(), start),
-                    Expect::More => {
-                        (at, next) = (start as u32, segment.next);
-                        continue;
-                    }
-                    Expect::End(template) => {
-                        if length.map_or_else(|| bytes.get(start) == Some(&b'\n'), |length| start == length) {
-                            return Some(Match { template, length: start, escapes });
-                        }
-                        None
-                    }
-                    Expect::Stop => return None,
-                };
-                if let Some(end) = end {
-                    (at, next) = (end as u32, segment.next);
-                    boundaries[boundary % BOUNDARIES] = at;
-                    boundary += 1;
-                    continue;
-                }
+            let ahead = block(bytes, at as usize)?;
+            let mut segment = &segments[usize::from(next) % SEGMENTS_MAX];
+            while !scan::equal_32(ahead, &segment.text) & segment.mask != 0 {
+                segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
             }
-            next = segment.alternative;
+            let start = at as usize + usize::from(segment.length);
+            // Slots are first tested for the two frequent kinds, which takes less time than a jump table.
+            let end = if segment.expect == Expect::String
+                && let Some(end) = string(bytes, start, &mut self.escapes)
+            {
+                end
+            } else if segment.expect == Expect::Digits
+                && let Some(end) = digits(bytes, start)
+            {
+                end
+            } else if segment.expect == Expect::More {
+                (at, next) = (start as u32, segment.next);
+                continue;
+            } else if let Expect::End(template) = segment.expect
+                && length.map_or_else(|| bytes.get(start) == Some(&b'\n'), |length| start == length.get())
+            {
+                return Some(Match { template, length: NonZeroUsize::new(start)? });
+            } else if let Some(length) = other_len(segment.expect, &bytes[start..]) {
+                start + length
+            } else if segment.expect == Expect::Stop {
+                return None;
+            } else {
+                next = segment.alternative;
+                continue;
+            };
+            (at, next) = (end as u32, segment.next);
+            boundaries[boundary % BOUNDARIES] = at;
+            boundary += 1;
         }
     }
 
     /// Returns the message that [`find`](Self::find) has found at the start of `text`.
     #[inline(always)]
     fn envelope<'a>(&'a mut self, text: &'a str, found: Match) -> Option<Envelope<'a>> {
-        let (Self { known, hits, boundaries, .. }, escapes) = (self, found.escapes);
+        let Self { ref known, ref mut hits, ref boundaries, escapes, .. } = *self;
         let template = known.get(usize::from(found.template))?;
-        let text = Text { line: text.get(..found.length)?, escapes };
-        let boundaries = &*boundaries;
-        let integer = |place: Place| part(text.line, place.range(boundaries)).map(Integer::new);
-        let msg_id = match template.msg_id {
+        let text = Text { line: text.get(..found.length.get())?, escapes };
+        let integer = |place: &Place| part(text.line, place.range(boundaries)).map(Integer::new);
+        let msg_id = match &template.msg_id {
             Some(id) => Some(integer(id)?),
             None => None,
         };
-        let in_reply_to = match template.in_reply_to {
+        let in_reply_to = match &template.in_reply_to {
             Some(id) => Some(integer(id)?),
             None => None,
         };
@@ -325,13 +336,17 @@ pub(super) fn digits(bytes: &[u8], start: usize) -> Option<usize> {
     (is_integer && matches!(ahead.get(length), Some(b',' | b'}'))).then_some(start + length)
 }
 
-/// The end of a number, `true`, `false` or `null`.
+/// The length of a value in a slot that is neither for a string nor for digits.
 #[inline(never)]
-fn scalar(text: &[u8], start: usize) -> Option<usize> {
-    let rest = text.get(start..)?;
-    let length = rest.iter().position(|&byte| ends_scalar(byte))?;
-    let is_scalar = !rest.starts_with(b"\"") && is_scalar(&rest[..length], false);
-    is_scalar.then_some(start + length)
+fn other_len(expect: Expect, text: &[u8]) -> Option<usize> {
+    match expect {
+        Expect::Naturals => naturals_len(text),
+        Expect::Scalar => {
+            let length = text.iter().position(|&byte| ends_scalar(byte))?;
+            (!text.starts_with(b"\"") && is_scalar(&text[..length], false)).then_some(length)
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -375,11 +390,12 @@ mod tests {
 
     #[test]
     fn whatever_the_order_of_learning_each_kind_is_read() {
-        let values = ["1", "\"x\"", "null"];
+        let values = ["1", "\"x\"", "null", "[1, 2]"];
         // With some of these keys a segment ends where the value begins.
         for key in (1..40).map(|length| "k".repeat(length)) {
             let line = |value: &str| echo("1", &format!("2,\"{key}\":{value}"));
-            for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            for order in [[0, 1, 2, 3], [3, 0, 2, 1], [1, 3, 0, 2], [1, 2, 3, 0], [2, 0, 1, 3], [3, 2, 1, 0]]
+            {
                 let mut templates = Templates::new();
                 for value in order {
                     learn(&mut templates, Among::new(&line(values[value])).line());

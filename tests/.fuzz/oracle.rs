@@ -80,7 +80,8 @@ fn node() -> (Node<Messenger>, OutBuffer) {
 }
 
 fn unlike_traffic((mut node, mut out): (Node<Messenger>, OutBuffer)) -> (Node<Messenger>, OutBuffer) {
-    let line = "{\"src\":\"c\",\"dest\":\"not n\",\"body\":{\"type\":\"echo\",\"echo\":[]}}\n";
+    // No template has a slot for nested arrays.
+    let line = "{\"src\":\"c\",\"dest\":\"not n\",\"body\":{\"type\":\"echo\",\"echo\":[[]]}}\n";
     let mut lines = LineBuffer::new(1 << 20);
     for _ in 0..32 {
         lines.space()[..line.len()].copy_from_slice(line.as_bytes());

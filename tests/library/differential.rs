@@ -46,7 +46,8 @@ fn number() -> impl Strategy<Value = String> {
 
 fn value() -> impl Strategy<Value = String> {
     let literal = select(vec!["null", "true", "false", "[]", "{}"]).prop_map(str::to_owned);
-    let leaf = prop_oneof![3 => string(), 3 => number(), 2 => literal, 1 => lone_surrogate()];
+    let naturals = "\\[((0|[1-9][0-9]{0,16}), ?){0,20}[0-9]\\]";
+    let leaf = prop_oneof![3 => string(), 3 => number(), 2 => literal, 2 => naturals, 1 => lone_surrogate()];
     leaf.prop_recursive(4, 40, 6, |inner| {
         let element = (space(), inner.clone(), space()).prop_map(|(a, value, b)| a + &value + &b);
         prop_oneof![
@@ -209,6 +210,7 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
         br#" {"src":"c","dest":"n","id":[1,-2.5e3,true, null],"body":{"type":"echo","echo":{"a\n\\":"\u00e9 x"},"msg_id":12}}"#
             .as_slice(),
         br#"{"id":3,"src":"c1","dest":"n","body":{"echo":"seventeen letters, or more","type":"echo","msg_id":10}}"#,
+        br#"{"src":"c1","dest":"n","body":{"type":"echo","echo":[0,10, 200],"msg_id":10}}"#,
     ] {
         let mut stream = [line, b"\n"].concat();
         for at in 0..line.len() {

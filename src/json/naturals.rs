@@ -1,0 +1,86 @@
+//! Checks arrays of natural numbers, many bytes at once. Most long messages have such an array.
+
+use super::lanes::{Bits, WIDTH, equal, others_than_digits};
+
+/// Number of bytes that are checked at once.
+const BLOCK: usize = 4 * WIDTH;
+
+/// Returns the length of the array at the start of `text`, if it has only integers of at most 16 digits without a sign.
+///
+/// A comma can have one space after it, as Python writes it. `None` does not mean that the text is invalid.
+#[inline(never)]
+pub(crate) fn naturals_len(text: &[u8]) -> Option<usize> {
+    let mut rest = match text {
+        [b'[', b']', ..] => return Some(2),
+        [b'[', rest @ ..] => rest,
+        _ => return None,
+    };
+    let mut last = [0; BLOCK];
+    // Each block begins after a comma or the bracket, so blocks are independent.
+    loop {
+        let block = if let Some(block) = rest.first_chunk() {
+            block
+        } else {
+            last[..rest.len()].copy_from_slice(rest);
+            last[rest.len()..].fill(0);
+            &last
+        };
+        let digits = !bits(block, others_than_digits);
+        let commas = places(block, b',');
+        let mut others = !(digits | commas);
+        if others != 0 {
+            others &= !(places(block, b' ') & (commas << 1 | 1));
+        }
+        let end = others & others.wrapping_neg();
+        let without_number = (commas | end) & !(digits << 1);
+        let after_leading_zero = (places(block, b'0') & !(digits << 1)) << 1 & digits;
+        let seventeenth_digit = [1, 2, 4, 8, 1].iter().fold(digits, |run, more| run & run << more);
+        if (without_number | after_leading_zero | seventeenth_digit) & (end | end.wrapping_sub(1)) != 0 {
+            return None;
+        }
+        if end != 0 {
+            let end = end.trailing_zeros() as usize;
+            return (block[end] == b']').then(|| text.len() - rest.len() + end + 1);
+        }
+        rest = &rest[commas.checked_ilog2()? as usize + 1..];
+    }
+}
+
+/// Finds a byte in a block. The first place has the lowest bit.
+#[inline(always)]
+fn places(block: &[u8; BLOCK], byte: u8) -> u64 {
+    bits(block, |bytes| equal(bytes, &[byte; WIDTH]))
+}
+
+#[inline(always)]
+fn bits(block: &[u8; BLOCK], find: impl Fn(&[u8; WIDTH]) -> Bits) -> u64 {
+    block.as_chunks().0.iter().rfold(0, |bits, bytes| bits << WIDTH | u64::from(find(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn by_definition(text: &str) -> Option<usize> {
+        let (items, _) = text.strip_prefix('[')?.split_once(']')?;
+        let is_natural = |item: &str| {
+            let digits = item.strip_prefix(' ').unwrap_or(item);
+            digits.len() <= 16 && digits.parse::<u64>().is_ok_and(|number| number.to_string() == digits)
+        };
+        (items.is_empty() || items.split(',').all(is_natural)).then_some(items.len() + 2)
+    }
+
+    #[test]
+    fn each_item_is_checked_at_each_place_of_a_block() {
+        let items = "|0|10|00|01| 0| 01|  1|1 |1 1|-1|1.0|1e3|[1]|\n1|\0|1234567890123456|12345678901234567";
+        for length in 0..3 * BLOCK {
+            let before = ["", "10,"][length % 2].to_owned() + &"7,".repeat(length / 2);
+            for item in items.split('|') {
+                for after in ["", "]", "}", ",]", "],00,,", &format!("{}]", ", 20".repeat(BLOCK))] {
+                    let text = format!("[{before}{item}{after}");
+                    assert_eq!(naturals_len(text.as_bytes()), by_definition(&text), "{text}");
+                }
+            }
+        }
+    }
+}
