@@ -4,6 +4,7 @@
 //! is earlier. If a read that was invoked after that time does not show the element, the element is stale or lost. It is
 //! *stale* if a later read shows it, and *lost* if no later read shows it.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::mem;
 
@@ -115,9 +116,11 @@ pub struct Denied {
     pub read: Place,
 }
 
-/// Checks the reads of a test against the adds. The time is linear in the number of elements in all reads.
+/// Checks the reads of a test against the adds.
+///
+/// If a read begins with the previous read of its node, only its new elements are looked up.
 pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
-    let mut elements = HashMap::<i64, Element<'_>, RandomState>::default();
+    let mut elements = HashMap::<i64, Element, RandomState>::default();
     for Add { element, interval, completion } in adds {
         let element = elements.entry(*element).or_insert(Element::NEW);
         let refused = (*completion == Completion::Fail).then_some(interval.completed);
@@ -130,11 +133,7 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
     }
     let mut reads: Vec<_> = reads.iter().collect();
     reads.sort_by_cached_key(|read| read.interval.invoked);
-    for (number, &read) in (1..).zip(&reads) {
-        for &value in read.elements {
-            elements.entry(value).or_insert(Element::NEW).shown_in(number, read);
-        }
-    }
+    note_reads(&reads, &mut elements);
     let mut elements: Vec<_> = elements.into_iter().collect();
     elements.sort_by_cached_key(|(value, _)| *value);
 
@@ -143,7 +142,7 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
     let (mut duplicated, mut unexpected, mut denied) = (Vec::new(), Vec::new(), Vec::new());
     let mut stable_latencies = Vec::new();
     for (value, element) in &elements {
-        let (value, first) = (*value, element.first);
+        let (value, first) = (*value, read(element.first.1));
         if let Some(first) = first.filter(|first| first.interval.completed < element.invoked) {
             let invoked = Some(element.invoked).filter(|invoked| *invoked < Instant::END);
             unexpected.push(Unexpected { element: value, read: first.ended(), invoked });
@@ -174,12 +173,13 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
             (None, _) if first.is_some() => stable_latencies.push(Duration::ZERO),
             (None, _) => never_read.push(value),
         }
-        if let Some((copies, read)) = element.most_copies {
+        let (copies, Reverse(number)) = element.most_copies;
+        if let Some(read) = read(number) {
             duplicated.push(Duplicate { element: value, copies, read: read.ended() });
         }
     }
     let is_wrong = !(lost.is_empty() && unexpected.is_empty() && denied.is_empty());
-    let count = |is: fn(&Element<'_>) -> bool| elements.iter().filter(|(_, element)| is(element)).count();
+    let count = |is: fn(&Element) -> bool| elements.iter().filter(|(_, element)| is(element)).count();
     SetFullResults {
         verdict: Verdict::of(is_wrong, stable_latencies.is_empty()),
         attempts: count(|element| element.invoked < Instant::END),
@@ -195,16 +195,56 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
     }
 }
 
-/// The state of an element. Reads are numbered from 1. The number 0 means that there is no read.
-struct Element<'a> {
+/// Records which reads show each element. `reads` are in the order of their invocations.
+///
+/// A *chain* is a sequence of reads in which each read begins with the previous read. So an element is missing
+/// from a chain up to some read, and is present from then on.
+fn note_reads(reads: &[&Read<'_>], elements: &mut HashMap<i64, Element, RandomState>) {
+    let read = |number: usize| reads[number - 1];
+    let mut numbers: Vec<usize> = (1..=reads.len()).collect();
+    numbers.sort_by_cached_key(|&number| read(number).node);
+    let mut chains: Vec<_> =
+        numbers.chunk_by(|&a, &b| a < b && read(b).elements.starts_with(read(a).elements)).collect();
+    chains.sort_by_cached_key(|chain| chain[chain.len() - 1]);
+    // The last read of the previous chain.
+    let mut before = 0;
+    for chain in chains {
+        let last = chain[chain.len() - 1];
+        // The earliest response from each read on.
+        let mut firsts: Vec<_> =
+            chain.iter().map(|&number| (read(number).interval.completed, number)).collect();
+        for place in (1..chain.len()).rev() {
+            firsts[place - 1] = firsts[place - 1].min(firsts[place]);
+        }
+        let (mut previous, mut known) = (0, 0);
+        for (&number, first) in chain.iter().zip(firsts) {
+            for &value in &read(number).elements[known..] {
+                let element = elements.entry(value).or_insert(Element::NEW);
+                if element.shown == last {
+                    element.copies += 1;
+                    element.most_copies = element.most_copies.max((element.copies, Reverse(number)));
+                    continue;
+                }
+                let in_other_chain = if element.shown < before { before } else { 0 };
+                element.lacking = element.lacking.max(in_other_chain).max(previous);
+                (element.shown, element.copies, element.first) = (last, 1, element.first.min(first));
+            }
+            (previous, known) = (number, read(number).elements.len());
+        }
+        before = last;
+    }
+}
+
+/// The state of an element. Reads are numbered from 1. Any other number means that there is no read.
+struct Element {
     /// The time at which a client first tried to add the element, or [`Instant::END`].
     invoked: Instant,
     /// The time at which an add was first acknowledged, or [`Instant::END`].
     acknowledged: Instant,
     /// When the add failed, if it did.
     refused: Option<Instant>,
-    /// The read with the earliest response that shows the element.
-    first: Option<&'a Read<'a>>,
+    /// The earliest response that shows the element: its time, and the number of its read.
+    first: (Instant, usize),
     /// The number of the last read that shows the element.
     shown: usize,
     /// The number of the last read before `shown` that does not show the element.
@@ -212,38 +252,20 @@ struct Element<'a> {
     /// Number of copies in the last read that shows the element.
     copies: usize,
     /// The maximum number of copies, if it is more than one, and the first read with this number of copies.
-    most_copies: Option<(usize, &'a Read<'a>)>,
+    most_copies: (usize, Reverse<usize>),
 }
 
-impl<'a> Element<'a> {
+impl Element {
     const NEW: Self = Self {
         invoked: Instant::END,
         acknowledged: Instant::END,
         refused: None,
-        first: None,
+        first: (Instant::END, usize::MAX),
         shown: 0,
         lacking: 0,
         copies: 0,
-        most_copies: None,
+        most_copies: (1, Reverse(0)),
     };
-
-    /// Records a read that shows the element. Reads come in the order of their numbers.
-    fn shown_in(&mut self, number: usize, read: &'a Read<'a>) {
-        if self.shown == number {
-            self.copies += 1;
-            if self.most_copies.is_none_or(|(most, _)| self.copies > most) {
-                self.most_copies = Some((self.copies, read));
-            }
-            return;
-        }
-        if self.shown + 1 < number {
-            self.lacking = number - 1;
-        }
-        (self.shown, self.copies) = (number, 1);
-        if self.first.is_none_or(|first| read.interval.completed < first.interval.completed) {
-            self.first = Some(read);
-        }
-    }
 }
 
 impl Read<'_> {

@@ -99,14 +99,20 @@ proptest! {
     #[test]
     fn agrees_with_the_definition(
         adds in prop::collection::vec((0..30u64, 0..10u64, 0..3usize), 0..8),
-        reads in prop::collection::vec((0..40u64, 0..10u64, prop::collection::vec(-1..9i64, 0..8)), 0..8),
+        lists in prop::collection::vec(prop::collection::vec(-1..9i64, 8), 1..5),
+        reads in prop::collection::vec((0..40u64, 0..10u64, 0..5usize, 0..4usize), 0..12),
     ) {
         let completions = [Completion::Ok, Completion::Info, Completion::Fail];
         let add = |(element, (from, took, ended)): (i64, (u64, u64, usize))| {
             Add { completion: completions[ended], ..add(element, from, from + took) }
         };
         let adds: Vec<_> = (0..).zip(adds).map(add).collect();
-        let reads: Vec<_> = reads.iter().map(|(from, took, shown)| read(shown, *from, from + took)).collect();
+        // Reads return beginnings of a few lists, and later reads are usually longer.
+        let read = |(from, took, list, more): (u64, u64, usize, usize)| {
+            let shown = &lists[list % lists.len()][..usize::try_from(from / 8).unwrap() + more];
+            Read { node: list % 3, ..read(shown, from, from + took) }
+        };
+        let reads: Vec<_> = reads.into_iter().map(read).collect();
         let expected = by_definition(&adds, &reads);
 
         let report = check(&adds, &reads);
