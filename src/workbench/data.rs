@@ -33,6 +33,8 @@ pub enum Data {
     Pairs(Vec<i64>),
     /// Any other list. Build it with [`Data::list`].
     List(Vec<Data>),
+    /// A [`List`](Self::List) that never changes. A copy takes no memory for the items.
+    Constant(&'static [Data]),
     /// The keys and values of an object, in the order of its text.
     Map(Vec<(Data, Data)>),
     /// The exact JSON text of any other value: a fraction, an integer of more than 64 bits, or a string with only
@@ -85,6 +87,7 @@ impl Data {
             Self::Beginning(_, count) => Some(*count),
             Self::Pairs(integers) => Some(integers.len() / 2),
             Self::List(items) => Some(items.len()),
+            Self::Constant(items) => Some(items.len()),
             _ => None,
         }
     }
@@ -96,6 +99,7 @@ impl Data {
                 integers.chunks(2).nth(place).map(|pair| Cow::Owned(Self::Ints(pair.to_vec())))
             }
             Self::List(items) => items.get(place).map(Cow::Borrowed),
+            Self::Constant(items) => items.get(place).map(Cow::Borrowed),
             list => list.as_ints()?.get(place).map(|&integer| Cow::Owned(Self::Int(integer))),
         }
     }
@@ -121,6 +125,7 @@ impl Data {
             Self::Ints(integers) | Self::Pairs(integers) => 1 + integers.len(),
             Self::Beginning(_, count) => 1 + count,
             Self::List(items) => 1 + items.iter().map(Self::weight).sum::<usize>(),
+            Self::Constant(items) => 1 + items.iter().map(Self::weight).sum::<usize>(),
             Self::Map(members) => {
                 1 + members.iter().map(|(key, value)| key.weight() + value.weight()).sum::<usize>()
             }
@@ -159,6 +164,10 @@ impl PartialEq for Data {
             (Self::Text(one), Self::Text(other)) | (Self::Raw(one), Self::Raw(other)) => one == other,
             (Self::Pairs(one), Self::Pairs(other)) => one == other,
             (Self::List(one), Self::List(other)) => one == other,
+            (Self::Constant(one), Self::Constant(other)) => one == other,
+            (Self::List(one), Self::Constant(other)) | (Self::Constant(other), Self::List(one)) => {
+                one == other
+            }
             (Self::Map(one), Self::Map(other)) => one == other,
             _ => self.as_ints().is_some_and(|integers| other.as_ints() == Some(integers)),
         }
@@ -198,16 +207,6 @@ impl From<Value<'_>> for Data {
             }
         }
     }
-}
-
-/// Whether an array has only integers of at most 18 digits.
-pub(super) fn has_short_integers(array: &str) -> bool {
-    let Some(items) = array.strip_prefix('[').and_then(|array| array.strip_suffix(']')) else { return false };
-    let is_plain = |byte: &u8| matches!(byte, b'0'..=b'9' | b',' | b'-');
-    let mut start = 0;
-    let mut ends = memchr::memchr_iter(b',', items.as_bytes()).chain([items.len()]);
-    items.bytes().filter(is_plain).count() == items.len()
-        && ends.all(|end| end - mem::replace(&mut start, end + 1) <= 18)
 }
 
 /// Calls `found` for each integer. `depth` is 1 for an array of integers, 2 for an array of pairs, and 0 for the last
@@ -286,6 +285,7 @@ impl WriteJson for Data {
             Self::Beginning(all, count) => all[..*count].write_json(out),
             Self::Pairs(integers) => integers.chunks(2).collect::<Vec<_>>().write_json(out),
             Self::List(items) => items.write_json(out),
+            Self::Constant(items) => items.write_json(out),
             Self::Map(members) => {
                 let start = out.len();
                 for (key, value) in members {
@@ -353,6 +353,9 @@ mod tests {
         for (list, last) in [("[1,\"a\"]", "\"a\""), ("[1,2]", "2"), ("[[1,2],[3,4]]", "[3,4]")] {
             assert_eq!(read(list).items().last().as_deref(), Some(&read(last)));
         }
+        let (constant, list) = (Data::Constant(&[Data::Null]), read("[null]"));
+        assert_eq!([&constant, &list], [&list, &constant]);
+        assert!(constant.items().eq(list.items()) && constant.to_string() == "[null]");
         let mut lists = ["[1]", "[2]", "[1,2]"].map(read);
         Data::share(&mut lists);
         assert_eq!(lists, ["[1]", "[2]", "[1,2]"].map(read));

@@ -395,7 +395,7 @@ fn memory(value: &Data) -> usize {
     const ALLOCATION: usize = 16;
     let item = |value: &Data| mem::size_of::<Data>() + memory(value);
     match value {
-        Data::Null | Data::Bool(_) | Data::Int(_) | Data::Beginning(..) => 0,
+        Data::Null | Data::Bool(_) | Data::Int(_) | Data::Beginning(..) | Data::Constant(_) => 0,
         Data::Text(text) | Data::Raw(text) => ALLOCATION + text.len(),
         Data::Ints(integers) | Data::Pairs(integers) => ALLOCATION + 8 * integers.capacity(),
         Data::List(items) => ALLOCATION + items.iter().map(item).sum::<usize>(),

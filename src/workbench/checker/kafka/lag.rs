@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::history::{Key, LogOperation};
-use super::logs::Logs;
+use super::history::{History, Key, LogOperation};
+use super::logs::{Facts, Logs};
 use super::process::Process;
 use crate::time::{Duration, Instant};
 
@@ -36,14 +36,12 @@ pub(super) struct Lags {
 
 impl Lags {
     pub(super) fn of(logs: &Logs<'_>) -> Self {
-        let mut sightings: Vec<_> = logs.sightings.iter().map(|of| (of.at, of.key, of.offset)).collect();
-        sightings.sort_unstable();
         let mut records: Vec<Vec<(i64, Instant)>> = vec![Vec::new(); logs.history.keys.len()];
-        for (at, key, offset) in sightings {
-            let records = &mut records[key.0 as usize];
-            if records.last().is_none_or(|&(highest, _)| highest < offset) {
-                records.push((offset, at));
-            }
+        for sightings in logs.sightings.chunk_by(|a, b| a.key == b.key) {
+            let mut known: Vec<_> = sightings.iter().map(|of| (of.offset, of.at)).collect();
+            known.sort_by_cached_key(|&(_, at)| at);
+            known.dedup_by(|(offset, _), (highest, _)| offset <= highest);
+            records[sightings[0].key.0 as usize] = known;
         }
         let last =
             logs.history.operations.iter().map(|operation| operation.interval.invoked.as_micros()).max();
@@ -69,10 +67,10 @@ impl Lags {
 }
 
 /// Returns, over time, the number of acknowledged messages of each key that no poll had returned.
-pub(super) fn unseen_over_time(logs: &Logs<'_>) -> Vec<(Instant, Key, usize)> {
-    let completed = |place: u32| logs.history.operations[place as usize].interval.completed;
+pub(super) fn unseen_over_time(history: &History, facts: &[Facts]) -> Vec<(Instant, Key, usize)> {
+    let completed = |place: u32| history.operations[place as usize].interval.completed;
     let mut changes: Vec<(Instant, Key, bool)> = Vec::new();
-    for (known, (key, _)) in logs.facts.iter().zip(&logs.history.messages) {
+    for (known, (key, _)) in facts.iter().zip(&history.messages) {
         let Some(sent) = known.sent_ok.map(completed) else { continue };
         let read = known.read_ok.map(completed);
         if read.is_none_or(|read| read > sent) {
@@ -81,7 +79,7 @@ pub(super) fn unseen_over_time(logs: &Logs<'_>) -> Vec<(Instant, Key, usize)> {
         }
     }
     changes.sort_unstable();
-    let mut unseen = vec![0_usize; logs.history.keys.len()];
+    let mut unseen = vec![0_usize; history.keys.len()];
     let mut points: Vec<(Instant, Key, usize)> = Vec::new();
     for (at, key, is_more) in changes {
         let count = &mut unseen[key.0 as usize];

@@ -65,12 +65,14 @@ impl<'a> Logs<'a> {
                 }
             }
         }
+        sightings.reserve_exact(facts.len());
         sightings.extend(of_message.into_iter().flatten());
         sightings.sort_unstable_by_key(|of| (of.key, of.offset, of.message, of.at, of.operation));
         sightings.dedup_by_key(|of| (of.key, of.offset, of.message));
         sightings.sort_unstable();
 
-        let (mut offsets, mut picked) = (Vec::new(), Vec::new());
+        let (mut offsets, mut picked) =
+            (Vec::with_capacity(sightings.len()), Vec::with_capacity(sightings.len()));
         for &Sighting { key, offset, message, .. } in &sightings {
             let of = &mut facts[message.0 as usize];
             if offsets.last() != Some(&(key, offset)) {

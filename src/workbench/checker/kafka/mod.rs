@@ -179,6 +179,8 @@ pub fn check(history: &History) -> KafkaResults {
     let blind = blind(history, &processes);
     let is_certain = |kind: &Kind| *kind != Kind::Unseen || blind.is_empty();
     let refused = if commits_ok == 0 { commits } else { 0 };
+    // Free the other tables before the last one is built.
+    let (Logs { facts, .. }, Lags { worst, by_process, by_key, .. }) = (logs, lag);
     KafkaResults {
         verdict: Verdict::of(
             anomalies.keys().any(is_certain) || refused >= COMMITS_MIN,
@@ -191,10 +193,10 @@ pub fn check(history: &History) -> KafkaResults {
         lists,
         blind,
         anomalies,
-        worst_lag: lag.worst,
-        lags_by_process: lag.by_process.into_values().collect(),
-        lags_by_key: lag.by_key.into_values().collect(),
-        unseen: unseen_over_time(&logs),
+        worst_lag: worst,
+        lags_by_process: by_process.into_values().collect(),
+        lags_by_key: by_key.into_values().collect(),
+        unseen: unseen_over_time(history, &facts),
         keys: history.keys.clone(),
         broken: broken.map(|case| (case.key, case.spot.offset)).collect(),
     }

@@ -1,6 +1,7 @@
 //! The generator of `kafka`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use super::super::super::data::Data;
 use super::super::super::history::{Invocation, Operation, Outcome};
@@ -145,7 +146,8 @@ impl Logs {
 }
 
 fn poll() -> Operation {
-    Operation::new("poll", Data::List(vec![Data::List(vec!["poll".into()])]))
+    static POLL: LazyLock<[Data; 1]> = LazyLock::new(|| [Data::List(vec!["poll".into()])]);
+    Operation::new("poll", Data::Constant(&*POLL))
 }
 
 fn crash() -> Operation {
