@@ -11,12 +11,13 @@ use serde_json::{Value as Json, json};
 use super::super::checker::{Completion, UNKNOWN_NODE};
 use super::super::data::Data;
 use super::super::history::{Invocation, Outcome};
-use super::super::journal::{Address, Entry, Numbers};
+use super::super::journal::{Address, Entry};
 use super::super::workload::Picture;
 use super::super::world::World;
 use super::finished::Report;
 use super::pictures::write_picture;
 use crate::json::text::beginning;
+use crate::json::value::Value;
 use crate::json::write::WriteJson;
 use crate::time::Instant;
 use crate::workbench::collect::CollectEach as _;
@@ -241,12 +242,13 @@ fn message(world: &World, entry: &Entry, is_large: bool) -> String {
 
 /// Returns a shortened body: its type, its `msg_id` and `in_reply_to`, and the beginning of its text.
 fn short_body(body: &str) -> String {
-    let Numbers { msg_id, in_reply_to, kind } = serde_json::from_str(body).unwrap_or_default();
     let start = format!("{} ({} bytes)", beginning(body, BODY_MAX), body.len());
-    let mut short = json!({"type": kind, "…": start});
-    for (name, number) in [("msg_id", msg_id), ("in_reply_to", in_reply_to)] {
-        if let Some(number) = number {
-            short[name] = number.into();
+    let mut short = json!({"type": "", "…": start});
+    for (key, value) in Value::of_checked(body).as_object().into_iter().flatten() {
+        match (key.as_str().as_deref(), value.as_i64()) {
+            (Some("type"), _) => short["type"] = value.as_str().unwrap_or_default().into(),
+            (Some(name @ ("msg_id" | "in_reply_to")), Some(number)) => short[name] = number.into(),
+            _ => {}
         }
     }
     short.to_string()
@@ -263,7 +265,15 @@ fn shown(value: &Data, most: usize) -> String {
     let (json, size) = match value.as_ints() {
         // An integer and its comma take at least two bytes, so these integers are too long.
         Some(integers) if integers.len() > most / 2 => {
-            (text(&integers[..=most / 2]), counted(integers.len(), "value"))
+            let mut json = Vec::new();
+            for integer in integers {
+                json.push(if json.is_empty() { b'[' } else { b',' });
+                integer.write_json(&mut json);
+                if json.len() > most {
+                    break;
+                }
+            }
+            (String::from_utf8(json).unwrap_or_default(), counted(integers.len(), "value"))
         }
         _ => {
             let json = text(value);
