@@ -1,7 +1,9 @@
-//! Tests of the library: nodes, calls and timers in virtual time. `cargo test --test library rpc::` runs one file.
+//! Tests of the library: the parser, metrics, and the nodes of this crate. `cargo test --test library raft::` runs one file.
 //!
 //! They are one program, because each program links the whole crate.
 
+#[path = "../support/one_node.rs"]
+mod one_node;
 #[path = "../.fuzz/oracle.rs"]
 mod oracle;
 #[path = "../support/mod.rs"]
@@ -11,14 +13,7 @@ mod differential;
 mod durability;
 mod faults;
 mod layers;
-mod node;
 mod observing;
-mod one_node;
 mod raft;
 mod recovery;
-mod released;
-mod rpc;
-mod test_cluster;
-mod typed;
-mod waiting;
 mod workloads;

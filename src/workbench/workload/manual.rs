@@ -69,24 +69,3 @@ fn line(src: &str, dest: &str, kind: &str, number: &str, fields: &[Field]) -> St
     }
     line + "}}"
 }
-
-#[cfg(test)]
-mod tests {
-    use super::super::ALL;
-    use super::*;
-    use crate::json::parser::Parser;
-    use crate::wire::envelope::UncheckedEnvelope;
-    use crate::wire::lines::Line;
-
-    #[test]
-    fn every_example_is_a_message_with_valid_fields() {
-        for rpc in ALL.iter().flat_map(|workload| workload.rpcs()) {
-            for (kind, fields) in [(rpc.request, rpc.fields), (rpc.reply, rpc.reply_fields)] {
-                let (mut parser, line) = (Parser::new(), line("n1", "n2", kind, "msg_id", fields));
-                let message = UncheckedEnvelope::parse(&mut parser, Line::new(line.as_bytes())).unwrap();
-                let body = message.check().unwrap().body;
-                assert!(fields.iter().all(|of| of.shape.matches(body.get(of.name).unwrap())), "{line}");
-            }
-        }
-    }
-}

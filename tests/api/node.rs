@@ -222,3 +222,18 @@ fn invalid_lines_are_counted() {
          1 answered with an error, 1 handlers panicked"
     );
 }
+
+/// The second response to each client has its header from the cache, unless the header is longer than the limit.
+#[test]
+fn headers_of_any_length_are_written_twice() {
+    for client in (1..130).map(|length| "c".repeat(length)) {
+        let line = json!({"src": client, "dest": "n1", "body": {"type": "echo", "echo": 7, "msg_id": 5}})
+            .to_string();
+        let response = |msg_id| {
+            let body = json!({"type": "echo_ok", "echo": 7, "in_reply_to": 5, "msg_id": msg_id});
+            json!({"src": "n1", "dest": client, "body": body})
+        };
+        let mut node = Node::new(Messenger::default(), Config::default());
+        assert_eq!(drive(&mut node, &[&line, &line]), [1, 2].map(response));
+    }
+}

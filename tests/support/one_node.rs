@@ -1,5 +1,6 @@
 //! Short methods for tests of node n1, which send the messages of all other nodes and clients themselves.
 
+#![allow(dead_code, reason = "each test program uses some of them")]
 #![allow(clippy::cast_precision_loss, clippy::needless_pass_by_value, reason = "short spans, short tests")]
 
 use messenger::node::Config;

@@ -978,7 +978,6 @@ fn other_threads_can_run_a_limited_number_of_callbacks() {
 }
 
 /// The types for Maelstrom's messages fit the messages of the workbench.
-#[cfg(feature = "workbench")]
 mod maelstrom {
     use messenger::messages;
     use messenger::workbench::workload::{Field, by_name};

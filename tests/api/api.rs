@@ -1,0 +1,11 @@
+//! Tests of the interface for handlers: messages, calls, timers and tasks. `cargo test --test api rpc::` runs one file.
+
+#[path = "../support/one_node.rs"]
+mod one_node;
+
+mod node;
+mod released;
+mod rpc;
+mod test_cluster;
+mod typed;
+mod waiting;
