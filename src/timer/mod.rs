@@ -143,6 +143,10 @@ impl<T> Wheel<T> {
     ///
     /// Timers fire in the order of their deadlines. Timers with equal deadlines fire in the order of their inserts.
     pub fn pop_expired(&mut self, now: Instant) -> Option<(Instant, T)> {
+        // Within the tick of the earliest bound, only its slot can have a due timer. This saves a search.
+        if tick(now) <= tick(self.earliest.deadline) && now < self.slots[slot_of(now)].earliest.deadline {
+            return None;
+        }
         let deadline = self.next_deadline().filter(|&deadline| deadline <= now)?;
         let root = self.settle(slot_of(deadline));
         Some((deadline, self.remove(root).value))

@@ -33,14 +33,15 @@ pub enum Address {
 impl Address {
     /// Parses a name. The node or client need not exist.
     pub fn parse(name: &str) -> Option<Self> {
-        let number = || {
-            let digits = &name[1..];
-            let is_plain = digits == "0" || !digits.starts_with(['0', '+']);
-            digits.parse().ok().filter(|_| is_plain)
+        let number = |digits: &[u8]| match digits {
+            [] | [b'0', _, ..] => None,
+            _ => digits.iter().try_fold(0_usize, |number, &digit| {
+                number.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)? as usize)
+            }),
         };
-        match name.as_bytes().first()? {
-            b'n' => number().map(Self::Node),
-            b'c' => number().map(Self::Client),
+        match name.as_bytes() {
+            [b'n', digits @ ..] => number(digits).map(Self::Node),
+            [b'c', digits @ ..] => number(digits).map(Self::Client),
             _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
         }
     }
@@ -286,5 +287,20 @@ impl Entry {
         }
         end_object(start, out);
         out.push(b'\n');
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_has_one_name() {
+        for name in ["n0", "n10", "c7", "lin-kv"] {
+            assert_eq!(Address::parse(name).unwrap().to_string(), name);
+        }
+        for name in ["", "n", "n00", "n01", "n+1", "c-1", "n1a", "né", "n18446744073709551616"] {
+            assert_eq!(Address::parse(name), None, "{name}");
+        }
     }
 }

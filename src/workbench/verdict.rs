@@ -226,8 +226,8 @@ impl Results {
         let nodes = if world.is_recorded() { 0..0 } else { settings.node_numbers() };
         let is_asked = |node: &usize| history.iter().any(|invocation| invocation.node == *node);
         let (asked, unasked): (Vec<usize>, Vec<usize>) = nodes.partition(is_asked);
-        let unread = asked.into_iter().filter_map(|node| Some((node, unread(node, history)?)));
-        let unread: Vec<_> = unread.filter(|_| workload.final_phase().is_some()).collect();
+        let read = asked.into_iter().filter(|_| workload.final_phase().is_some());
+        let unread: Vec<_> = read.filter_map(|node| Some((node, unread(node, history)?))).collect();
         let breaches = world.breaches().to_vec();
         let doubt = if unread.is_empty() { Verdict::Valid } else { Verdict::Unknown };
         let verdict = match &failure {
@@ -432,11 +432,9 @@ fn unsupported(history: &[Invocation]) -> Vec<&'static str> {
     let prefix = reason_prefix(ErrorCode::NOT_SUPPORTED);
     let is_refused =
         |of: &Invocation| matches!(&of.outcome, Outcome::Fail(reason) if reason.starts_with(&prefix));
-    let mut kinds: BTreeMap<&'static str, bool> = BTreeMap::new();
-    for of in history {
-        *kinds.entry(of.operation.f).or_insert(true) &= is_refused(of);
-    }
-    kinds.into_iter().filter(|(_, are_refused)| *are_refused).map(|(f, _)| f).collect()
+    let kinds: BTreeSet<_> =
+        history.iter().filter(|of| is_refused(of)).map(|of| of.operation.f).collect_each();
+    kinds.into_iter().filter(|f| history.iter().filter(|of| of.operation.f == *f).all(is_refused)).collect()
 }
 
 /// Returns the kind of a node's final operations, if there are any and all of them failed.

@@ -20,6 +20,8 @@ pub struct Operations {
     pub(super) rng: Rng,
     /// The operations so far, in the order of their invocations.
     pub history: Vec<Invocation>,
+    /// The outcome that an operation has while it is open. The next operation reuses its memory.
+    pub(super) unfinished: Option<Outcome>,
     /// Length of the history at the start of the final phase, or 0.
     before: usize,
     /// Number of values in responses. The final phase counts from 0 again.
@@ -42,6 +44,7 @@ impl Operations {
             generator,
             rng,
             history: Vec::new(),
+            unfinished: None,
             before: 0,
             values: 0,
             cut_short: None,

@@ -81,14 +81,14 @@ impl Clients {
     pub(super) fn invoke(&mut self, cluster: &mut Cluster, place: usize, operation: Operation) {
         let Worker { process, node, ref mut client, .. } = self.workers[place];
         let step = client.begin(&operation, &mut self.request);
-        let history = &mut self.operations.history;
+        let Operations { history, unfinished, .. } = &mut self.operations;
         let invocation = history.len();
         history.push(Invocation {
             process,
             node,
             operation,
             interval: Interval { invoked: cluster.now, completed: Instant::END },
-            outcome: Outcome::Info("the test ended".into()),
+            outcome: unfinished.take().unwrap_or_else(|| Outcome::Info("the test ended".into())),
             is_final: matches!(self.phase, Phase::Final | Phase::Probing),
             is_probe: self.phase == Phase::Probing,
         });
@@ -120,9 +120,9 @@ impl Clients {
         outcome: Outcome,
     ) {
         let now = cluster.now;
-        let Operations { generator, history, values, .. } = &mut self.operations;
+        let Operations { generator, history, values, unfinished, .. } = &mut self.operations;
         let entry = &mut history[invocation];
-        entry.outcome = outcome;
+        *unfinished = Some(mem::replace(&mut entry.outcome, outcome));
         entry.interval.completed = now;
         *values += entry.answer().map_or(0, Data::weight);
         generator.completed(place, entry);

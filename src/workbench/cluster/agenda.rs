@@ -31,9 +31,7 @@ pub(super) fn take_due<R>(agenda: &mut Agenda<R>, now: Instant) -> Option<SmallV
     let (at, first) = agenda.pop_expired(now)?;
     let mut events = SmallVec::new();
     events.push(first);
-    while agenda.next_deadline() == Some(at)
-        && let Some((_, event)) = agenda.pop_expired(now)
-    {
+    while let Some((_, event)) = agenda.pop_expired(at) {
         events.push(event);
     }
     events.sort_by_key(|event| match event {

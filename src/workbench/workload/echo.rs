@@ -34,7 +34,7 @@ impl Workload for Echo {
     }
 
     fn generator(&self, _: &Settings) -> Box<dyn Generator> {
-        Box::new(Sayings)
+        Box::new(Sayings((0..128).map(|number| format!("Please echo {number}")).collect()))
     }
 
     /// Maelstrom records the whole body of the response.
@@ -61,12 +61,11 @@ impl Workload for Echo {
 
 /// Generates `Please echo 0` to `Please echo 127`.
 #[derive(Debug)]
-struct Sayings;
+struct Sayings(Vec<String>);
 
 impl Generator for Sayings {
     fn next(&mut self, _: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        let text = ["Please echo ", itoa::Buffer::new().format(cx.rng.u8(0..128))].concat();
-        Operation::new("echo", Data::Text(text.into()))
+        Operation::new("echo", &*self.0[usize::from(cx.rng.u8(0..128))])
     }
 }
 
