@@ -46,7 +46,7 @@ pub(crate) struct Field {
 pub(crate) struct Place {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
-    /// Whether the text is a string or an integer without a sign, provided that the line has no escapes.
+    /// Whether the text is [plain](Span::plain), provided that the line has no escapes.
     pub(crate) is_plain: bool,
 }
 

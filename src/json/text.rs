@@ -34,7 +34,7 @@ impl Span {
         Self { start: start as u32, end }
     }
 
-    /// The place of a string without escapes, or of an integer without a sign.
+    /// The place of a string without escapes, an integer without a sign, or an array of [naturals](super::naturals).
     #[inline(always)]
     #[allow(clippy::cast_possible_truncation, reason = "offsets fit")]
     pub(crate) fn plain(start: usize, end: usize) -> Self {

@@ -17,7 +17,7 @@ pub struct Value<'a> {
     raw: &'a str,
     /// Whether the value can have a backslash.
     pub(super) escapes: bool,
-    /// `true` if the value is certainly a string without escapes, or an integer without a sign.
+    /// `true` if the value is certainly [plain](Span::plain).
     is_plain: bool,
 }
 
@@ -70,6 +70,13 @@ impl<'a> Value<'a> {
         self.escapes
     }
 
+    /// Whether the value is certainly an array of [natural numbers](super::naturals).
+    #[cfg(feature = "workbench")]
+    pub(crate) fn is_naturals(self) -> bool {
+        self.raw.starts_with('[')
+            && (self.is_plain || super::naturals::naturals_len(self.raw.as_bytes()).is_some())
+    }
+
     /// Returns a copy that outlives the line.
     ///
     /// ```
@@ -118,7 +125,7 @@ impl<'a> Value<'a> {
     pub fn as_integer(self) -> Option<Integer<'a>> {
         // Only an integer consists of digits and `-` alone.
         let is_integer = match self.raw.as_bytes() {
-            [b'"', ..] => false,
+            [b'"' | b'[', ..] => false,
             _ if self.is_plain => true,
             bytes => bytes.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'-')),
         };

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::lanes::{WIDTH, equal};
 use super::naturals::naturals_len;
 use super::scan::find_special;
 
@@ -109,7 +110,9 @@ fn string_len(text: &[u8]) -> usize {
 
 #[inline(never)]
 fn nested_len(text: &[u8]) -> usize {
-    if let [b'[', b'0'..=b'9', ..] = text
+    // The loop below is faster for a short array.
+    if let Some(start @ [b'[', b'0'..=b'9', ..]) = text.first_chunk::<WIDTH>()
+        && equal(start, &[b']'; WIDTH]) == 0
         && let Some(length) = naturals_len(text)
     {
         return length;

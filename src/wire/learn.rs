@@ -192,8 +192,7 @@ impl TemplateDraft<'_> {
                 self.boundaries.push(slot.end);
             }
         }
-        let is_plain = matches!(expect, Expect::String | Expect::Digits);
-        let place = Place { start, end: self.offset(span.end)?, is_plain };
+        let place = Place { start, end: self.offset(span.end)?, is_plain: expect != Expect::Scalar };
         let start = Offset { bytes: start.bytes.checked_add(quote)?, ..start };
         let inside = Some(Place { start, end: self.offset(slot.end)?, is_plain: false });
         match (name, expect) {

@@ -97,7 +97,7 @@ pub(super) enum Expect {
     Digits,
     /// Any number, `true`, `false` or `null`.
     Scalar,
-    /// An array of such integers as [`Digits`](Self::Digits) allows.
+    /// An array of integers of at most 16 digits, without a sign.
     Naturals,
     /// The end of the line, which is a message of this template.
     End(u8),
@@ -408,6 +408,14 @@ mod tests {
                 assert_eq!((templates.known.len(), templates.segments_known), known, "nothing was new");
             }
         }
+    }
+
+    #[test]
+    fn an_array_in_a_slot_is_neither_an_integer_nor_a_string() {
+        let (mut templates, line) = (Templates::new(), Among::new(&echo("1", "[2]")));
+        learn(&mut templates, line.line());
+        let array = templates.read(line.line()).unwrap().body.get("echo").unwrap();
+        assert_eq!((array.as_integer(), array.as_str(), array.raw()), (None, None, "[2]"));
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::super::data::{Data, end_object, for_each_integer};
-use crate::json::naturals::naturals_len;
 use crate::json::text::excerpt;
 use crate::json::to_json::ToJson;
 use crate::json::value::{Kind, Value};
@@ -85,7 +84,7 @@ impl Shape {
             Self::Nullable(shape) => value.kind() == Kind::Null || shape.matches(value),
             Self::List(_) | Self::Map(_) if value.kind() == Kind::Null => true,
             // Read a long list of integers in one pass over its text.
-            Self::List(Self::Integer) if naturals_len(value.raw().as_bytes()).is_some() => true,
+            Self::List(Self::Integer) if value.is_naturals() => true,
             Self::List(Self::Tuple([Self::Integer, Self::Any]))
                 if for_each_integer(value.raw(), 2, |_| {}) =>
             {
