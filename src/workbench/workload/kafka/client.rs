@@ -1,6 +1,7 @@
 //! The client of a process: its offsets and its requests.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use super::super::super::data::Data;
 use super::super::super::history::{NO_ANSWER, Operation, Outcome};
@@ -90,6 +91,12 @@ impl Client for Consumer {
 impl Consumer {
     /// Handles the messages of a poll: commits their offsets, if there are any.
     fn took(&mut self, messages: Data, request: &mut RequestBody) -> Step {
+        /// At a high rate, most polls have this result.
+        static EMPTY: LazyLock<[Data; 1]> =
+            LazyLock::new(|| [Data::List(vec!["poll".into(), Data::Map(Vec::new())])]);
+        if messages == Data::Map(Vec::new()) {
+            return Step::ok(Data::Constant(&*EMPTY));
+        }
         let value = Data::List(vec![Data::List(vec!["poll".into(), messages])]);
         let highest: Vec<_> = highest(&value).collect();
         if highest.is_empty() {
