@@ -38,6 +38,7 @@ use std::io::{self, Write};
 
 use super::checker::{Completion, Interval, Place, UNKNOWN_NODE};
 use super::data::Data;
+use super::journal::Address;
 use crate::json::write::WriteJson;
 use crate::time::Instant;
 
@@ -255,8 +256,9 @@ impl<'a> Event<'a> {
         let Invocation { process, node, operation, is_final, is_probe, .. } = self.invocation;
         let mut member = |name: &str, value: &dyn WriteJson| {
             line.push(if line.is_empty() { b'{' } else { b',' });
-            name.write_json(line);
-            line.push(b':');
+            line.push(b'"');
+            line.extend_from_slice(name.as_bytes());
+            line.extend_from_slice(b"\":");
             value.write_json(line);
         };
         member("index", &index);
@@ -264,7 +266,7 @@ impl<'a> Event<'a> {
         member("type", &self.kind);
         member("process", process);
         if *node != UNKNOWN_NODE {
-            member("node", &format!("n{node}"));
+            member("node", &Address::Node(*node));
         }
         member("f", &operation.f);
         member("value", self.value);

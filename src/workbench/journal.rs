@@ -12,7 +12,7 @@ use super::services::Service;
 use crate::json::parser::Parser;
 use crate::json::text::beginning;
 use crate::json::value::Integer;
-use crate::json::write::{Raw, WriteJson as _, write_member};
+use crate::json::write::{Raw, WriteJson, write_member};
 use crate::time::Instant;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
@@ -58,15 +58,18 @@ impl Address {
     pub const fn is_client(self) -> bool {
         matches!(self, Self::Client(_))
     }
+}
 
-    pub(super) fn write(self, out: &mut Vec<u8>) {
-        let (letter, number) = match self {
-            Self::Node(number) => (b'n', number),
-            Self::Client(number) => (b'c', number),
-            Self::Service(service) => return out.extend_from_slice(service.name().as_bytes()),
+impl WriteJson for Address {
+    fn write_json(&self, out: &mut Vec<u8>) {
+        let (start, number) = match self {
+            Self::Node(number) => (b"\"n", number),
+            Self::Client(number) => (b"\"c", number),
+            Self::Service(service) => return service.name().write_json(out),
         };
-        out.push(letter);
-        (number as u64).write_json(out);
+        out.extend_from_slice(start);
+        number.write_json(out);
+        out.push(b'"');
     }
 }
 
@@ -279,8 +282,8 @@ impl Entry {
         if let Some(fault) = self.fault {
             write_member("fault", &fault, out);
         }
-        write_member("src", &self.src.to_string(), out);
-        write_member("dest", &self.dest.to_string(), out);
+        write_member("src", &self.src, out);
+        write_member("dest", &self.dest, out);
         write_member("body", &Raw(self.body.as_bytes()), out);
         if self.id == 0 {
             write_member("version", &1, out);

@@ -29,11 +29,7 @@ impl Names {
             Address::Node(number) if !self.given.is_empty() => {
                 self.given[number - self.first].write_json(line);
             }
-            _ => {
-                line.push(b'"');
-                address.write(line);
-                line.push(b'"');
-            }
+            _ => address.write_json(line),
         }
     }
 

@@ -3,6 +3,7 @@
 //! The data are in elements of the page, with one JSON array per line. The script parses a message when it is needed,
 //! because there may be hundreds of thousands.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 
@@ -18,7 +19,7 @@ use super::finished::Report;
 use super::pictures::write_picture;
 use crate::json::text::beginning;
 use crate::json::value::Value;
-use crate::json::write::WriteJson;
+use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
 use crate::workbench::collect::CollectEach as _;
 use crate::workbench::format::counted;
@@ -201,43 +202,31 @@ fn operation(lanes: &Lanes<'_>, invocation: &Invocation, most: usize) -> String 
         Completion::Fail => 1,
         Completion::Info => 2,
     };
-    format!(
-        "[\"c{client}\",{},{},{},{},{kind},{},{},{got},{is_final}]",
-        lanes.of[process],
-        if *node == UNKNOWN_NODE {
-            "null".to_owned()
-        } else {
-            (node - lanes.world.settings().first_node).to_string()
-        },
-        interval.invoked.as_micros(),
-        interval.completed.min(lanes.last).as_micros(),
-        text(operation.f),
-        shown(&operation.value, most),
-    )
+    array(&[
+        &Address::Client(*client),
+        &lanes.of[process],
+        &(*node != UNKNOWN_NODE).then(|| node - lanes.world.settings().first_node),
+        &interval.invoked.as_micros(),
+        &interval.completed.min(lanes.last).as_micros(),
+        &kind,
+        &operation.f,
+        &Raw(shown(&operation.value, most).as_bytes()),
+        &Raw(got.as_bytes()),
+        is_final,
+    ])
 }
 
 /// Returns `[id, sent, [received], why it was dropped, src, dest, body]`. Times are in microseconds.
 fn message(world: &World, entry: &Entry, is_large: bool) -> String {
     let received: Vec<u64> = entry.received.iter().map(|at| at.as_micros()).collect();
     let fault = entry.fault.and_then(|place| world.faults().get(place));
-    let dropped = match (entry.dropped, fault) {
-        (None, _) => "null".to_owned(),
-        (Some(_), Some(window)) => text(&*format!("dropped by {} {}", window.fault.name(), window.target)),
-        (Some(dropped), None) => text(&*format!("dropped: {}", dropped.name())),
-    };
-    format!(
-        "[{},{},{},{dropped},\"{}\",\"{}\",{}]",
-        entry.id,
-        entry.sent.as_micros(),
-        text(&received),
-        entry.src,
-        entry.dest,
-        if is_large && entry.body.len() > BODY_MAX {
-            short_body(&entry.body)
-        } else {
-            entry.body.to_string()
-        }
-    )
+    let dropped = entry.dropped.map(|dropped| match fault {
+        Some(window) => format!("dropped by {} {}", window.fault.name(), window.target),
+        None => format!("dropped: {}", dropped.name()),
+    });
+    let Entry { id, sent, src, dest, body, .. } = entry;
+    let body = if is_large && body.len() > BODY_MAX { short_body(body).into() } else { Cow::from(&**body) };
+    array(&[id, &sent.as_micros(), &received, &dropped, src, dest, &Raw(body.as_bytes())])
 }
 
 /// Returns a shortened body: its type, its `msg_id` and `in_reply_to`, and the beginning of its text.
@@ -254,37 +243,33 @@ fn short_body(body: &str) -> String {
     short.to_string()
 }
 
+fn array(items: &[&dyn WriteJson]) -> String {
+    text(items)
+}
+
 fn text<T: WriteJson + ?Sized>(value: &T) -> String {
-    let mut text = Vec::new();
+    let mut text = Vec::with_capacity(256);
     value.write_json(&mut text);
     String::from_utf8(text).unwrap_or_default()
 }
 
 /// Returns a value as JSON. For a long value, returns a string with the beginning of the JSON.
 fn shown(value: &Data, most: usize) -> String {
-    let (json, size) = match value.as_ints() {
-        // An integer and its comma take at least two bytes, so these integers are too long.
-        Some(integers) if integers.len() > most / 2 => {
-            let mut json = Vec::new();
-            for integer in integers {
-                json.push(if json.is_empty() { b'[' } else { b',' });
-                integer.write_json(&mut json);
-                if json.len() > most {
-                    break;
-                }
-            }
-            (String::from_utf8(json).unwrap_or_default(), counted(integers.len(), "value"))
-        }
-        _ => {
-            let json = text(value);
-            let size = counted(json.len(), "byte");
-            (json, size)
-        }
-    };
+    // An integer and its comma take at least two bytes, so these integers are too long.
+    if let Some(integers) = value.as_ints().filter(|integers| integers.len() > most / 2) {
+        let mut length = 0;
+        let shown = integers.iter().take_while(|integer| {
+            length += 2 + integer.checked_ilog10().unwrap_or(0) as usize;
+            length <= most
+        });
+        let json = text(&integers[..=shown.count()]);
+        return text(&format!("{} ({})", beginning(&json, most), counted(integers.len(), "value")));
+    }
+    let json = text(value);
     if json.len() <= most {
         return json;
     }
-    text(format!("{} ({size})", beginning(&json, most)).as_str())
+    text(&format!("{} ({})", beginning(&json, most), counted(json.len(), "byte")))
 }
 
 const SECTION: &str = r#"<section id="timeline">
