@@ -31,6 +31,7 @@ pub(crate) fn naturals_len(text: &[u8]) -> Option<usize> {
         if others != 0 {
             others &= !(places(block, b' ') & (commas << 1 | 1));
         }
+        // The lowest bit. Errors count up to this place.
         let end = others & others.wrapping_neg();
         let without_number = (commas | end) & !(digits << 1);
         let after_leading_zero = (places(block, b'0') & !(digits << 1)) << 1 & digits;

@@ -60,7 +60,7 @@ pub struct Templates {
     pub(super) credit: u32,
     /// The boundaries of the last line.
     boundaries: Boundaries,
-    /// Whether the last line has a backslash.
+    /// Whether the last line can have a backslash.
     escapes: bool,
 }
 
@@ -207,7 +207,7 @@ impl Templates {
                 segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
             }
             let start = at as usize + usize::from(segment.length);
-            // Slots are first tested for the two frequent kinds, which takes less time than a jump table.
+            // The two frequent kinds of slots come first.
             let end = if segment.expect == Expect::String
                 && let Some(end) = string(bytes, start, &mut self.escapes)
             {

@@ -1,23 +1,24 @@
 //! The client of a process: its offsets and its requests.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
 use super::super::super::data::Data;
 use super::super::super::history::{NO_ANSWER, Operation, Outcome};
 use super::super::contract::{CallFailure, Client, Step};
 use super::super::rpc::{MalformedReply, Reply, RequestBody};
 use super::messages::{COMMIT, LIST, POLL, SEND};
+use super::polls::Polls;
 use super::value::{assign, assigned, highest, keys_of, sent};
 use crate::workbench::checker::kafka::Start;
 use crate::workbench::collect::CollectEach as _;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Consumer {
     /// The next offset to poll of each key.
     offsets: BTreeMap<Box<str>, i64>,
     /// The result of a poll whose offsets are being committed.
     polled: Option<Data>,
+    polls: Polls,
 }
 
 impl Client for Consumer {
@@ -89,15 +90,13 @@ impl Client for Consumer {
 }
 
 impl Consumer {
+    pub(super) const fn new(polls: Polls) -> Self {
+        Self { offsets: BTreeMap::new(), polled: None, polls }
+    }
+
     /// Handles the messages of a poll: commits their offsets, if there are any.
     fn took(&mut self, messages: Data, request: &mut RequestBody) -> Step {
-        /// At a high rate, most polls have this result.
-        static EMPTY: LazyLock<[Data; 1]> =
-            LazyLock::new(|| [Data::List(vec!["poll".into(), Data::Map(Vec::new())])]);
-        if messages == Data::Map(Vec::new()) {
-            return Step::ok(Data::Constant(&*EMPTY));
-        }
-        let value = Data::List(vec![Data::List(vec!["poll".into(), messages])]);
+        let value = self.polls.result(messages);
         let highest: Vec<_> = highest(&value).collect();
         if highest.is_empty() {
             return Step::ok(value);

@@ -1,12 +1,12 @@
 //! The generator of `kafka`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
 
 use super::super::super::data::Data;
 use super::super::super::history::{Invocation, Operation, Outcome};
 use super::super::contract::{FinalStep, Generator, GeneratorContext};
 use super::super::key_pool::KeyPool;
+use super::polls::Polls;
 use super::value::{assign, highest, sent};
 use crate::time::{Duration, Instant};
 use crate::workbench::settings::Settings;
@@ -30,6 +30,7 @@ const FINAL_KEYS_MAX: usize = 100_000;
 #[derive(Debug)]
 pub(super) struct Logs {
     keys: KeyPool,
+    polls: Polls,
     /// The operation that follows the last `assign`.
     pending: Option<Operation>,
     known: BTreeMap<Box<str>, Ends>,
@@ -75,6 +76,7 @@ impl Logs {
         let workers = settings.workers.max(1);
         Self {
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), Some(settings.max_writes_per_key)),
+            polls: Polls::new(settings),
             pending: None,
             known: BTreeMap::new(),
             behind: BTreeSet::new(),
@@ -112,7 +114,7 @@ impl Logs {
             let send = Data::List(vec!["send".into(), (&*key.to_string()).into(), message.into()]);
             Operation::new("send", Data::List(vec![send]))
         };
-        (key, message.map_or_else(poll, send))
+        (key, message.map_or_else(|| self.polls.request(), send))
     }
 
     /// The keys that a worker polls in the final phase. Each key is polled at each node that has a client.
@@ -143,11 +145,6 @@ impl Logs {
             self.behind.remove(&key);
         }
     }
-}
-
-fn poll() -> Operation {
-    static POLL: LazyLock<[Data; 1]> = LazyLock::new(|| [Data::List(vec!["poll".into()])]);
-    Operation::new("poll", Data::Constant(&*POLL))
 }
 
 fn crash() -> Operation {
@@ -229,13 +226,13 @@ impl Generator for Logs {
             }
             LastSteps::Crashed | LastSteps::Waiting => {
                 of.last = LastSteps::Polling;
-                FinalStep::Do(poll())
+                FinalStep::Do(self.polls.request())
             }
         }
     }
 
     fn probe(&mut self, _: usize, _: &mut GeneratorContext<'_>) -> Operation {
-        poll()
+        self.polls.request()
     }
 }
 

@@ -19,6 +19,7 @@ mod compact;
 mod generator;
 mod messages;
 mod pictures;
+mod polls;
 mod value;
 
 use serde_json::json;
@@ -65,8 +66,8 @@ impl Workload for Kafka {
         Box::new(Logs::new(settings))
     }
 
-    fn client(&self, _: &Settings) -> Box<dyn Client> {
-        Box::new(Consumer::default())
+    fn client(&self, settings: &Settings) -> Box<dyn Client> {
+        Box::new(Consumer::new(polls::Polls::new(settings)))
     }
 
     fn may_need_a_leader(&self) -> bool {
