@@ -106,13 +106,10 @@ impl Deadlines for (BTreeMap<(Instant, u64), CallKey>, u64) {
 fn new_call(msg_id: u64, timer: TimerKey) -> Call<()> {
     Call {
         peer: PeerId::default(),
-        policy: Policy::once(TIMEOUT),
-        deadline: Instant::START + TIMEOUT,
-        attempts: [msg_id].into_iter().collect(),
+        msg_id,
         waits: TIMEOUT,
         timer,
-        body: Vec::new(),
-        refusal: None,
+        retries: None,
         callback: Some(()),
         is_foreground: true,
     }

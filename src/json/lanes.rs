@@ -40,9 +40,10 @@ mod sse2 {
     #[inline(always)]
     pub(crate) fn specials(bytes: &[u8; WIDTH]) -> Bits {
         let bytes = load_unaligned_m128i(bytes);
-        let control = cmp_eq_mask_i8_m128i(min_u8_m128i(bytes, splat(0x1f)), bytes);
-        let quote = cmp_eq_mask_i8_m128i(bytes, splat(b'"'));
-        bits(control | quote | cmp_eq_mask_i8_m128i(bytes, splat(b'\\')))
+        // This turns a quote into 0x20, and keeps control characters below it.
+        let flipped = bytes ^ splat(2);
+        let quote_or_control = cmp_eq_mask_i8_m128i(min_u8_m128i(flipped, splat(0x20)), flipped);
+        bits(quote_or_control | cmp_eq_mask_i8_m128i(bytes, splat(b'\\')))
     }
 
     /// Finds the bytes that are not digits.

@@ -91,6 +91,12 @@ impl<'a> Members<'a> {
     }
 }
 
+/// Whether the node itself sets the member with this name.
+#[inline(always)]
+pub(crate) fn is_reserved(name: &str) -> bool {
+    matches!(name, "type" | "msg_id" | "in_reply_to")
+}
+
 #[inline(never)]
 fn find(text: Text<'_>, members: &[(Span, Span)], name: &str) -> Option<Span> {
     members.iter().rev().find(|&&(key, _)| is_named(text, key, name)).map(|&(_, value)| value)
@@ -103,7 +109,8 @@ impl Layout {
             let quoted = field.name.as_bytes();
             quoted.len() == name.len() + 2 && quoted[1..=name.len()] == *name.as_bytes()
         };
-        let field = self.members.iter().rev().find(is_named)?;
+        let members = if is_reserved(name) { &self.members } else { &self.unreserved };
+        let field = members.iter().rev().find(is_named)?;
         Some(field.value.span(boundaries, text.escapes))
     }
 }

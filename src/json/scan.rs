@@ -1,5 +1,7 @@
 //! Finds special bytes and newlines in a text.
 
+use std::num::NonZero;
+
 use memchr::{memchr, memchr2};
 
 use super::lanes::{Bits, WIDTH, equal, specials};
@@ -25,6 +27,29 @@ pub(crate) fn find_special(text: &[u8]) -> Option<usize> {
             0 => Some(WIDTH + find_special_far(&text[WIDTH..])?),
             specials => Some(specials.trailing_zeros() as usize),
         },
+    }
+}
+
+/// Like [`find_special`], from `start` on. Near the end of the text, it compares the last block.
+#[inline(always)]
+pub(crate) fn find_special_from(text: &[u8], start: usize) -> Option<usize> {
+    let rest = text.get(start..)?;
+    let found = match text.last_chunk() {
+        Some(last) if rest.len() < WIDTH => {
+            NonZero::new(specials(last) >> (WIDTH - rest.len()))?.trailing_zeros() as usize
+        }
+        _ => find_special(rest)?,
+    };
+    Some(start + found)
+}
+
+/// Whether a text has a newline. Short texts need no call of `memchr`.
+#[inline(always)]
+pub(crate) fn has_newline(text: &[u8]) -> bool {
+    let has = |block| equal(block, &[b'\n'; WIDTH]) != 0;
+    match text.last_chunk() {
+        Some(last) if text.len() < 8 * WIDTH => has(last) || text.as_chunks().0.iter().any(has),
+        _ => memchr(b'\n', text).is_some(),
     }
 }
 

@@ -34,7 +34,8 @@ impl Span {
         Self { start: start as u32, end }
     }
 
-    /// The place of a string without escapes, an integer without a sign, or an array of [naturals](super::naturals).
+    /// The place of a string without escapes, an integer without a sign, an array of [naturals](super::naturals), or
+    /// a [plain body](super::value::Value::is_plain_body).
     #[inline(always)]
     #[allow(clippy::cast_possible_truncation, reason = "offsets fit")]
     pub(crate) fn plain(start: usize, end: usize) -> Self {

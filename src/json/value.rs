@@ -70,6 +70,12 @@ impl<'a> Value<'a> {
         self.escapes
     }
 
+    /// Whether the value is certainly an object that can be forwarded as it is. It begins with a `type` that is a string,
+    /// and has no other reserved key, no escapes, and no white space around its members.
+    pub(crate) fn is_plain_body(self) -> bool {
+        self.is_plain && self.raw.starts_with('{')
+    }
+
     /// Whether the value is certainly an array of [natural numbers](super::naturals).
     #[cfg(feature = "workbench")]
     pub(crate) fn is_naturals(self) -> bool {
@@ -125,7 +131,7 @@ impl<'a> Value<'a> {
     pub fn as_integer(self) -> Option<Integer<'a>> {
         // Only an integer consists of digits and `-` alone.
         let is_integer = match self.raw.as_bytes() {
-            [b'"' | b'[', ..] => false,
+            [b'"' | b'[' | b'{', ..] => false,
             _ if self.is_plain => true,
             bytes => bytes.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'-')),
         };

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::lanes::{WIDTH, equal};
 use super::naturals::naturals_len;
-use super::scan::find_special;
+use super::scan::find_special_from;
 
 /// A position in a text that is one value, whose grammar is checked.
 #[derive(Clone, Copy, Debug)]
@@ -64,26 +64,35 @@ impl<'a> Walk<'a> {
 /// The place of the next key or value inside brackets, from `at` on. Returns `None` at the closing bracket.
 #[inline(always)]
 pub(crate) fn next_inside(text: &[u8], mut at: usize) -> Option<Range<usize>> {
-    // Usually a key or string follows one separator.
-    if let Some([b',' | b':', b'"']) = text.get(at..at + 2) {
-        at += 1;
-    } else {
-        while matches!(text.get(at)?, b',' | b':' | ..=b' ') {
-            at += 1;
+    loop {
+        let byte = *text.get(at)?;
+        if byte == b'"' {
+            return Some(at..string_end(text, at));
+        }
+        match byte {
+            b',' | b':' | ..=b' ' => at += 1,
+            b']' | b'}' => return None,
+            _ => return Some(at..at + value_len(&text[at..])),
         }
     }
-    match &text[at..] {
-        rest @ [b'"', ..] => Some(at..at + string_len(rest)),
-        [b']' | b'}', ..] => None,
-        rest => Some(at..at + value_len(rest)),
+}
+
+/// The places of the next key and value in an object. `at` is at the opening bracket, or at the end of a value.
+#[inline(always)]
+pub(crate) fn next_member(text: &[u8], at: usize) -> Option<(Range<usize>, Range<usize>)> {
+    if *text.get(at)? == b'}' {
+        return None;
     }
+    let key = next_inside(text, at + 1)?;
+    let value = next_inside(text, key.end + 1)?;
+    Some((key, value))
 }
 
 /// The length of the value at the start of the text, or 0 at a closing bracket.
 #[inline]
 pub(crate) fn value_len(text: &[u8]) -> usize {
     match text[0] {
-        b'"' => string_len(text),
+        b'"' => string_end(text, 0),
         b'[' | b'{' => nested_len(text),
         b']' | b'}' => 0,
         _ => text.iter().position(|&byte| ends_scalar(byte)).unwrap_or(text.len()),
@@ -95,11 +104,12 @@ pub(crate) const fn ends_scalar(byte: u8) -> bool {
     matches!(byte, b',' | b']' | b'}' | b' ' | b'\t' | b'\r' | b'\n')
 }
 
+/// The end of the string that begins at `start`, after its closing quote.
 #[inline(always)]
-fn string_len(text: &[u8]) -> usize {
-    let mut at = 1;
-    while let Some(special) = text.get(at..).and_then(find_special) {
-        at += special;
+pub(crate) fn string_end(text: &[u8], start: usize) -> usize {
+    let mut at = start + 1;
+    while let Some(special) = find_special_from(text, at) {
+        at = special;
         if text[at] == b'"' {
             return at + 1;
         }
@@ -121,7 +131,7 @@ fn nested_len(text: &[u8]) -> usize {
     while let Some(byte) = text.get(at) {
         match byte {
             b'"' => {
-                at += string_len(&text[at..]);
+                at = string_end(text, at);
                 continue;
             }
             b'[' | b'{' => depth += 1,

@@ -4,9 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use memchr::memchr;
-
-use super::scan::find_special;
+use super::scan::{find_special, has_newline};
 use super::value::{Integer, OwnedValue, Value};
 
 /// Appends exactly one JSON value to `out`.
@@ -46,7 +44,7 @@ impl WriteJson for Raw<'_> {
 pub(crate) fn write_in_one_line(text: &[u8], out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(text);
-    if memchr(b'\n', text).is_some() {
+    if has_newline(text) {
         out[start..].iter_mut().filter(|byte| **byte == b'\n').for_each(|byte| *byte = b' ');
     }
 }

@@ -6,6 +6,8 @@ use super::context::{Callback, Context, no_such_peer};
 use super::fields::{builder, write_members};
 use super::outcome::{CallError, CallOutcome};
 use crate::json::value::Value;
+use crate::json::walk::string_end;
+use crate::json::write::write_in_one_line;
 use crate::rpc::pending::{CallKey, PeerId};
 use crate::rpc::retry::Policy;
 use crate::time::Duration;
@@ -77,7 +79,8 @@ impl<H> Call<'_, H> {
         self,
         callback: impl FnOnce(&mut H, CallOutcome<'_>, &mut Context<'_, H>) + 'static,
     ) -> Result<CallId, CallError> {
-        self.send(Some(Box::new(callback)), true)
+        let callback = self.cx.continuations.store(callback);
+        self.send(Some(callback), true)
     }
 
     /// Sends the request once, and ignores the reply. The call is pending until the reply arrives, or for 2 s.
@@ -96,7 +99,7 @@ impl<H> Call<'_, H> {
     ) -> Result<CallId, CallError> {
         let sent = self
             .peer
-            .and_then(|peer| self.cx.start_call(peer, self.policy, self.members, callback, is_foreground));
+            .and_then(|peer| self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground));
         sent.map(CallId).map_err(|error| {
             self.cx.core.writer.counters.calls_refused += 1;
             CallError::Unsent(error)
@@ -110,6 +113,12 @@ impl<H> Call<'_, H> {
 /// Code 12 if the body has no `type`.
 #[inline]
 pub(super) fn write_forwarded(body: Value<'_>, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
+    if body.is_plain_body() {
+        const KEY: usize = "\"type\":".len();
+        let (start, members) = (line.len(), &body.raw().as_bytes()[1..body.raw().len() - 1]);
+        write_in_one_line(members, line);
+        return Ok(start + KEY..start + string_end(members, KEY));
+    }
     let kind = write_members(body, true, line);
     kind.ok_or_else(|| RpcError::malformed("type of the forwarded body: expected a string"))
 }
@@ -154,6 +163,7 @@ impl<H> Context<'_, H> {
     ///
     /// # Errors
     /// Code 12 if the body has no `type`.
+    #[inline]
     pub fn forward(&mut self, peer: &str, body: Value<'_>) -> Result<Call<'_, H>, RpcError> {
         let mut call = self.call(peer, "");
         let Context { core, out, .. } = &mut call.cx;

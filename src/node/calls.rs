@@ -2,14 +2,13 @@
 
 use std::borrow::Cow;
 
-use smallvec::smallvec;
-
 use super::context::{Callback, Context};
 use super::core::Core;
 use super::fields::type_among;
 use super::outcome::{CallError, CallOutcome, Reply};
+use super::spare::CAPACITY_KEPT;
 use super::timers::{TimerEvent, no_earlier_than_next_tick};
-use crate::rpc::pending::{self, CallKey, PeerId};
+use crate::rpc::pending::{self, CallKey, PeerId, Retries};
 use crate::rpc::retry::Policy;
 use crate::wire::envelope::{Body, Envelope};
 use crate::wire::error::{ErrorCode, RpcError};
@@ -20,7 +19,7 @@ impl<H> Context<'_, H> {
     pub(super) fn start_call(
         &mut self,
         peer: PeerId,
-        policy: Policy,
+        policy: &Policy,
         members: usize,
         callback: Option<Callback<H>>,
         is_foreground: bool,
@@ -31,34 +30,26 @@ impl<H> Context<'_, H> {
             return Err(RpcError::temporarily_unavailable(text));
         }
         if !core.breaker_allows(peer) {
-            let text = format!("{:?} is unresponsive: its circuit breaker is open", core.peers[peer.0].name);
+            let text = format!(
+                "{:?} is unresponsive: its circuit breaker is open",
+                core.peers[peer.0].name.as_str()
+            );
             return Err(RpcError::temporarily_unavailable(text));
         }
         let msg_id = core.writer.next_call_id();
-        let mut body = Vec::new();
-        if policy.attempts > 1 {
-            body = core.take_buffer();
-            body.extend_from_slice(&out.line()[members..]);
-        }
+        let retries = (policy.attempts > 1).then(|| {
+            let mut retries = core.retries.take().unwrap_or_default();
+            (retries.policy, retries.deadline) = (*policy, core.now + policy.deadline);
+            retries.body.extend_from_slice(&out.line()[members..]);
+            retries
+        });
         core.writer.end(out, b"");
         core.writer.counters.calls += 1;
 
         let waits = policy.wait.wait(0, &mut core.rng).min(policy.deadline);
         let (end, key) = (no_earlier_than_next_tick(core.now, waits), calls.next_key(msg_id));
         let timer = core.wheel.insert(end, TimerEvent::Attempt(key));
-        let (deadline, attempts, refusal) = (core.now + policy.deadline, smallvec![msg_id], None);
-        let call = pending::Call {
-            peer,
-            policy,
-            deadline,
-            attempts,
-            waits,
-            timer,
-            body,
-            refusal,
-            callback,
-            is_foreground,
-        };
+        let call = pending::Call { peer, msg_id, waits, timer, retries, callback, is_foreground };
         calls.insert(call, core.now);
         Ok(key)
     }
@@ -71,7 +62,7 @@ impl<H> Context<'_, H> {
     ) -> Option<(Callback<H>, CallOutcome<'e>)> {
         let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
         let found = msg_id.and_then(|msg_id| calls.find(msg_id));
-        let found = found.filter(|(_, call, _)| *core.peers[call.peer.0].name == *envelope.src);
+        let found = found.filter(|(_, call, _)| core.peers[call.peer.0].name.is(&*envelope.src));
         let Some((key, call, sent)) = found else {
             let counters = &mut core.writer.counters;
             counters.unmatched_replies += 1;
@@ -82,25 +73,14 @@ impl<H> Context<'_, H> {
             );
             return None;
         };
-        let error = (envelope.body.kind == "error").then(|| remote_error(&envelope.body));
-        let is_refusal = error.as_ref().is_some_and(|error| {
-            error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite()
-        });
         core.writer.metrics.round_trip(call.peer.0, core.now - sent);
-        if !(is_refusal && call.refusal.is_some()) {
-            core.record_outcome(call.peer, !is_refusal);
-        }
-        if error.as_ref().is_some_and(|error| call.policy.may_retry(error.code))
-            && call.may_try_again(core.now)
-        {
-            // The next attempt starts when this attempt times out.
-            call.refusal = error;
-            return None;
-        }
         let (attempts, waits) = (call.attempts(), call.waits);
-        let outcome = match error {
-            None => Ok(Reply { body: &envelope.body, attempts, waits }),
-            Some(error) => Err(CallError::Remote { error, attempts }),
+        let outcome = if envelope.body.kind == "error" {
+            let error = core.handle_error(call.peer, call.retries.as_deref_mut(), &envelope.body)?;
+            Err(CallError::Remote { error, attempts })
+        } else {
+            core.record_outcome(call.peer, true);
+            Ok(Reply { body: &envelope.body, attempts, waits })
         };
         Some((self.end_call(key)?, outcome))
     }
@@ -109,41 +89,70 @@ impl<H> Context<'_, H> {
     pub(super) fn handle_attempt_over(&mut self, key: CallKey) -> Option<(Callback<H>, CallError)> {
         let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
         let (now, call) = (core.now, calls.get_mut(key)?);
-        let (peer, was_refused) = (call.peer, call.refusal.is_some());
-        let tries_again = (call.policy.may_retry_timeout() || was_refused) && call.may_try_again(now);
+        let (peer, attempts) = (call.peer, call.attempts());
+        let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
+        let retries = call.retries.as_ref().filter(|retries| {
+            (retries.policy.may_retry_timeout() || refusal.is_some()) && retries.may_try_again(now)
+        });
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
-        if !was_refused && call.callback.is_some() {
+        if refusal.is_none() && call.callback.is_some() {
             core.record_outcome(peer, false);
         }
-        if !tries_again || !core.breaker_allows(peer) {
+        let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
             core.writer.counters.reaped += 1;
-            let attempts = call.attempts();
             let timeout = CallError::Timeout { attempts };
-            let error = call.refusal.take().map_or(timeout, |error| CallError::Remote { error, attempts });
+            let error = refusal.map_or(timeout, |error| CallError::Remote { error, attempts });
             return Some((self.end_call(key)?, error));
-        }
+        };
 
-        call.refusal = None;
-        let wait = call.policy.wait.wait(call.attempts(), &mut core.rng).min(call.deadline - now);
+        let wait = retries.policy.wait.wait(attempts, &mut core.rng).min(retries.deadline - now);
         call.waits += wait;
         call.timer = core.wheel.insert(no_earlier_than_next_tick(now, wait), TimerEvent::Attempt(key));
-        let (msg_id, name) = (core.writer.next_call_id(), &core.peers[peer.0].name);
-        core.writer.send_members(self.out, name, &type_among(&call.body), &call.body);
+        let (msg_id, name) = (core.writer.next_call_id(), core.peers[peer.0].name.as_str());
+        core.writer.send_members(self.out, name, &type_among(&retries.body), &retries.body);
         core.writer.counters.retries += 1;
         calls.add_attempt(key, msg_id, now);
         None
     }
 
     /// Ends a pending call, and returns its callback.
+    #[inline]
     pub(super) fn end_call(&mut self, key: CallKey) -> Option<Callback<H>> {
         let call = self.continuations.calls.remove(key);
         self.core.wheel.cancel(call.timer);
-        self.core.give_buffer(call.body);
+        if let Some(mut retries) = call.retries
+            && retries.body.capacity() <= CAPACITY_KEPT
+        {
+            retries.clear();
+            self.core.retries.give(retries);
+        }
         call.callback
     }
 }
 
 impl Core {
+    /// Handles a reply of type `error`. Returns the error, unless the call is retried.
+    fn handle_error(
+        &mut self,
+        peer: PeerId,
+        retries: Option<&mut Retries>,
+        body: &Body<'_>,
+    ) -> Option<RpcError> {
+        let error = remote_error(body);
+        let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
+        if !is_refusal || retries.as_ref().is_none_or(|retries| retries.refusal.is_none()) {
+            self.record_outcome(peer, !is_refusal);
+        }
+        match retries {
+            // The next attempt starts when this attempt times out.
+            Some(retries) if retries.policy.may_retry(error.code) && retries.may_try_again(self.now) => {
+                retries.refusal = Some(error);
+                None
+            }
+            _ => Some(error),
+        }
+    }
+
     fn breaker_allows(&mut self, peer: PeerId) -> bool {
         let now = self.now;
         self.peers[peer.0].breaker.as_mut().is_none_or(|breaker| breaker.allows(now))

@@ -1,5 +1,6 @@
 //! The interface of a node to its handler.
 
+use std::any::Any;
 use std::fmt;
 
 use fastrand::Rng;
@@ -11,6 +12,7 @@ use super::inbox::Inbox;
 use super::message::Message;
 use super::outcome::CallOutcome;
 use super::request::Request;
+use super::spare::Spare;
 use super::tasks::Tasks;
 use super::timers::{TimerId, Timers, no_earlier_than_next_tick};
 use crate::boundary::chaos::Chaos;
@@ -35,13 +37,34 @@ pub struct Context<'a, H> {
 /// Code that runs in later turns: callbacks, tasks and remote commands. Their types depend on the type of the handler.
 pub(super) struct Continuations<H> {
     pub(super) calls: Pending<Callback<H>>,
+    /// The slots of callbacks that have run.
+    pub(super) slots: Spare<Callback<H>>,
     pub(super) timers: Timers<TimerCallback<H>>,
     pub(super) tasks: Tasks<Command<H>>,
     /// Commands from other threads.
     pub(super) inbox: Inbox<RemoteCommand<H>>,
 }
 
-pub(super) type Callback<H> = Box<dyn FnOnce(&mut H, CallOutcome<'_>, &mut Context<'_, H>)>;
+pub(super) type Callback<H> = Box<dyn CallbackSlot<H>>;
+
+/// The memory of a callback. After the callback has run, it can take another callback of the same type.
+pub(super) trait CallbackSlot<H> {
+    fn as_any(&mut self) -> &mut dyn Any;
+
+    fn run(&mut self, handler: &mut H, outcome: CallOutcome<'_>, cx: &mut Context<'_, H>);
+}
+
+impl<H, F: FnOnce(&mut H, CallOutcome<'_>, &mut Context<'_, H>) + 'static> CallbackSlot<H> for Option<F> {
+    fn as_any(&mut self) -> &mut dyn Any {
+        self
+    }
+
+    fn run(&mut self, handler: &mut H, outcome: CallOutcome<'_>, cx: &mut Context<'_, H>) {
+        if let Some(callback) = self.take() {
+            callback(handler, outcome, cx);
+        }
+    }
+}
 
 pub(super) type TimerCallback<H> = Box<dyn FnMut(&mut H, &mut Context<'_, H>)>;
 
@@ -53,7 +76,28 @@ pub(super) type RemoteCommand<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>) +
 impl<H> Continuations<H> {
     pub(super) fn new(max_pending: usize) -> Self {
         let (calls, tasks) = (Pending::new(max_pending), Tasks::new());
-        Self { calls, timers: Timers::new(), tasks, inbox: Inbox { queue: None, wake: None } }
+        Self {
+            calls,
+            slots: Spare::new(),
+            timers: Timers::new(),
+            tasks,
+            inbox: Inbox { queue: None, wake: None },
+        }
+    }
+
+    /// Moves a callback to the heap. Reuses the last free slot if it has the right type.
+    #[inline(always)]
+    pub(super) fn store<F>(&mut self, callback: F) -> Callback<H>
+    where
+        F: FnOnce(&mut H, CallOutcome<'_>, &mut Context<'_, H>) + 'static,
+    {
+        if let Some(mut slot) = self.slots.take()
+            && let Some(empty @ None) = slot.as_any().downcast_mut()
+        {
+            *empty = Some(callback);
+            return slot;
+        }
+        Box::new(Some(callback))
     }
 }
 

@@ -9,10 +9,12 @@ use super::config::Config;
 use super::deferred::Abandoned;
 use super::durability::TurnLog;
 use super::message::MessageWriter;
+use super::spare::{CAPACITY_KEPT, Spare};
 use super::timers::TimerEvent;
 use crate::boundary::Boundary;
 use crate::rpc::breaker::Breaker;
-use crate::rpc::pending::PeerId;
+use crate::rpc::pending::{PeerId, Retries};
+use crate::telemetry::label::{Label, WHOLE};
 use crate::time::Instant;
 use crate::timer::Wheel;
 use crate::wire::envelope::Envelope;
@@ -39,12 +41,12 @@ pub(super) struct Core {
     /// Deferred requests that were dropped without a response. Each [`Deferred`](super::Deferred) refers to this list.
     pub(super) abandoned: Abandoned,
     pub(super) is_shut_down: bool,
-    /// Empty buffers for reuse.
-    buffers: Vec<Vec<u8>>,
+    buffers: Spare<Vec<u8>>,
+    pub(super) retries: Spare<Box<Retries>>,
 }
 
 pub(super) struct Peer {
-    pub(super) name: Box<str>,
+    pub(super) name: Label<WHOLE>,
     pub(super) breaker: Option<Breaker>,
 }
 
@@ -63,7 +65,8 @@ impl Core {
             wheel: Wheel::new(),
             abandoned: Abandoned::default(),
             is_shut_down: false,
-            buffers: Vec::new(),
+            buffers: Spare::new(),
+            retries: Spare::new(),
             config,
         }
     }
@@ -82,7 +85,7 @@ impl Core {
     /// See [`Node::report`](super::Node::report).
     pub(super) fn report(&self, now: Instant) -> String {
         let id = self.cluster.as_ref().map_or("", Cluster::id);
-        let peers = self.peers.iter().map(|peer| &*peer.name);
+        let peers = self.peers.iter().map(|peer| peer.name.as_str());
         self.writer.metrics.report(id, now, &self.writer.counters, peers)
     }
 
@@ -102,23 +105,21 @@ impl Core {
         for name in nodes.chain(SERVICES).chain([&*cluster.id]) {
             if !self.writer.peers.contains_key(name) {
                 self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
-                self.peers.push(Peer { name: name.into(), breaker: self.config.breaker.map(Breaker::new) });
+                self.peers
+                    .push(Peer { name: Label::new(name), breaker: self.config.breaker.map(Breaker::new) });
             }
         }
         self.cluster = Some(cluster);
     }
 
     pub(super) fn take_buffer(&mut self) -> Vec<u8> {
-        self.buffers.pop().unwrap_or_default()
+        self.buffers.take().unwrap_or_default()
     }
 
-    #[inline]
     pub(super) fn give_buffer(&mut self, mut buffer: Vec<u8>) {
-        const BUFFERS_KEPT: usize = 64;
-        const CAPACITY_KEPT: usize = 4096;
-        if (1..=CAPACITY_KEPT).contains(&buffer.capacity()) && self.buffers.len() < BUFFERS_KEPT {
+        if buffer.capacity() <= CAPACITY_KEPT {
             buffer.clear();
-            self.buffers.push(buffer);
+            self.buffers.give(buffer);
         }
     }
 }

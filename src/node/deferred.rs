@@ -3,8 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use smallvec::SmallVec;
-
+use crate::telemetry::label::{Label, WHOLE};
 use crate::telemetry::metrics::KindId;
 use crate::time::Instant;
 
@@ -15,19 +14,19 @@ use crate::time::Instant;
 #[must_use = "a deferred request needs a response"]
 pub struct Deferred {
     /// `None` if the request has no `msg_id` or was answered.
-    pub(super) address: Option<ReturnAddress>,
+    pub(super) address: Option<Box<ReturnAddress>>,
     pub(super) abandoned: Abandoned,
 }
 
 /// Deferred requests that were dropped without a response.
-pub(super) type Abandoned = Rc<RefCell<Vec<ReturnAddress>>>;
+pub(super) type Abandoned = Rc<RefCell<Vec<Box<ReturnAddress>>>>;
 
 /// The data that the response to a deferred request needs.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ReturnAddress {
-    pub(super) dest: SmallVec<[u8; 16]>,
+    pub(super) dest: Label<WHOLE>,
     /// The digits of the `msg_id`, as the client wrote them.
-    pub(super) msg_id: SmallVec<[u8; 16]>,
+    pub(super) msg_id: Label<WHOLE>,
     /// The request's type.
     pub(super) kind: KindId,
     pub(super) arrived: Instant,
@@ -35,13 +34,8 @@ pub(super) struct ReturnAddress {
     pub(super) until: Instant,
 }
 
-impl ReturnAddress {
-    pub(super) fn dest(&self) -> &str {
-        std::str::from_utf8(&self.dest).expect("it was a string")
-    }
-}
-
 impl Drop for Deferred {
+    #[inline]
     fn drop(&mut self) {
         if let Some(address) = self.address.take() {
             self.abandoned.borrow_mut().push(address);

@@ -6,9 +6,10 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::admission::Admitted;
-use super::context::Context;
+use super::context::{Callback, Context};
 use super::core::Core;
 use super::handler::Handler;
+use super::outcome::CallOutcome;
 use super::request::Request;
 use super::timers::TimerEvent;
 use crate::wire::envelope::Envelope;
@@ -55,7 +56,7 @@ fn handle_message<H: Handler>(handler: &mut H, envelope: &Envelope<'_>, cx: &mut
         cx.core.ignore_misaddressed(envelope);
     } else if let Some(id) = envelope.body.in_reply_to {
         if let Some((callback, outcome)) = cx.handle_reply(id.as_u64(), envelope) {
-            let _ = guard(cx, |cx| callback(handler, outcome, cx));
+            call_back(handler, callback, outcome, cx);
         }
     } else {
         let request = Request::new(envelope);
@@ -73,6 +74,17 @@ fn handle_message<H: Handler>(handler: &mut H, envelope: &Envelope<'_>, cx: &mut
     }
     settle(handler, cx);
     is_deferred
+}
+
+#[inline(always)]
+fn call_back<H>(
+    handler: &mut H,
+    mut callback: Callback<H>,
+    outcome: CallOutcome<'_>,
+    cx: &mut Context<'_, H>,
+) {
+    let _ = guard(cx, |cx| callback.run(handler, outcome, cx));
+    cx.continuations.slots.give(callback);
 }
 
 #[cold]
@@ -98,7 +110,7 @@ pub(super) fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         match event {
             TimerEvent::Attempt(key) => {
                 if let Some((callback, error)) = cx.handle_attempt_over(key) {
-                    let _ = guard(cx, |cx| callback(handler, Err(error), cx));
+                    call_back(handler, callback, Err(error), cx);
                 }
             }
             TimerEvent::Handler(id) => {

@@ -82,8 +82,9 @@ impl Core {
         };
         if request.is_answered() {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
-            let (src, msg_id) = (request.src().as_bytes(), msg_id.as_str().as_bytes());
-            match self.take_abandoned(|address| address.dest[..] == *src && address.msg_id[..] == *msg_id) {
+            match self.take_abandoned(|address| {
+                address.dest.is(request.src()) && address.msg_id.is(msg_id.as_str())
+            }) {
                 Some(deferred) => self.answer_error(deferred, error, out),
                 None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
             }
@@ -126,7 +127,7 @@ impl Core {
 
     fn take_abandoned(&self, is_wanted: impl Fn(&ReturnAddress) -> bool) -> Option<Deferred> {
         let mut abandoned = self.abandoned.borrow_mut();
-        let place = abandoned.iter().rposition(is_wanted)?;
+        let place = abandoned.iter().rposition(|address| is_wanted(address))?;
         let address = Some(abandoned.swap_remove(place));
         Some(Deferred { address, abandoned: Rc::clone(&self.abandoned) })
     }

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::json::typed::Unwritable;
 use crate::json::value::Value;
-use crate::json::walk::next_inside;
-use crate::json::write::{Raw, WriteJson as _};
+use crate::json::walk::next_member;
+use crate::json::write::{WriteJson as _, write_in_one_line};
 use crate::wire::error::{ErrorCode, RpcError};
 
 pub(super) const RESERVED: &str = "the fields `type`, `msg_id` and `in_reply_to` are set by the node";
@@ -26,7 +26,7 @@ macro_rules! builder {
                 $crate::json::write::write_next_key(name, body);
                 if !value.write_field(body) {
                     self.$($body.)?refuse_field($crate::node::fields::NOT_JSON);
-                } else if matches!(name, "type" | "msg_id" | "in_reply_to") {
+                } else if $crate::json::members::is_reserved(name) {
                     self.$($body.)?refuse_field($crate::node::fields::RESERVED);
                 }
                 self
@@ -107,38 +107,50 @@ impl NewBody {
 /// is, if it is kept and is a string.
 pub(super) fn write_members(object: Value<'_>, keeps_type: bool, line: &mut Vec<u8>) -> Option<Range<usize>> {
     let (text, mut kind) = (object.raw().as_bytes(), None);
-    let mut rest = (text.first() == Some(&b'{')).then_some(1)?;
-    while let Some(key) = next_inside(text, rest) {
-        let value = next_inside(text, key.end)?;
+    let mut rest = (text.first() == Some(&b'{')).then_some(0)?;
+    // Members that follow each other without white space are copied together.
+    let mut run = 0..0;
+    while let Some((key, value)) = next_member(text, rest) {
         rest = value.end;
-        let decoded = if object.may_have_escapes() {
-            Value::of_checked(&object.raw()[key.clone()]).as_str()
-        } else {
-            None
-        };
-        let is_type = match decoded.as_ref().map_or(&text[key.start + 1..key.end - 1], |name| name.as_bytes())
-        {
-            b"type" if keeps_type => true,
-            b"type" | b"msg_id" | b"in_reply_to" => continue,
+        let name = &text[key.clone()];
+        let is_type = match if object.may_have_escapes() { without_escapes(name) } else { name } {
+            b"\"type\"" if keeps_type => true,
+            b"\"type\"" | b"\"msg_id\"" | b"\"in_reply_to\"" => continue,
             _ => false,
         };
-        if !matches!(line.last(), None | Some(b'{')) {
-            line.push(b',');
+        if run.is_empty() || key.start != run.end + 1 {
+            if !run.is_empty() {
+                write_in_one_line(&text[run.clone()], line);
+            }
+            if !matches!(line.last(), None | Some(b'{')) {
+                line.push(b',');
+            }
+            run.start = key.start;
         }
-        let first = text[value.start];
-        if value.start == key.end + 1 && !matches!(first, b'[' | b'{') {
-            // The member has no white space.
-            line.extend_from_slice(&text[key.start..value.end]);
-        } else {
-            line.extend_from_slice(&text[key]);
+        if value.start != key.end + 1 {
+            write_in_one_line(&text[run.start..key.end], line);
             line.push(b':');
-            Raw(&text[value.clone()]).write_json(line);
+            run.start = value.start;
         }
+        run.end = value.end;
         if is_type {
-            kind = (first == b'"').then(|| line.len() - value.len()..line.len());
+            let end = line.len() + (run.end - run.start);
+            kind = (text[value.start] == b'"').then(|| end - (value.end - value.start)..end);
         }
     }
+    write_in_one_line(&text[run], line);
     kind
+}
+
+/// Returns the usual spelling of a reserved key. Other keys are unchanged.
+#[cold]
+fn without_escapes(key: &[u8]) -> &[u8] {
+    match Value::of_checked(str::from_utf8(key).unwrap_or_default()).as_str().as_deref() {
+        Some("type") => b"\"type\"",
+        Some("msg_id") => b"\"msg_id\"",
+        Some("in_reply_to") => b"\"in_reply_to\"",
+        _ => key,
+    }
 }
 
 /// Decodes the type of a message, which is written as a JSON string.

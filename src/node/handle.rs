@@ -205,9 +205,10 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
                 let end = |_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
                     sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
                 };
+                let end = cx.continuations.store(end);
                 let call = cx.call(&peer, "").whole_body(|line| body.append_to(line)).policy(policy);
                 // When the node exits, it waits for the task's request, if there is one, but not for this call.
-                call.send(Some(Box::new(end)), false)
+                call.send(Some(end), false)
             });
             let mut pending = PendingCall { id: Some(made.await?), node: &node };
             let outcome = receiver.await;

@@ -7,9 +7,10 @@ use std::ops::Range;
 use foldhash::fast::FixedState;
 
 use super::config::Config;
-use super::deferred::Deferred;
+use super::deferred::{Deferred, ReturnAddress};
 use super::fields::{builder, type_name};
 use super::request::{ReplyState, Request};
+use super::spare::{CAPACITY_KEPT, Spare};
 use crate::json::write::WriteJson as _;
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
@@ -108,14 +109,15 @@ impl<'m> Message<'m> {
     /// # Errors
     /// Code 13 for a second reply to a request or a field that cannot be sent, code 1 for an unknown receiver. The message
     /// is not sent then.
+    #[inline(always)]
     pub fn send(self) -> Result<(), RpcError> {
-        if let (Draft::Plain, Some(request)) = (&self.writer.draft, self.request) {
-            request.reply_state.set(ReplyState::Now);
-            self.writer.metrics.answered(request.kind());
-            self.writer.end(self.out, self.in_reply_to.as_bytes());
-            return Ok(());
+        match (&self.writer.draft, self.request) {
+            (Draft::Plain, Some(request)) => {
+                self.writer.end_reply(self.out, request, self.in_reply_to);
+                Ok(())
+            }
+            _ => self.send_other(),
         }
-        self.send_other()
     }
 
     /// Sends a message that is not the direct reply to a request.
@@ -127,11 +129,15 @@ impl<'m> Message<'m> {
             Draft::Refused(error) => return Err(error),
             Draft::Deferred { mut request, is_late } => {
                 let Some(address) = request.address.take() else { return Ok(()) };
+                let msg_id = address.msg_id.bytes();
                 if is_late {
-                    self.writer.withhold(self.out, &address.msg_id);
+                    self.writer.withhold(self.out, msg_id);
                 } else {
                     self.writer.metrics.answered_late(address.kind, address.arrived);
-                    self.writer.end(self.out, &address.msg_id);
+                    self.writer.end(self.out, msg_id);
+                }
+                if address.dest.bytes().len() + msg_id.len() <= CAPACITY_KEPT {
+                    self.writer.addresses.give(address);
                 }
             }
         }
@@ -178,6 +184,7 @@ pub(super) struct MessageWriter {
     numbering: Numbering,
     /// The state of the unfinished [`Message`]. It is stored here, because each method of a message moves the message.
     pub(super) draft: Draft,
+    pub(super) addresses: Spare<Box<ReturnAddress>>,
 }
 
 /// Number of headers in the cache.
@@ -185,6 +192,9 @@ const HEADERS: usize = 64;
 
 /// Maximum bytes of a cached header.
 const HEADER_MAX: usize = 96;
+
+/// Most headers have at most this many bytes.
+const HEADER_USUAL: usize = 64;
 
 impl MessageWriter {
     pub(super) fn new(config: &Config) -> Self {
@@ -200,6 +210,7 @@ impl MessageWriter {
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
+            addresses: Spare::new(),
         }
     }
 
@@ -239,7 +250,10 @@ impl MessageWriter {
                 self.trace.stage_sent(&header.dest, &header.kind);
                 let line = out.start_line();
                 let start = line.len();
-                append_first(line, &header.text, header.length);
+                match header.text.first_chunk::<HEADER_USUAL>() {
+                    Some(text) if header.length <= HEADER_USUAL => append_first(line, text, header.length),
+                    _ => line.extend_from_slice(&header.text[..header.length]),
+                }
                 start + header.members
             }
             _ => self.start_uncached(out, dest, kind, place),
@@ -315,6 +329,14 @@ impl MessageWriter {
         self.record_sent(out, in_reply_to);
     }
 
+    /// Ends the unfinished message, which is the direct reply to a request.
+    #[inline(never)]
+    fn end_reply(&mut self, out: &mut OutBuffer, request: &Request<'_>, in_reply_to: &str) {
+        request.reply_state.set(ReplyState::Now);
+        self.metrics.answered(request.kind());
+        self.end(out, in_reply_to.as_bytes());
+    }
+
     /// Counts the unfinished reply as too late for its client, and does not send it.
     pub(super) fn withhold(&mut self, out: &mut OutBuffer, in_reply_to: &[u8]) {
         self.counters.late_answers += 1;
@@ -362,6 +384,7 @@ impl MessageWriter {
 
 /// What [`Message::send`] does with the unfinished message.
 #[derive(Debug)]
+#[repr(u8)]
 pub(super) enum Draft {
     /// Sends the message.
     Plain,

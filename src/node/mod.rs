@@ -36,6 +36,7 @@ mod peers;
 mod remote;
 mod request;
 mod responses;
+mod spare;
 mod tasks;
 mod timers;
 mod typed;

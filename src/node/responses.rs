@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::thread;
 
 use log::warn;
-use smallvec::SmallVec;
 
 use super::answer::Answer;
 use super::cluster::Cluster;
@@ -51,12 +50,14 @@ impl Core {
     pub(super) fn defer(&mut self, request: &Request<'_>) -> Deferred {
         let msg_id = request.msg_id.filter(|_| !request.is_answered());
         request.reply_state.set(ReplyState::Deferred);
-        let address = msg_id.map(|msg_id| ReturnAddress {
-            dest: SmallVec::from_slice(request.src().as_bytes()),
-            msg_id: SmallVec::from_slice(msg_id.as_str().as_bytes()),
-            kind: self.writer.metrics.kind(request.kind()),
-            arrived: self.arrived(),
-            until: self.now + self.config.answer_within,
+        let address = msg_id.map(|msg_id| {
+            let mut address = self.writer.addresses.take().unwrap_or_default();
+            address.dest.set(request.src());
+            address.msg_id.set(msg_id.as_str());
+            address.kind = self.writer.metrics.kind(request.kind());
+            address.arrived = self.arrived();
+            address.until = self.now + self.config.answer_within;
+            address
         });
         Deferred { address, abandoned: Rc::clone(&self.abandoned) }
     }
@@ -70,7 +71,7 @@ impl Core {
     ) -> Message<'m> {
         let is_late = deferred.address.as_ref().is_some_and(|address| self.is_late(address));
         let writer = &mut self.writer;
-        writer.start(out, deferred.address.as_ref().map_or(&[], |address| &address.dest), kind);
+        writer.start(out, deferred.address.as_ref().map_or(&[], |address| address.dest.bytes()), kind);
         writer.draft = Draft::Deferred { request: deferred, is_late };
         Message { writer, out, in_reply_to: "", request: None }
     }
@@ -87,7 +88,7 @@ impl Core {
     /// Whether the client has timed out. A response to a peer is never late.
     #[inline]
     fn is_late(&self, address: &ReturnAddress) -> bool {
-        address.until < self.now && !self.writer.peers.contains_key(address.dest())
+        address.until < self.now && !self.writer.peers.contains_key(address.dest.as_str())
     }
 
     /// Sends the response of a task that has ended.

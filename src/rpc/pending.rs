@@ -1,11 +1,9 @@
 //! The table of pending calls, indexed by the `msg_id` of each attempt.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, Hasher};
-
 use slab::Slab;
 use smallvec::SmallVec;
 
+use super::attempts::{Attempt, Attempts};
 use super::retry::Policy;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
@@ -27,34 +25,54 @@ pub struct CallKey {
 pub struct Call<C> {
     /// The receiver. Replies of other nodes are ignored.
     pub peer: PeerId,
-    /// Attempts and timeouts.
-    pub policy: Policy,
-    /// The end of the call's timeout. No attempt lasts longer.
-    pub deadline: Instant,
-    /// The `msg_id` of each attempt, in their order.
-    pub attempts: SmallVec<[u64; 3]>,
+    /// The `msg_id` of the first attempt.
+    pub msg_id: u64,
     /// The sum of the attempts' timeouts.
     pub waits: Duration,
     /// The timeout of the current attempt.
     pub timer: TimerKey,
-    /// The members of the body, kept for retries. Empty if the call is not retried.
-    pub body: Vec<u8>,
-    /// The last error of the peer, if it allows a retry.
-    pub refusal: Option<RpcError>,
+    /// `None` if the policy allows only one attempt.
+    pub retries: Option<Box<Retries>>,
     /// Gets the outcome.
     pub callback: Option<C>,
     /// Whether the node waits for this call before it exits.
     pub is_foreground: bool,
 }
 
+/// The state that a call needs only for retries.
+#[derive(Debug, Default)]
+pub struct Retries {
+    pub(crate) policy: Policy,
+    /// The end of the call's timeout. No attempt lasts longer.
+    pub(crate) deadline: Instant,
+    /// The `msg_id` of each retry.
+    msg_ids: SmallVec<[u64; 2]>,
+    /// The members of the body.
+    pub(crate) body: Vec<u8>,
+    /// The last error of the peer, if it allows a retry.
+    pub(crate) refusal: Option<RpcError>,
+}
+
 impl<C> Call<C> {
     /// Number of attempts.
     pub fn attempts(&self) -> u32 {
-        u32::try_from(self.attempts.len()).unwrap_or(u32::MAX)
+        self.retries.as_deref().map_or(1, Retries::attempts)
+    }
+}
+
+impl Retries {
+    /// Removes all state, but keeps the memory of the body.
+    pub(crate) fn clear(&mut self) {
+        self.body.clear();
+        (self.msg_ids, self.refusal) = Default::default();
+    }
+
+    fn attempts(&self) -> u32 {
+        u32::try_from(1 + self.msg_ids.len()).unwrap_or(u32::MAX)
     }
 
     /// Whether the policy allows another attempt at `now`.
-    pub fn may_try_again(&self, now: Instant) -> bool {
+    pub(crate) fn may_try_again(&self, now: Instant) -> bool {
         self.attempts() < self.policy.attempts.min(Policy::ATTEMPTS_MAX) && now < self.deadline
     }
 }
@@ -63,8 +81,7 @@ impl<C> Call<C> {
 #[derive(Debug)]
 pub struct Pending<C> {
     calls: Slab<Call<C>>,
-    /// The index of each attempt's call, and the time at which the attempt was sent.
-    by_msg_id: HashMap<u64, (usize, Instant), BuildHasherDefault<InOrder>>,
+    attempts: Attempts,
     foreground: usize,
     limit: usize,
 }
@@ -75,7 +92,7 @@ const CAPACITY_KEPT: usize = 4096;
 impl<C> Pending<C> {
     /// An empty table for up to `limit` calls.
     pub fn new(limit: usize) -> Self {
-        Self { calls: Slab::new(), by_msg_id: HashMap::default(), foreground: 0, limit }
+        Self { calls: Slab::new(), attempts: Attempts::new(), foreground: 0, limit }
     }
 
     /// Number of pending calls.
@@ -106,66 +123,45 @@ impl<C> Pending<C> {
     /// Adds a call whose only attempt was sent at `now`. The table must have [`room`](Self::room).
     #[inline]
     pub fn insert(&mut self, call: Call<C>, now: Instant) {
-        let msg_id = call.attempts[0];
+        let msg_id = call.msg_id;
         self.foreground += usize::from(call.is_foreground);
-        self.by_msg_id.insert(msg_id, (self.calls.insert(call), now));
+        self.attempts.insert(msg_id, Attempt { call: self.calls.insert(call), sent: now });
     }
 
     /// Adds a retry to a call.
     pub fn add_attempt(&mut self, key: CallKey, msg_id: u64, now: Instant) {
-        self.calls[key.index].attempts.push(msg_id);
-        self.by_msg_id.insert(msg_id, (key.index, now));
+        self.calls[key.index].retries.get_or_insert_default().msg_ids.push(msg_id);
+        self.attempts.insert(msg_id, Attempt { call: key.index, sent: now });
     }
 
     /// The call, if it is pending.
     pub fn get_mut(&mut self, key: CallKey) -> Option<&mut Call<C>> {
-        self.calls.get_mut(key.index).filter(|call| call.attempts[0] == key.first_msg_id)
+        self.calls.get_mut(key.index).filter(|call| call.msg_id == key.first_msg_id)
     }
 
     /// The pending call with an attempt of this `msg_id`, and the time at which the attempt was sent.
     #[inline]
     pub fn find(&mut self, msg_id: u64) -> Option<(CallKey, &mut Call<C>, Instant)> {
-        let &(index, sent) = self.by_msg_id.get(&msg_id)?;
+        let Attempt { call: index, sent } = self.attempts.get(msg_id)?;
         let call = &mut self.calls[index];
-        Some((CallKey { index, first_msg_id: call.attempts[0] }, call, sent))
+        Some((CallKey { index, first_msg_id: call.msg_id }, call, sent))
     }
 
     /// Removes a pending call.
     #[inline]
     pub fn remove(&mut self, key: CallKey) -> Call<C> {
-        let call = &self.calls[key.index];
-        self.foreground -= usize::from(call.is_foreground);
-        for msg_id in &call.attempts {
-            self.by_msg_id.remove(msg_id);
-        }
         let call = self.calls.remove(key.index);
+        self.foreground -= usize::from(call.is_foreground);
+        self.attempts.remove(call.msg_id);
+        if let Some(retries) = &call.retries {
+            for &msg_id in &retries.msg_ids {
+                self.attempts.remove(msg_id);
+            }
+        }
         if self.is_empty() && self.calls.capacity() > CAPACITY_KEPT {
             self.calls.shrink_to_fit();
-            self.by_msg_id.shrink_to_fit();
+            self.attempts.shrink_to_fit();
         }
         call
-    }
-}
-
-/// Hashes consecutive numbers to consecutive slots, so that calls of the same age share cache lines.
-///
-/// The hash table takes the slot from the low bits, and first compares the top bits. The low bits of the hash are the low
-/// bits of the number. The top bits come from a multiplication (Knuth, vol. 3, 6.4). The node assigns the numbers itself, so
-/// peers cannot cause collisions.
-#[derive(Debug, Default)]
-struct InOrder(u64);
-
-impl Hasher for InOrder {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        const TOP: u64 = 0xFE << 56;
-        self.0 = number & !TOP | number.wrapping_mul(0x9E37_79B9_7F4A_7C15) & TOP;
-    }
-
-    fn write(&mut self, _: &[u8]) {
-        unreachable!("only numbers are hashed");
     }
 }

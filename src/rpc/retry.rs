@@ -39,10 +39,15 @@ impl Backoff {
         clippy::cast_sign_loss,
         reason = "a timeout is positive, and the rounding error is below a microsecond"
     )]
+    #[inline]
     pub fn wait(&self, k: u32, rng: &mut Rng) -> Duration {
+        // Always draw a number: the later numbers of a seed depend on it.
+        let random = rng.f64();
+        if k == 0 && self.jitter == 0.0 {
+            return self.base.min(self.cap);
+        }
         let exponent = i32::try_from(k).unwrap_or(i32::MAX);
-        let wait =
-            self.base.as_micros() as f64 * self.factor.powi(exponent) * (1.0 + self.jitter * rng.f64());
+        let wait = self.base.as_micros() as f64 * self.factor.powi(exponent) * (1.0 + self.jitter * random);
         // The conversion saturates.
         Duration::from_micros(wait as u64).min(self.cap)
     }

@@ -2,23 +2,33 @@
 
 use std::borrow::Cow;
 
+/// Maximum bytes of a name that is stored inline.
+const SHORT: usize = 16;
+
+/// The default limit of a [`Label`].
+pub(crate) const LABEL_MAX: usize = 1024;
+
+/// The limit of a [`Label`] that is never truncated.
+pub(crate) const WHOLE: usize = usize::MAX;
+
 /// A string that is stored inline if it is short. A short string is copied and compared in two overlapping halves of
-/// constant size, which takes less time than a call of `memcpy` or `memcmp`.
+/// constant size, which takes less time than a call of `memcpy` or `memcmp`. A string is truncated to `MAX` bytes.
 #[derive(Debug, Default)]
-pub(crate) struct Label {
+pub(crate) struct Label<const MAX: usize = LABEL_MAX> {
     /// Length of the whole name, even if it was truncated.
     length: usize,
-    short: [u8; Self::SHORT],
+    short: [u8; SHORT],
     /// The name, if it is longer than `short`.
     long: Vec<u8>,
 }
 
-impl Label {
-    const SHORT: usize = 16;
+impl Label<WHOLE> {
+    pub(crate) fn as_str(&self) -> &str {
+        str::from_utf8(self.bytes()).expect("it was a string")
+    }
+}
 
-    /// Longer names are truncated to this length.
-    pub(crate) const MAX: usize = 1024;
-
+impl<const MAX: usize> Label<MAX> {
     pub(crate) fn new(name: &str) -> Self {
         let mut label = Self::default();
         label.set(name);
@@ -29,13 +39,18 @@ impl Label {
     pub(crate) fn set(&mut self, name: impl AsRef<[u8]>) {
         let (Self { length, short, long }, name) = (self, name.as_ref());
         *length = name.len();
-        match name {
-            [] => {}
-            [first] => short[0] = *first,
-            name @ ([_, _] | [_, _, _]) => copy_halves::<2>(short, name),
-            name if name.len() < 8 => copy_halves::<4>(short, name),
-            name if name.len() <= Self::SHORT => copy_halves::<8>(short, name),
-            name => set_long(long, name),
+        if name.len() < 4 {
+            if name.len() >= 2 {
+                copy_halves::<2>(short, name);
+            } else {
+                copy_halves::<1>(short, name);
+            }
+        } else if name.len() <= 8 {
+            copy_halves::<4>(short, name);
+        } else if name.len() <= SHORT {
+            copy_halves::<8>(short, name);
+        } else {
+            set_long(long, &name[..name.len().min(MAX)]);
         }
     }
 
@@ -44,13 +59,18 @@ impl Label {
     pub(crate) fn is(&self, name: &(impl AsRef<[u8]> + ?Sized)) -> bool {
         let (Self { length, short, long }, name) = (self, name.as_ref());
         *length == name.len()
-            && match name {
-                [] => true,
-                [first] => short[0] == *first,
-                name @ ([_, _] | [_, _, _]) => same_halves::<2>(short, name),
-                name if name.len() < 8 => same_halves::<4>(short, name),
-                name if name.len() <= Self::SHORT => same_halves::<8>(short, name),
-                name => *long == name,
+            && if name.len() < 4 {
+                if name.len() >= 2 {
+                    same_halves::<2>(short, name)
+                } else {
+                    name.first().is_none_or(|&only| only == short[0])
+                }
+            } else if name.len() <= 8 {
+                same_halves::<4>(short, name)
+            } else if name.len() <= SHORT {
+                same_halves::<8>(short, name)
+            } else {
+                *long == name
             }
     }
 
@@ -83,7 +103,7 @@ impl Clone for Label {
     fn clone_from(&mut self, from: &Self) {
         self.length = from.length;
         self.short = from.short;
-        if from.length > Self::SHORT {
+        if from.length > SHORT {
             set_long(&mut self.long, &from.long);
         }
     }
@@ -92,12 +112,12 @@ impl Clone for Label {
 #[cold]
 fn set_long(long: &mut Vec<u8>, name: &[u8]) {
     long.clear();
-    long.extend_from_slice(&name[..name.len().min(Label::MAX)]);
+    long.extend_from_slice(name);
 }
 
 /// Copies a name that has from `N` to `2 * N` bytes.
 #[inline(always)]
-fn copy_halves<const N: usize>(short: &mut [u8; Label::SHORT], name: &[u8]) {
+fn copy_halves<const N: usize>(short: &mut [u8; SHORT], name: &[u8]) {
     if let (Some(first), Some(last)) = (name.first_chunk::<N>(), name.last_chunk::<N>()) {
         let second = name.len() - N;
         short[..N].copy_from_slice(first);
@@ -107,7 +127,7 @@ fn copy_halves<const N: usize>(short: &mut [u8; Label::SHORT], name: &[u8]) {
 
 /// Compares a name that has from `N` to `2 * N` bytes.
 #[inline(always)]
-fn same_halves<const N: usize>(short: &[u8; Label::SHORT], name: &[u8]) -> bool {
+fn same_halves<const N: usize>(short: &[u8; SHORT], name: &[u8]) -> bool {
     let second = name.len() - N;
     let halves = (name.first_chunk::<N>(), name.last_chunk::<N>());
     let kept = (short.first_chunk(), short.get(second..).and_then(<[u8]>::first_chunk));

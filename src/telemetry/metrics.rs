@@ -107,7 +107,7 @@ pub struct Metrics {
 const UNWRITTEN_MAX: usize = 4096;
 
 /// The index of a type of requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KindId(usize);
 
 /// The number of responses to requests of one type that arrived at the same time.
@@ -222,7 +222,7 @@ impl Metrics {
     }
 
     /// Records the round trip of a call.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn round_trip(&mut self, peer: usize, took: Duration) {
         let mut place = self.round_trips.iter().position(|&(known, _)| known == peer);
         if place.is_none() && self.round_trips.len() < PEERS_MAX {
@@ -271,7 +271,7 @@ impl Metrics {
         out.extend_from_slice(b"}},\"round_trip_us\":{\"all\":");
         let calls = self.round_trips.iter().map(|(_, times)| times);
         LatencyHistogram::sum(calls.chain([&self.other_round_trips])).write_json(&mut out);
-        if !self.other_round_trips.histogram.is_empty() {
+        if self.other_round_trips.len() > 0 {
             write_member("other_peers", &self.other_round_trips, &mut out);
         }
         out.extend_from_slice(b",\"by_peer\":{");
@@ -291,24 +291,41 @@ struct LatencyHistogram {
     histogram: Histogram<u64>,
     /// Number of times above a minute.
     beyond: u64,
+    /// The last time and its count, which are not in `histogram` yet. Messages of one turn often have the same time.
+    last: (Duration, u64),
 }
 
 impl LatencyHistogram {
     fn new() -> Self {
         let histogram = Histogram::new_with_bounds(1, TIME_MAX_US, 2).expect("the bounds are valid");
-        Self { histogram, beyond: 0 }
+        Self { histogram, beyond: 0, last: Default::default() }
     }
 
+    /// Returns a histogram that has all times in `histogram`.
     fn sum<'h>(parts: impl Iterator<Item = &'h Self>) -> Self {
         let mut sum = Self::new();
-        for Self { histogram, beyond } in parts {
+        for Self { histogram, beyond, last } in parts {
             sum.histogram.add(histogram).expect("they have the same bounds");
             sum.beyond += beyond;
+            sum.add(*last);
         }
         sum
     }
 
+    fn len(&self) -> u64 {
+        self.histogram.len() + self.last.1
+    }
+
+    #[inline]
     fn record(&mut self, took: Duration, count: u64) {
+        if took != self.last.0 {
+            self.add(self.last);
+            self.last = (took, 0);
+        }
+        self.last.1 += count;
+    }
+
+    fn add(&mut self, (took, count): (Duration, u64)) {
         let micros = took.as_micros();
         if micros > TIME_MAX_US {
             self.beyond += count;
@@ -320,7 +337,7 @@ impl LatencyHistogram {
 /// `{"count":2,"mean":1.5,"p50":1,"p90":2,"p99":2,"p999":2,"max":2}`
 impl WriteJson for LatencyHistogram {
     fn write_json(&self, out: &mut Vec<u8>) {
-        let times = &self.histogram;
+        let Self { histogram: times, beyond, .. } = Self::sum([self].into_iter());
         out.extend_from_slice(b"{\"count\":");
         times.len().write_json(out);
         write_member("mean", &((times.mean() * 10.0).round() / 10.0), out);
@@ -328,8 +345,8 @@ impl WriteJson for LatencyHistogram {
             write_member(name, &times.value_at_quantile(quantile), out);
         }
         write_member("max", &times.max(), out);
-        if self.beyond > 0 {
-            write_member("beyond", &self.beyond, out);
+        if beyond > 0 {
+            write_member("beyond", &beyond, out);
         }
         out.push(b'}');
     }
@@ -341,8 +358,8 @@ fn write_times<'a>(
     limit: usize,
     times: impl Iterator<Item = (Cow<'a, str>, &'a LatencyHistogram)>,
 ) -> u64 {
-    let mut times: Vec<_> = times.filter(|(_, times)| !times.histogram.is_empty()).collect();
-    times.sort_by_cached_key(|(_, times)| Reverse(times.histogram.len()));
+    let mut times: Vec<_> = times.filter(|(_, times)| times.len() > 0).collect();
+    times.sort_by_cached_key(|(_, times)| Reverse(times.len()));
     let mut omitted = 0;
     for (name, times) in times {
         let start = out.len();

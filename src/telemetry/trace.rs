@@ -6,7 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde_core::ser::{Serialize, SerializeStruct as _, Serializer};
 use smallvec::SmallVec;
 
-use super::label::Label;
+use super::label::{LABEL_MAX, Label};
 use crate::json::write::{write_in_one_line, write_member};
 use crate::time::Instant;
 
@@ -273,7 +273,7 @@ impl Trace {
             sent.push(Sent { dest, kind, in_reply_to: in_reply_to.into(), line: Line::Out(message.len()) });
         }
         let Some(lines) = &mut self.file else { return true };
-        if lines.len() + message.len() + FRAME_MAX + 2 * Label::MAX > FILE_BUFFER_MAX {
+        if lines.len() + message.len() + FRAME_MAX + 2 * LABEL_MAX > FILE_BUFFER_MAX {
             return false;
         }
         let node = if self.node.is("") { &slot.own } else { &self.node };

@@ -42,7 +42,7 @@ const NIL: usize = usize::MAX;
 #[derive(Debug)]
 pub struct Wheel<T> {
     entries: Slab<Entry<T>>,
-    slots: Box<[Slot]>,
+    slots: Box<[Slot; SLOTS]>,
     /// One bit per slot, set if the slot is not empty.
     occupied: [u64; WORDS],
     /// A lower bound of all deadlines. It is not above the bound of any slot.
@@ -97,7 +97,7 @@ impl<T> Wheel<T> {
         let empty = Slot { first: NIL, earliest: Bound::NONE };
         Self {
             entries: Slab::new(),
-            slots: vec![empty; SLOTS].into_boxed_slice(),
+            slots: vec![empty; SLOTS].try_into().unwrap_or_else(|_| unreachable!("there are as many")),
             occupied: [0; WORDS],
             earliest: Bound::NONE,
             sequence: NonZeroU64::MIN,
@@ -119,12 +119,9 @@ impl<T> Wheel<T> {
     pub fn insert(&mut self, deadline: Instant, value: T) -> TimerKey {
         let sequence = self.sequence;
         self.sequence = sequence.saturating_add(1);
-        let (child, next, previous) = (NIL, NIL, NIL);
-        let entry = Entry { deadline, sequence, child, next, previous, value };
-        let index = self.entries.insert(entry);
-
-        let slot = slot_of(deadline);
-        self.link(slot, index);
+        let (slot, index) = (slot_of(deadline), self.entries.vacant_key());
+        let next = self.put_first(slot, index);
+        self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous: NIL, value });
         self.slots[slot].earliest.insert(deadline);
         self.earliest.insert(deadline);
         TimerKey { index, sequence }
@@ -200,14 +197,18 @@ impl<T> Wheel<T> {
 
     /// Melds the heaps of a non-empty slot into one heap, and returns its root.
     fn settle(&mut self, slot: usize) -> usize {
-        let heaps = mem::replace(&mut self.slots[slot].first, NIL);
-        let root = self.meld_all(heaps);
-        self.link(slot, root);
+        let mut root = self.slots[slot].first;
+        if self.entries[root].next != NIL {
+            self.slots[slot].first = NIL;
+            root = self.meld_all(root);
+            self.link(slot, root);
+        }
         self.slots[slot].earliest = Bound::exact(self.entries[root].deadline);
         root
     }
 
     /// Removes an entry. Its children stay in the slot as one heap.
+    #[inline(always)]
     fn remove(&mut self, index: usize) -> Entry<T> {
         let entry = self.entries.remove(index);
         let slot = slot_of(entry.deadline);
@@ -231,9 +232,17 @@ impl<T> Wheel<T> {
 
     /// Adds a heap at the front of a slot's list.
     fn link(&mut self, slot: usize, root: usize) {
+        self.entries[root].next = self.put_first(slot, root);
+    }
+
+    /// Makes `root` the first entry of a slot's list. Returns the entry that has to follow it, or `NIL`.
+    fn put_first(&mut self, slot: usize, root: usize) -> usize {
         let next = mem::replace(&mut self.slots[slot].first, root);
-        self.join(root, next);
-        self.occupied[slot / WORD] |= 1 << (slot % WORD);
+        match self.entries.get_mut(next) {
+            Some(next) => next.previous = root,
+            None => self.occupied[slot / WORD] |= 1 << (slot % WORD),
+        }
+        next
     }
 
     /// Removes `entry`, which was at `index`, from its list.
@@ -294,6 +303,7 @@ impl<T> Wheel<T> {
     ///
     /// This scans the slab. So it happens only when most of the slab is unused, and at least as many entries were removed
     /// as remain.
+    #[inline(always)]
     fn give_memory_back(&mut self) {
         self.removed += 1;
         let (len, room) = (self.len(), self.entries.capacity());

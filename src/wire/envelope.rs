@@ -83,7 +83,7 @@ impl<'a> Body<'a> {
             let mut names = layout.unreserved.iter().map(|field| &field.name[1..field.name.len() - 1]);
             return names.find(|name| !is_known(name)).map(Cow::Borrowed);
         }
-        self.names().find(|name| !matches!(&**name, "type" | "msg_id" | "in_reply_to") && !is_known(name))
+        self.names().find(|name| !crate::json::members::is_reserved(name) && !is_known(name))
     }
 
     /// Returns a copy that outlives the line.

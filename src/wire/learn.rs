@@ -129,9 +129,11 @@ impl Templates {
             earlier => &mut segments[usize::from(earlier)].alternative,
         };
         let alternative = mem::replace(link, place);
-        let (mask, length) = (u32::MAX >> (SEGMENT_MAX - text.len()), u8::try_from(text.len()).ok()?);
+        let (unused, length) = (!(u32::MAX >> (SEGMENT_MAX - text.len())), u8::try_from(text.len()).ok()?);
+        let previous = &segments[usize::from(before)];
+        let boundary = previous.boundary + u8::from(previous.expect != Expect::More);
         let segment = &mut segments[usize::from(place)];
-        *segment = Segment { mask, length, expect, alternative, ..Segment::NONE };
+        *segment = Segment { unused, length, boundary, expect, alternative, ..Segment::NONE };
         segment.text[..text.len()].copy_from_slice(text);
         Some(place)
     }
@@ -213,12 +215,16 @@ impl TemplateDraft<'_> {
             return None;
         }
         let start = cursor.open_object().ok()?;
-        let mut is_first = true;
-        while cursor.member(is_first).ok()?.is_some() {
+        let (mut is_first, mut reserved) = (true, 0);
+        while let Some(key) = cursor.member(is_first).ok()? {
+            reserved += usize::from(Name::at(cursor.text(), key).of_body() != Name::Other);
             is_first = false;
             self.value(cursor, Name::Other, depth + 1)?;
         }
-        self.place(start..cursor.stepped(), false)
+        let text = &self.bytes[start..cursor.stepped()];
+        let is_plain_body =
+            reserved == 1 && text.starts_with(b"{\"type\":\"") && !text.iter().any(u8::is_ascii_whitespace);
+        self.place(start..cursor.stepped(), is_plain_body)
     }
 
     /// Adds the template of the whole line.

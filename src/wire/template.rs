@@ -76,9 +76,11 @@ struct Match {
 #[repr(align(64))]
 pub(super) struct Segment {
     pub(super) text: [u8; SEGMENT_MAX],
-    /// One bit for each byte of `text` that belongs to the segment.
-    pub(super) mask: u32,
+    /// One bit for each byte of `text` after the end of the segment.
+    pub(super) unused: u32,
     pub(super) length: u8,
+    /// The number of the boundary at the end of the slot.
+    pub(super) boundary: u8,
     pub(super) expect: Expect,
     /// The first segment that can follow, or 0 if no such segment is known.
     pub(super) next: u16,
@@ -137,8 +139,15 @@ impl Expect {
 
 impl Segment {
     /// A segment that matches any text, and has no next segment.
-    pub(super) const NONE: Self =
-        Self { text: [0; SEGMENT_MAX], mask: 0, length: 0, expect: Expect::Stop, next: 0, alternative: 0 };
+    pub(super) const NONE: Self = Self {
+        text: [0; SEGMENT_MAX],
+        unused: u32::MAX,
+        length: 0,
+        boundary: 0,
+        expect: Expect::Stop,
+        next: 0,
+        alternative: 0,
+    };
 
     pub(super) fn text(&self) -> &[u8] {
         &self.text[..usize::from(self.length)]
@@ -197,13 +206,13 @@ impl Templates {
         }
         let (segments, boundaries) = (&*self.segments, &mut self.boundaries);
         // With an offset of 32 bits, the compiler needs no checks for overflow.
-        let (mut boundary, mut at) = (1, 0_u32);
+        let mut at = 0_u32;
         self.escapes = false;
         let mut next = segments[0].next;
         loop {
             let ahead = block(bytes, at as usize)?;
             let mut segment = &segments[usize::from(next) % SEGMENTS_MAX];
-            while !scan::equal_32(ahead, &segment.text) & segment.mask != 0 {
+            while scan::equal_32(ahead, &segment.text) | segment.unused != u32::MAX {
                 segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
             }
             let start = at as usize + usize::from(segment.length);
@@ -232,8 +241,7 @@ impl Templates {
                 continue;
             };
             (at, next) = (end as u32, segment.next);
-            boundaries[boundary % BOUNDARIES] = at;
-            boundary += 1;
+            boundaries[usize::from(segment.boundary) % BOUNDARIES] = at;
         }
     }
 
@@ -302,17 +310,19 @@ fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
 /// The end of a string, before its closing quote.
 #[inline(always)]
 fn string(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
-    let end = match specials(block(bytes, start)?) {
-        0 => start + WIDTH + find_special_far(&bytes[start + WIDTH..])?,
-        specials => start + specials.trailing_zeros() as usize,
-    };
+    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
+    let length = (specials(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
+    if ahead.get(length) == Some(&b'"') {
+        return Some(start + length);
+    }
+    let end = start + length + find_special_far(&bytes[start + length..])?;
     match bytes[end] {
         b'"' => Some(end),
         _ => string_with_escapes(bytes, end, escapes),
     }
 }
 
-#[inline(never)]
+#[cold]
 fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
     *escapes = true;
     loop {
@@ -337,6 +347,7 @@ pub(super) fn digits(bytes: &[u8], start: usize) -> Option<usize> {
 }
 
 /// The length of a value in a slot that is neither for a string nor for digits.
+#[cold]
 #[inline(never)]
 fn other_len(expect: Expect, text: &[u8]) -> Option<usize> {
     match expect {

@@ -35,9 +35,15 @@ impl<'a> Value<'a> {
     /// # Errors
     /// If a value does not fit the type. The error has the path of this value, which begins with `name`.
     pub fn parse<T: Deserialize<'a>>(self, name: &str) -> Result<T, SchemaError> {
-        let read =
-            |superseded: &[usize]| T::deserialize(&mut Reader::new(self.raw(), self.escapes, superseded));
-        read(&[]).or_else(|error| read_again(self.raw(), name, None, error, read))
+        let mut superseded = Vec::new();
+        loop {
+            match T::deserialize(&mut Reader::new(self.raw(), self.escapes, &superseded)) {
+                Ok(value) => return Ok(value),
+                Err(error) => {
+                    superseded = keys_to_skip(self.raw(), name, None, error, !superseded.is_empty())?
+                }
+            }
+        }
     }
 }
 
@@ -51,21 +57,31 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     members: &Members<'de>,
     kind: &str,
 ) -> Result<T, SchemaError> {
-    let read = |superseded: &[usize]| T::deserialize(BodyReader { line, members, kind, superseded });
-    read(&[])
-        .or_else(|error| read_again(&line.line[members.body(*line).range()], "body", Some(kind), error, read))
+    let mut superseded = Vec::new();
+    // With only one call, the compiler inlines the derived code, and the result stays in registers.
+    loop {
+        let body = BodyReader { line, members, kind, superseded: &superseded };
+        match T::deserialize(body) {
+            Ok(value) => return Ok(value),
+            Err(error) => {
+                superseded = keys_to_skip(body.text(), "body", Some(kind), error, !superseded.is_empty())?
+            }
+        }
+    }
 }
 
-/// Reads a text again if a key is repeated. Code derived by serde refuses repeated keys, so all but the last are skipped.
+/// Returns the keys that a second attempt has to skip. Code derived by serde refuses repeated keys.
+///
+/// # Errors
+/// The explained `error`, if it comes from the second attempt or no key is repeated.
 #[cold]
-fn read_again<T>(
+fn keys_to_skip(
     text: &str,
     name: &str,
     kind: Option<&str>,
     error: Error,
-    read: impl Fn(&[usize]) -> Result<T, Error>,
-) -> Result<T, SchemaError> {
-    let superseded = superseded(text);
-    let again = if superseded.is_empty() { Err(error) } else { read(&superseded) };
-    again.map_err(|Error(fault)| explain(text, name, kind, *fault))
+    is_second: bool,
+) -> Result<Vec<usize>, SchemaError> {
+    let keys = superseded(text);
+    if is_second || keys.is_empty() { Err(explain(text, name, kind, *error.0)) } else { Ok(keys) }
 }

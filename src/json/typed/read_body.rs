@@ -6,7 +6,7 @@ use serde_core::de::{self, DeserializeSeed, EnumAccess, MapAccess, VariantAccess
 use super::error::{Error, KIND};
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, visit_raw_value};
-use crate::json::members::Members;
+use crate::json::members::{Members, is_reserved};
 use crate::json::text::Text;
 use crate::json::value::Value;
 
@@ -27,14 +27,10 @@ impl<'de> BodyReader<'de, '_> {
         visitor.visit_map(members).map_err(|error| error.at(self.text().as_ptr().addr(), true))
     }
 
-    fn text(self) -> &'de str {
+    #[inline]
+    pub(super) fn text(self) -> &'de str {
         &self.line.line[self.members.body(*self.line).range()]
     }
-}
-
-#[inline(always)]
-fn is_reserved(field: &str) -> bool {
-    matches!(field, "type" | "msg_id" | "in_reply_to")
 }
 
 /// Returns the place, key and value of the first member from `place` on that a struct with these fields gets.

@@ -1,0 +1,30 @@
+//! Allocations that are kept for reuse.
+
+/// Maximum number of kept values.
+const KEPT: usize = 256;
+
+/// Maximum capacity of a kept buffer, in bytes.
+pub(super) const CAPACITY_KEPT: usize = 4096;
+
+/// Unused values that own memory.
+#[derive(Debug)]
+pub(super) struct Spare<T>(Vec<T>);
+
+impl<T> Spare<T> {
+    pub(super) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    #[inline(always)]
+    pub(super) fn take(&mut self) -> Option<T> {
+        self.0.pop()
+    }
+
+    /// Keeps the value, or drops it at the limit.
+    #[inline(always)]
+    pub(super) fn give(&mut self, value: T) {
+        if self.0.len() < KEPT {
+            self.0.push(value);
+        }
+    }
+}
