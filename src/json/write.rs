@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use super::scan::{find_special, has_newline};
+use super::scan::{find_special, has_newline, has_special};
 use super::value::{Integer, OwnedValue, Value};
 
 /// Appends exactly one JSON value to `out`.
@@ -60,10 +60,10 @@ impl WriteJson for str {
     fn write_json(&self, out: &mut Vec<u8>) {
         out.reserve(self.len() + 2);
         out.push(b'"');
-        if find_special(self.as_bytes()).is_none() {
-            out.extend_from_slice(self.as_bytes());
-        } else {
+        if has_special(self.as_bytes()) {
             write_escaped(self.as_bytes(), out);
+        } else {
+            out.extend_from_slice(self.as_bytes());
         }
         out.push(b'"');
     }
@@ -140,11 +140,39 @@ impl WriteJson for bool {
     }
 }
 
+/// Appends a number of at most eight digits. The digits stay in a register: copying them from a buffer would have to wait
+/// for the stores into that buffer.
+fn write_small(number: u64, out: &mut Vec<u8>) {
+    if let Ok(digit @ ..10) = u8::try_from(number) {
+        return out.push(b'0' + digit);
+    }
+    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 100 or 10.
+    let fours = (number / 10_000) | ((number % 10_000) << 32);
+    let high = ((fours * 10_486) >> 20) & 0x7f_0000_007f;
+    let twos = high | ((fours - 100 * high) << 16);
+    let high = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
+    let digits = high | ((twos - 10 * high) << 8);
+    let zeros = digits.trailing_zeros() as usize / 8;
+    let text = (digits | u64::from_le_bytes([b'0'; 8])) >> (8 * zeros);
+    append_first(out, &text.to_le_bytes(), 8 - zeros);
+}
+
+/// Appends the first `length` bytes of a block. Copying a block of constant size takes less time than a call of `memcpy`.
+#[inline(always)]
+pub(crate) fn append_first<const SIZE: usize>(line: &mut Vec<u8>, block: &[u8; SIZE], length: usize) {
+    let end = line.len() + length;
+    line.extend_from_slice(block);
+    line.truncate(end);
+}
+
 macro_rules! numbers {
     ($($integer:ty)*; $($float:ty)*) => {
         $(impl WriteJson for $integer {
             fn write_json(&self, out: &mut Vec<u8>) {
-                out.extend_from_slice(itoa::Buffer::new().format(*self).as_bytes());
+                match u64::try_from(*self) {
+                    Ok(small @ ..100_000_000) => write_small(small, out),
+                    _ => out.extend_from_slice(itoa::Buffer::new().format(*self).as_bytes()),
+                }
             }
         })*
         /// The shortest digits that read back as the same number, or `null` for infinities and NaN, which JSON lacks.

@@ -11,7 +11,7 @@ use super::deferred::{Deferred, ReturnAddress};
 use super::fields::{builder, type_name};
 use super::request::{ReplyState, Request};
 use super::spare::{CAPACITY_KEPT, Spare};
-use crate::json::write::WriteJson as _;
+use crate::json::write::{WriteJson as _, append_first};
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
 use crate::telemetry::metrics::{Counters, Metrics};
@@ -413,14 +413,6 @@ impl Header {
         let (dest, kind) = Default::default();
         Self { dest, peer: None, kind, text: [0; HEADER_MAX], length: 0, members: 0 }
     }
-}
-
-/// Appends the first `length` bytes of a block. Copying a block of constant size takes less time than a call of `memcpy`.
-#[inline(always)]
-fn append_first<const SIZE: usize>(line: &mut Vec<u8>, block: &[u8; SIZE], length: usize) {
-    let end = line.len() + length;
-    line.extend_from_slice(block);
-    line.truncate(end);
 }
 
 /// The `msg_id` of the next message, and the text that ends the message: `,"msg_id":7}}`.

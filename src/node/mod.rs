@@ -205,7 +205,10 @@ impl<H: Handler> Node<H> {
         if self.continuations.tasks.is_ready() || self.continuations.inbox.is_ready() {
             return Some(self.core.now);
         }
-        [self.core.wheel.next_deadline(), self.core.boundary.chaos.poll_timeout()].into_iter().flatten().min()
+        match (self.core.wheel.next_deadline(), self.core.boundary.chaos.poll_timeout()) {
+            (Some(timer), Some(held)) => Some(timer.min(held)),
+            (timer, held) => timer.or(held),
+        }
     }
 
     /// Whether the node has no deferred request, pending call, one-shot timer, delayed message or record to persist.

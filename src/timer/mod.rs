@@ -139,31 +139,46 @@ impl<T> Wheel<T> {
     /// Removes the next timer that is due at `now`, and returns it with its deadline.
     ///
     /// Timers fire in the order of their deadlines. Timers with equal deadlines fire in the order of their inserts.
+    #[inline]
     pub fn pop_expired(&mut self, now: Instant) -> Option<(Instant, T)> {
         // Within the tick of the earliest bound, only its slot can have a due timer. This saves a search.
         if tick(now) <= tick(self.earliest.deadline) && now < self.slots[slot_of(now)].earliest.deadline {
             return None;
         }
         let deadline = self.next_deadline().filter(|&deadline| deadline <= now)?;
-        let root = self.settle(slot_of(deadline));
-        Some((deadline, self.remove(root).value))
+        Some((deadline, self.remove_first(slot_of(deadline))))
+    }
+
+    /// Removes the earliest timer of a non-empty slot.
+    #[inline(never)]
+    fn remove_first(&mut self, slot: usize) -> T {
+        let root = self.settle(slot);
+        self.remove(root).value
     }
 
     /// The earliest deadline, or `None` if no timer is pending.
     ///
     /// The deadline is stored until the earliest timer is removed. Then this method searches the next slots: usually one or
     /// two, in the worst case all slots.
+    #[inline]
     pub fn next_deadline(&mut self) -> Option<Instant> {
         if self.is_empty() {
             return None;
         }
+        if !self.earliest.exact {
+            self.find_earliest();
+        }
+        Some(self.earliest.deadline)
+    }
+
+    #[inline(never)]
+    fn find_earliest(&mut self) {
         while !self.earliest.exact {
             self.earliest = self.search();
             if !self.earliest.exact {
                 self.settle(slot_of(self.earliest.deadline));
             }
         }
-        Some(self.earliest.deadline)
     }
 
     /// Returns the earliest bound of all slots. This is the first bound in the turn that starts at `earliest`. If that turn

@@ -104,12 +104,21 @@ impl LineBuffer {
     ///
     /// Call it when [`lines`](Self::lines) is empty: the buffer then has only the beginning of one
     /// line, which is cheap to move to the front.
+    #[inline]
     pub fn space(&mut self) -> &mut [u8] {
         debug_assert_eq!(self.start, self.whole, "whole lines are left");
+        if self.start == self.end && self.bytes.len() <= CAPACITY_KEPT {
+            self.clear();
+        } else {
+            self.make_room();
+        }
+        let room = self.bytes.len() - MARGIN;
+        &mut self.bytes[self.end..room.min(self.end + READ_SIZE)]
+    }
+
+    fn make_room(&mut self) {
         if self.end - self.start > self.limit || self.skipped.is_some() {
             *self.skipped.get_or_insert(0) += (self.end - self.start) as u64;
-            self.clear();
-        } else if self.start == self.end {
             self.clear();
         } else if self.start > 0 {
             self.bytes.copy_within(self.start..self.end, 0);
@@ -130,15 +139,16 @@ impl LineBuffer {
             self.bytes.truncate(READ_SIZE + MARGIN);
             self.bytes.shrink_to_fit();
         }
-        let room = self.bytes.len() - MARGIN;
-        &mut self.bytes[self.end..room.min(self.end + READ_SIZE)]
     }
 
     /// Adds the `count` bytes that were read into [`space`](Self::space).
+    #[inline]
     pub fn filled(&mut self, count: usize) {
         let filled = self.end..self.end + count;
         self.end = filled.end;
-        if let Some(newline) = memrchr(b'\n', &self.bytes[filled.clone()]) {
+        if self.bytes[filled.clone()].last() == Some(&b'\n') {
+            self.whole = self.end;
+        } else if let Some(newline) = memrchr(b'\n', &self.bytes[filled.clone()]) {
             self.whole = filled.start + newline + 1;
         }
     }

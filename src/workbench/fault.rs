@@ -13,6 +13,7 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
+use super::journal::Address;
 use crate::time::Duration;
 
 /// A kind of fault. In [`Settings::faults`](super::settings::Settings::faults) it has random times and targets.
@@ -330,11 +331,7 @@ fn are_different(nodes: &[usize]) -> bool {
 }
 
 fn parse_nodes(text: &str) -> Option<Vec<usize>> {
-    let node = |name: &str| {
-        let digits = name.strip_prefix('n')?;
-        let is_plain = digits == "0" || !digits.starts_with(['0', '+']);
-        digits.parse().ok().filter(|_| is_plain)
-    };
+    let node = |name| Address::parse(name)?.node();
     let nodes = text.split(',').map(node).collect::<Option<Vec<usize>>>()?;
     are_different(&nodes).then_some(nodes)
 }

@@ -32,6 +32,7 @@ pub enum Address {
 
 impl Address {
     /// Parses a name. The node or client need not exist.
+    #[inline]
     pub fn parse(name: &str) -> Option<Self> {
         let number = |digits: &[u8]| match digits {
             [] | [b'0', _, ..] => None,
@@ -186,6 +187,7 @@ impl Journal {
     }
 
     /// Records a sent message and returns its number.
+    #[inline]
     pub fn sent(&mut self, now: Instant, src: Address, dest: Address, body: &str) -> u64 {
         let id = self.clients.sent + self.servers.sent;
         self.traffic(src, dest).sent += 1;
@@ -201,6 +203,7 @@ impl Journal {
     }
 
     /// Records that a message arrived.
+    #[inline]
     pub fn received(&mut self, now: Instant, src: Address, dest: Address, id: u64) {
         self.traffic(src, dest).received += 1;
         if self.logging.received {

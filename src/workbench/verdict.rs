@@ -115,23 +115,25 @@ impl Judgement {
         let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
         let elected = if workload.may_need_a_leader() { began + recovery } else { began };
         let counted = || history.iter().filter(|of| !of.is_probe && workload.counts(of.operation.f));
-        let successful = counted().filter(|of| of.answer().is_some());
-        let with_success: BTreeSet<&str> = successful.map(|of| of.operation.f).collect_each();
-        let operations: Vec<_> = counted()
+        let mut operations: Vec<_> = counted()
             .map(|invocation| stats::CountedOperation {
                 kind: invocation.operation.f,
                 interval: invocation.interval,
                 completion: invocation.outcome.completion(),
-                // If no operation of a kind succeeded, a fault may be the reason.
-                excuse: if with_success.contains(invocation.operation.f) {
-                    None
-                } else {
-                    excuse(invocation, elected, faults, recovery)
-                },
+                excuse: None,
                 is_final: invocation.is_final,
             })
             .collect();
-        let stats = stats::check(&operations, settings.availability);
+        let mut stats = stats::check(&operations, settings.availability);
+        // If no operation of a kind succeeded, a fault may be the reason.
+        if !stats.without_success.is_empty() {
+            for (operation, invocation) in operations.iter_mut().zip(counted()) {
+                if stats.without_success.contains_key(operation.kind) {
+                    operation.excuse = excuse(invocation, elected, faults, recovery);
+                }
+            }
+            stats = stats::check(&operations, settings.availability);
+        }
         let notes = workload.notes(history);
         Self { verdict: finding.verdict(), finding, stats, notes, workload: workload.name() }
     }

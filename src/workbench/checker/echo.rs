@@ -54,19 +54,20 @@ pub struct Mismatch {
 
 /// Checks that each response has the value of its request. White space, escapes and the order of keys do not count.
 pub fn check<'a>(exchanges: impl IntoIterator<Item = Exchange<'a>>) -> EchoResults {
-    let exchanges: Vec<_> = exchanges.into_iter().collect();
+    let mut answered = 0;
+    let is_wrong = |of: &Exchange<'_>| !of.received.is_ok_and(|received| of.sent.is_same(received));
+    let wrong: Vec<_> = exchanges.into_iter().inspect(|_| answered += 1).filter(is_wrong).collect();
     let mismatch = |&Exchange { answered, sent, received }: &Exchange<'_>| {
-        let received = received.ok().filter(|received| !sent.is_same(received))?.to_string();
+        let received = received.ok()?.to_string();
         Some(Mismatch { answered, sent: sent.to_string(), received })
     };
     let refused = |&Exchange { answered, sent, received }: &Exchange<'_>| {
         let reason = received.err()?.to_owned();
         Some(Refused { answered, sent: sent.to_string(), reason })
     };
-    let mismatches: Findings<_> = exchanges.iter().filter_map(mismatch).collect();
-    let refused: Findings<_> = exchanges.iter().filter_map(refused).collect();
-    let verdict = Verdict::of(!mismatches.is_empty() || !refused.is_empty(), exchanges.is_empty());
-    EchoResults { verdict, answered: exchanges.len(), mismatches, refused }
+    let mismatches = wrong.iter().filter_map(mismatch).collect();
+    let refused = wrong.iter().filter_map(refused).collect();
+    EchoResults { verdict: Verdict::of(!wrong.is_empty(), answered == 0), answered, mismatches, refused }
 }
 
 impl EchoResults {

@@ -1,8 +1,6 @@
 //! Events in order of time. At one instant, faults come first and operations last, no matter when they were
 //! scheduled.
 
-use smallvec::SmallVec;
-
 use crate::time::Instant;
 use crate::timer::Wheel;
 
@@ -23,21 +21,23 @@ pub(super) enum Due<R> {
     LastReminder(R),
 }
 
-/// Takes the events of the earliest instant that is due.
+/// Takes the events of the earliest instant that is due. Returns the first event, and puts the others into the empty
+/// stack `rest`.
 ///
 /// A test that repeats a recorded plan schedules its events in another order than the original test. The sorting makes
 /// both tests equal.
-pub(super) fn take_due<R>(agenda: &mut Agenda<R>, now: Instant) -> Option<SmallVec<[Due<R>; 4]>> {
+pub(super) fn take_due<R>(agenda: &mut Agenda<R>, now: Instant, rest: &mut Vec<Due<R>>) -> Option<Due<R>> {
     let (at, first) = agenda.pop_expired(now)?;
-    let mut events = SmallVec::new();
-    events.push(first);
+    let Some((_, second)) = agenda.pop_expired(at) else { return Some(first) };
+    rest.extend([first, second]);
     while let Some((_, event)) = agenda.pop_expired(at) {
-        events.push(event);
+        rest.push(event);
     }
-    events.sort_by_key(|event| match event {
+    rest.sort_by_key(|event| match event {
         Due::Fault(_) => 0,
         Due::LastReminder(_) => 2,
         _ => 1,
     });
-    Some(events)
+    rest.reverse();
+    rest.pop()
 }

@@ -14,6 +14,7 @@ pub(super) struct Names {
 
 impl Names {
     /// The address with this name. The node or client need not exist.
+    #[inline]
     pub(super) fn address(&self, name: &str) -> Option<Address> {
         if self.given.is_empty() {
             return Address::parse(name);
@@ -24,6 +25,7 @@ impl Names {
             .or_else(|| Address::parse(name).filter(|address| address.node().is_none()))
     }
 
+    #[inline(always)]
     fn write(&self, address: Address, line: &mut Vec<u8>) {
         match address {
             Address::Node(number) if !self.given.is_empty() => {

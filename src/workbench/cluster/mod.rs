@@ -154,19 +154,15 @@ impl<R> Cluster<R> {
     /// Handles the events that are due, until the test fails. `remind` handles the owner's reminders.
     pub fn handle_timeout(&mut self, now: Instant, mut remind: impl FnMut(&mut Self, R)) {
         self.now = now;
+        let mut rest = Vec::new();
         while self.failure.is_none()
-            && let Some(events) = take_due(&mut self.agenda, now)
+            && let Some(event) = rest.pop().or_else(|| take_due(&mut self.agenda, now, &mut rest))
         {
-            for event in events {
-                if self.failure.is_some() {
-                    break;
-                }
-                match event {
-                    Due::Fault(place) => self.toggle_fault(place),
-                    Due::Arrival(packet) => self.arrive(packet),
-                    Due::InitTimeout(node) => self.give_up_init(node),
-                    Due::Reminder(what) | Due::LastReminder(what) => remind(self, what),
-                }
+            match event {
+                Due::Fault(place) => self.toggle_fault(place),
+                Due::Arrival(packet) => self.arrive(packet),
+                Due::InitTimeout(node) => self.give_up_init(node),
+                Due::Reminder(what) | Due::LastReminder(what) => remind(self, what),
             }
         }
     }

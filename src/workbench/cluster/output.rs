@@ -153,9 +153,9 @@ impl<R> Cluster<R> {
                 if receiver == node && src.is_client() {
                     self.swapped.get_or_insert((node, src));
                 }
-                self.send(id, Address::Node(node), src, dest, &self.names.frame(id, src, dest, text));
+                self.send(id, Address::Node(node), src, dest, self.names.frame(id, src, dest, text));
             }
-            Address::Service(_) => self.send(id, Address::Node(node), src, dest, line),
+            Address::Service(_) => self.send(id, Address::Node(node), src, dest, line.to_vec()),
         }
         Ok(())
     }
@@ -177,6 +177,7 @@ impl<R> Cluster<R> {
     }
 
     /// The address with this name, if it exists. Closed clients exist too.
+    #[inline(always)]
     fn existing(&self, name: &str) -> Option<Address> {
         self.names.address(name).filter(|address| match *address {
             Address::Node(node) => self.nodes.get(node).is_some_and(|node| !node.is_left_out),

@@ -26,7 +26,7 @@ pub(super) struct Packet {
     pub(super) src: Address,
     pub(super) dest: Address,
     /// The line.
-    pub(super) text: Box<[u8]>,
+    pub(super) text: Vec<u8>,
     pub(super) fate: Fate,
 }
 

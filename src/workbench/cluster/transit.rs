@@ -1,5 +1,7 @@
 //! Messages between nodes and services: their latency, their delivery, and the responses of services.
 
+use std::mem;
+
 use super::Cluster;
 use super::agenda::Due;
 use super::packets::Packet;
@@ -15,13 +17,14 @@ use crate::workbench::services::Service;
 
 impl<R> Cluster<R> {
     /// Sends a message over the network.
-    pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, text: &[u8]) {
+    pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
         let Delivery { copies, fate } = self.network.send(sender, dest);
         if copies.is_empty() {
             self.journal.dropped(id, Dropped::Loss, self.fault_between(sender, dest));
         }
-        for delay in copies {
-            let place = self.packets.insert(Packet { id, sender, src, dest, text: text.into(), fate });
+        for (copy, &delay) in (1..).zip(&copies) {
+            let text = if copy < copies.len() { text.clone() } else { mem::take(&mut text) };
+            let place = self.packets.insert(Packet { id, sender, src, dest, text, fate });
             self.agenda.insert(self.now + delay, Due::Arrival(place));
         }
         if self.packets.are_too_many() {
@@ -64,7 +67,7 @@ impl<R> Cluster<R> {
         match dest {
             // Until the node responds to `init`, it gets only responses to its own requests.
             Address::Node(node) if self.nodes[node].init.is_some() && !self.is_response(src, &text) => {
-                self.nodes[node].held.push(text);
+                self.nodes[node].held.push(text.into());
             }
             Address::Node(node) => self.deliver(node, &text),
             Address::Service(service) => self.serve(service, src, &text, fate),
@@ -95,7 +98,7 @@ impl<R> Cluster<R> {
         let reply = self.journal.sent(self.now, itself, src, &body);
         // A node can write the `src` of a client into a request. That client waits for no response.
         if !src.is_client() {
-            self.send(reply, itself, itself, src, &self.names.frame(reply, itself, src, &body));
+            self.send(reply, itself, itself, src, self.names.frame(reply, itself, src, &body));
         }
     }
 

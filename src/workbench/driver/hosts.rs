@@ -200,7 +200,6 @@ impl Hosts {
                 if host.take_turn(inbox, now) {
                     busy = Some(place);
                 }
-                host.due = host.deadlines();
                 if let Some(broken) = watch.take_broken() {
                     around.fail_assertion(place, &broken);
                 }
@@ -220,17 +219,12 @@ impl Hosts {
 }
 
 impl Host {
-    /// The deadlines of the node and its disk.
-    fn deadlines(&mut self) -> [Option<Instant>; 2] {
-        match self.node.as_mut().filter(|_| !self.is_paused) {
-            Some(node) => [node.poll_timeout(), self.disk.poll_timeout()],
-            None => [None; 2],
-        }
-    }
-
     /// Lets the node handle its input, timers and disk. Returns whether there was anything to handle.
     fn take_turn(&mut self, inbox: &mut OutBuffer, now: Instant) -> bool {
-        let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else { return false };
+        let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else {
+            self.due = [None; 2];
+            return false;
+        };
         let mut is_busy = false;
         if !self.has_lines && !inbox.is_empty() {
             read(inbox, &mut self.lines);
@@ -241,19 +235,23 @@ impl Host {
             // A node that waits for its disk does not handle the lines and writes no output.
             is_busy = !self.has_lines || !self.out.is_empty();
         }
-        if node.poll_timeout().is_some_and(|due| due <= now) {
+        let mut due = node.poll_timeout();
+        if due.is_some_and(|due| due <= now) {
             is_busy = true;
             node.handle_timeout(now, &mut self.out);
+            due = node.poll_timeout();
         }
         if self.disk.end_write(now) {
             is_busy = true;
             node.handle_durable(&mut self.out);
+            due = node.poll_timeout();
         }
         if let Some(records) = node.poll_persist() {
             self.disk.write(now, records);
             // A write can take no time.
             is_busy |= self.disk.poll_timeout().is_some_and(|due| due <= now);
         }
+        self.due = [due, self.disk.poll_timeout()];
         is_busy
     }
 }
