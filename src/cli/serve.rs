@@ -109,7 +109,7 @@ fn list(folder: &Path) -> io::Result<String> {
         .filter_map(Result::ok)
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect();
-    names.sort();
+    names.sort_unstable();
     let mut page = "<!DOCTYPE html>\n<ul>\n".to_owned();
     for name in names {
         let _ = writeln!(page, "<li><a href=\"./{0}\">{0}</a></li>", Escaped(&name));

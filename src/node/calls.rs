@@ -64,13 +64,7 @@ impl<H> Context<'_, H> {
         let found = msg_id.and_then(|msg_id| calls.find(msg_id));
         let found = found.filter(|(_, call, _)| core.peers[call.peer.0].name.is(&*envelope.src));
         let Some((key, call, sent)) = found else {
-            let counters = &mut core.writer.counters;
-            counters.unmatched_replies += 1;
-            log::debug!(
-                "line {}: ignored: a reply from {:?} to no pending call",
-                counters.lines,
-                envelope.src
-            );
+            core.ignore_reply(envelope);
             return None;
         };
         core.writer.metrics.round_trip(call.peer.0, core.now - sent);
@@ -131,6 +125,13 @@ impl<H> Context<'_, H> {
 }
 
 impl Core {
+    #[cold]
+    fn ignore_reply(&mut self, envelope: &Envelope<'_>) {
+        let counters = &mut self.writer.counters;
+        counters.unmatched_replies += 1;
+        log::debug!("line {}: ignored: a reply from {:?} to no pending call", counters.lines, envelope.src);
+    }
+
     /// Handles a reply of type `error`. Returns the error, unless the call is retried.
     fn handle_error(
         &mut self,

@@ -116,13 +116,17 @@ impl Reader {
             return take(Read::Message(envelope));
         }
         self.note_other();
-        let end = self.read_alone(line, take);
+        let (mut take, mut end) = (Some(take), None);
+        self.read_alone(line, &mut |read| {
+            end = take.take().map(|take| take(read));
+            true
+        });
         self.parser.give_back();
-        end
+        end.expect("each line has a result")
     }
 
     /// Reads a line that has no template and is not indexed.
-    fn read_alone<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
+    fn read_alone(&mut self, line: Line<'_>, take: &mut dyn FnMut(Read<'_>) -> bool) -> bool {
         let Self { templates, parser: Parser { index, copy, members }, .. } = self;
         match cursor_of(index, copy, line.bytes(), line.text()) {
             Ok(cursor) => read_indexed(templates, members, line, cursor, take).1,

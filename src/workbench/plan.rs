@@ -39,6 +39,7 @@ use super::settings::{Settings, Topology, TxnOptions};
 use super::workload::{self, Workload};
 use crate::json::parser::Parser;
 use crate::time::{Duration, Instant};
+use crate::workbench::collect::sort_few;
 
 /// See the [module](self).
 #[derive(Clone, Debug)]
@@ -161,7 +162,7 @@ impl Plan {
         let mut operations = operations.transpose()?;
         // The file can list operations in any order. Operations with the same time keep their order.
         if let Some(operations) = &mut operations {
-            operations.sort_by_cached_key(|operation| operation.at);
+            sort_few(operations, |operation| operation.at);
         }
         Ok(Self { workload, settings, operations })
     }

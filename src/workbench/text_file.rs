@@ -6,6 +6,8 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
+type Input<'a> = Box<dyn BufRead + 'a>;
+
 /// Opens a file, or stdin if the path is `-`. See [`decoded`].
 ///
 /// # Errors
@@ -23,12 +25,16 @@ pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
 /// # Errors
 /// If the file cannot be read. Later reads fail with [`io::ErrorKind::InvalidData`] if the file is not valid gzip or UTF-16.
 pub fn decoded<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
-    let (head, file) = with_head(file)?;
+    let (head, file) = with_head(Box::new(file))?;
     // Decompress only once: a gzip file may contain itself.
-    if head.starts_with(&[0x1F, 0x8B]) { text(BufReader::new(MultiGzDecoder::new(file))) } else { text(file) }
+    text(if head.starts_with(&[0x1F, 0x8B]) {
+        Box::new(BufReader::new(MultiGzDecoder::new(file)))
+    } else {
+        file
+    })
 }
 
-fn text<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+fn text(file: Input<'_>) -> io::Result<Input<'_>> {
     let (head, mut file) = with_head(file)?;
     let (mark, is_big) = match head[..] {
         [0xEF, 0xBB, 0xBF, ..] => (3, None),
@@ -41,16 +47,16 @@ fn text<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
     };
     file.consume(mark);
     Ok(match is_big {
-        None => Box::new(file),
+        None => file,
         Some(is_big) => Box::new(BufReader::new(Utf16 { file, is_big, high: None, text: Cursor::default() })),
     })
 }
 
 /// Returns the first four bytes of a file, and a reader of the whole file.
-fn with_head<R: BufRead>(mut file: R) -> io::Result<(Vec<u8>, impl BufRead)> {
+fn with_head(mut file: Input<'_>) -> io::Result<(Vec<u8>, Input<'_>)> {
     let mut head = Vec::new();
     file.by_ref().take(4).read_to_end(&mut head)?;
-    Ok((head.clone(), Cursor::new(head).chain(file)))
+    Ok((head.clone(), Box::new(Cursor::new(head).chain(file))))
 }
 
 /// Converts UTF-16 to UTF-8.

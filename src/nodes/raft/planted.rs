@@ -81,7 +81,8 @@ impl Bug {
             Self::CountsAFollowerTwice => {
                 let furthest = leader.followers.values().map(|follower| follower.match_index).max();
                 matches.extend(furthest);
-                matches.sort_unstable_by(|a, b| b.cmp(a));
+                matches.sort_unstable();
+                matches.reverse();
                 if server.log.term(matches[majority - 1]) == Some(server.current_term) {
                     server.commit(matches[majority - 1]);
                     output.extend(server.take_output());

@@ -613,7 +613,8 @@ impl Server {
         let mut rounds: Vec<u64> = leader.followers.values().map(|follower| follower.round).collect();
         // The leader itself belongs to the majority.
         rounds.push(leader.round);
-        rounds.sort_unstable_by(|a, b| b.cmp(a));
+        rounds.sort_unstable();
+        rounds.reverse();
         let (proven, last_applied) = (rounds[majority - 1], self.last_applied);
         let may_be_served = |read: &Read| read.round <= proven && read.index <= last_applied;
         let (served, waiting) = mem::take(&mut leader.reads).into_iter().partition(may_be_served);
@@ -630,7 +631,8 @@ impl Leader {
     pub(super) fn match_indexes(&self, last_index: Index) -> Vec<Index> {
         let followers = self.followers.values().map(|follower| follower.match_index);
         let mut indexes: Vec<Index> = followers.chain([last_index]).collect();
-        indexes.sort_unstable_by(|a, b| b.cmp(a));
+        indexes.sort_unstable();
+        indexes.reverse();
         indexes
     }
 }

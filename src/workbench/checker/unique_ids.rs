@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 
 use super::canonical::canonical;
 use super::{Findings, Place, Verdict, unchecked};
+use crate::workbench::collect::sort_few;
 
 /// An id that a node returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +62,7 @@ pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
     let range = lowest.zip(responses.keys().max_by_key(|id| order(id)).map(text));
 
     let mut duplicated: Vec<_> = responses.iter().filter(|(_, responses)| responses.len() > 1).collect();
-    duplicated.sort_unstable_by_key(|(id, responses)| (Reverse(responses.len()), order(id)));
+    sort_few(&mut duplicated, |(id, responses)| (Reverse(responses.len()), order(id)));
     let duplicated: Findings<_> = duplicated
         .into_iter()
         .map(|(_, responses)| Duplicate {

@@ -55,6 +55,11 @@ pub fn simulate<H: Handler>(
 
 /// Runs a test to its end. `start` makes a node from its number and a seed, which differs for each start.
 pub fn run(world: &mut World, mut start: impl FnMut(usize, u64) -> Box<dyn SimulatedNode>) {
+    run_nodes(world, &mut start);
+}
+
+/// The body of [`run`], compiled once for all callers.
+fn run_nodes(world: &mut World, start: &mut dyn FnMut(usize, u64) -> Box<dyn SimulatedNode>) {
     let (nodes, first_seed) = (world.settings().node_numbers(), world.settings().seed);
     // The seed depends on the time, not on the number of starts: without an earlier start, later starts keep their seeds.
     let mut start =

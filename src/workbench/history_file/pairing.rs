@@ -12,6 +12,7 @@ use super::shape;
 use super::time::{BILLION, Notation};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
+use crate::workbench::collect::sort_few;
 use crate::workbench::data::Data;
 use crate::workbench::history::{CUT, Invocation, NO_ANSWER, Outcome};
 use crate::workbench::workload::Workload;
@@ -350,7 +351,7 @@ fn sort_events(events: &mut [(u64, Option<i64>)]) -> Vec<Instant> {
     }
     let place = |event: &(u64, Option<i64>)| indices.partition_point(|index| Some(*index) < event.1);
     let instants = events.iter().map(place).map(at).collect();
-    events.sort_by_cached_key(|event| event.1);
+    sort_few(events, |event| event.1);
     instants
 }
 
@@ -377,7 +378,7 @@ fn clock(times: &[i128], has_decimals: bool, notation: Option<Notation>) -> Opti
     let nanos = |time: i128| if is_seconds { time } else { time / BILLION };
     let start = if nanos(first) > YEAR { first } else { 0 };
     let mut order: Vec<usize> = (0..times.len()).collect();
-    order.sort_by_cached_key(|&place| times[place]);
+    sort_few(&mut order, |&place| times[place]);
     let (mut instants, mut next) = (vec![Instant::START; times.len()], 0);
     for places in order.chunk_by(|&one, &other| times[one] == times[other]) {
         let micros = u64::try_from(nanos(times[places[0]] - start) / 1_000).unwrap_or_default().max(next);

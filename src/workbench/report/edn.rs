@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::workbench::checker::Verdict;
-use crate::workbench::collect::CollectEach as _;
+use crate::workbench::collect::{CollectEach as _, sort_few};
 
 /// The line that Maelstrom prints last.
 pub const fn last_line(verdict: Verdict) -> &'static str {
@@ -94,7 +94,7 @@ fn edn(value: &Value, column: usize) -> String {
             };
             let mut members: Vec<_> = members.iter().map(member).collect();
             // The verdict comes last, as in Jepsen.
-            members.sort_by_cached_key(|member| member.starts_with(":valid? "));
+            sort_few(&mut members, |member| member.starts_with(":valid? "));
             let flat = format!("{{{}}}", members.join(", "));
             if column + flat.len() <= WIDTH && !flat.contains('\n') {
                 return flat;

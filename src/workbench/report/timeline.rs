@@ -255,21 +255,21 @@ fn text<T: WriteJson + ?Sized>(value: &T) -> String {
 
 /// Returns a value as JSON. For a long value, returns a string with the beginning of the JSON.
 fn shown(value: &Data, most: usize) -> String {
+    let cut = |json: &str, size: String| text(&format!("{} ({size})", beginning(json, most)));
     // An integer and its comma take at least two bytes, so these integers are too long.
     if let Some(integers) = value.as_ints().filter(|integers| integers.len() > most / 2) {
         let mut length = 0;
-        let shown = integers.iter().take_while(|integer| {
+        let fitting = integers.iter().take_while(|integer| {
             length += 2 + integer.checked_ilog10().unwrap_or(0) as usize;
             length <= most
         });
-        let json = text(&integers[..=shown.count()]);
-        return text(&format!("{} ({})", beginning(&json, most), counted(integers.len(), "value")));
+        return cut(&text(&integers[..=fitting.count()]), counted(integers.len(), "value"));
     }
     let json = text(value);
     if json.len() <= most {
         return json;
     }
-    text(&format!("{} ({})", beginning(&json, most), counted(json.len(), "byte")))
+    cut(&json, counted(json.len(), "byte"))
 }
 
 const SECTION: &str = r#"<section id="timeline">

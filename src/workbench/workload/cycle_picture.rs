@@ -7,7 +7,7 @@ use super::contract::Picture;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::isolation::{Cycle, Member, Step, meaning};
 use crate::workbench::checker::models::Anomaly;
-use crate::workbench::collect::CollectEach as _;
+use crate::workbench::collect::{CollectEach as _, sort_few};
 use crate::workbench::drawing::{FAINT, INK, LINE, open, rectangle, text};
 use crate::workbench::format::Seconds;
 
@@ -69,7 +69,7 @@ impl<'a> Drawing<'a> {
         let mut boxes: Vec<Placed> =
             members.iter().map(|member| Placed { x: 0, y: y(member), width: 0, cells: Vec::new() }).collect();
         let mut in_time: Vec<usize> = (0..members.len()).collect();
-        in_time.sort_by_key(|&index| (members[index].interval.invoked, index));
+        sort_few(&mut in_time, |&index| (members[index].interval.invoked, index));
         let mut x = MARGIN + LANE_NAME;
         for index in in_time {
             let placed = &mut boxes[index];

@@ -16,7 +16,7 @@ impl Finding for ObjectResults {
 
     fn anomalies(&self) -> Vec<String> {
         let mut names: Vec<String> = self.wrong.listed.iter().map(|wrong| wrong.anomaly.to_owned()).collect();
-        names.sort();
+        names.sort_unstable();
         names.dedup();
         names
     }

@@ -8,6 +8,7 @@
 use super::super::models::{Class, Order};
 use super::super::transactions::NONE;
 use super::{Graph, Target, kind, order_kinds, plain_kinds, split};
+use crate::workbench::collect::sort_few;
 
 /// A cycle of transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +44,7 @@ pub fn search(graph: &Graph, orders: &[Order], weight: Weight<'_>, mut budget: u
     let mut found = Found::default();
     let mut numbers = vec![NONE; graph.vertices()];
     let mut components = graph.components(Class::G2, all);
-    components.sort_by_cached_key(|component| component.iter().min().copied());
+    sort_few(&mut components, |component| component.iter().min().copied());
     for component in components {
         let (whole, names) = graph.induced(component, kind::DATA | kind::HUB | all, &mut numbers);
         let mut local = vec![NONE; whole.vertices()];

@@ -24,7 +24,7 @@ use super::models::{Anomaly, Model, Order, Refuted};
 use super::transactions::{Action, NONE, Transactions, number};
 use super::{Completion, Verdict};
 use crate::time::Instant;
-use crate::workbench::collect::CollectEach as _;
+use crate::workbench::collect::{CollectEach as _, sort_few};
 
 /// Searches for cycles, with client order and real-time order if the models need them. Returns all results.
 pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Notes) -> IsolationResults {
@@ -73,7 +73,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
             )
         });
     }
-    found.cycles.sort_by_cached_key(|cycle| {
+    sort_few(&mut found.cycles, |cycle| {
         (cycle.order, cycle.class, cycle.steps.len(), weight(&mut cycle.steps.iter().map(|step| step.0)))
     });
     for cycle in found.cycles {
@@ -98,7 +98,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     let is_forbidden = |anomaly: Anomaly| models.iter().any(|model| model.forbids(anomaly));
     let findings = notes.by_anomaly.into_values();
     report.findings = findings.map(|of| Finding { is_forbidden: is_forbidden(of.anomaly), ..of }).collect();
-    report.findings.sort_by_cached_key(|finding| {
+    sort_few(&mut report.findings, |finding| {
         let order = match finding.anomaly {
             Anomaly::Cycle(_, order) => order,
             _ => Order::Data,

@@ -16,6 +16,7 @@ use super::super::transactions::{NONE, number};
 use super::cycle::describe;
 use super::results::Example;
 use super::versions::Versions;
+use crate::workbench::collect::sort_few;
 use crate::workbench::format::list;
 
 /// Maximum steps of a search. Each copied word of a table and each tried order of two writes is a step.
@@ -165,7 +166,7 @@ impl Search<'_> {
                         cycle.steps.len() == 2 && cycle.steps.iter().all(|step| step.1 != kind::RW);
                     (is_plain, is_late(pair), example)
                 });
-                examples.sort_by_cached_key(|&(is_plain, is_late, _)| (is_plain, is_late));
+                sort_few(&mut examples, |&(is_plain, is_late, _)| (is_plain, is_late));
                 let [(_, _, mut example), (is_plain, _, opposite)] = examples;
                 if !is_plain {
                     let proof = opposite.sentences.join("; ");

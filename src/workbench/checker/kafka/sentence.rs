@@ -11,6 +11,7 @@ use super::history::{Action, Key, LogOperation, Message, Spot};
 use super::kind::Kind;
 use super::logs::Logs;
 use super::{Anomaly, Cause};
+use crate::workbench::collect::sort_few;
 use crate::workbench::format::Seconds;
 
 /// Maximum number of anomalies of a kind that are reported with their cause.
@@ -23,7 +24,7 @@ impl Logs<'_> {
         cases: &mut BTreeMap<Kind, Vec<Case>>,
     ) -> BTreeMap<Kind, Findings<Anomaly>> {
         let describe = |(&kind, cases): (&Kind, &mut Vec<Case>)| {
-            cases.sort_by_key(|case| {
+            sort_few(cases, |case| {
                 let at = self.operation(case.spot).interval.completed;
                 (Reverse(case.weight), at, case.key, case.spot.offset)
             });

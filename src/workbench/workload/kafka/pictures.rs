@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::super::contract::Picture;
 use crate::time::Instant;
 use crate::workbench::checker::kafka::{Action, History, KafkaResults, Key, Lag, Message};
-use crate::workbench::collect::CollectEach as _;
+use crate::workbench::collect::{CollectEach as _, sort_few};
 use crate::workbench::drawing::{
     COLOURS, Chart, FAINT, INK, SERIES_MAX, Scale, file_name, float, micros, open, rectangle, short, text,
 };
@@ -102,7 +102,7 @@ impl<'a> Grid<'a> {
             let label = format!("{}  process {}{node}: {what}", Seconds(at), operation.process);
             rows.push((at, Row { label, is_write, cells }));
         }
-        rows.sort_by_cached_key(|(at, _)| *at);
+        sort_few(&mut rows, |(at, _)| *at);
         let mut rows: Vec<Row> = rows.into_iter().map(|(_, row)| row).collect();
         let left_out = rows.len().saturating_sub(ROWS_MAX);
         if left_out > 0 {
@@ -194,7 +194,7 @@ fn unseen(report: &KafkaResults) -> Option<Picture> {
     }
     let peak = |row: &[Option<usize>]| row.iter().flatten().copied().max();
     let mut keys: Vec<Key> = counts.keys().copied().collect();
-    keys.sort_by_cached_key(|key| Reverse(peak(&counts[key])));
+    sort_few(&mut keys, |key| Reverse(peak(&counts[key])));
     let mut series: Vec<(String, Vec<f64>)> = Vec::new();
     for (place, key) in keys.iter().enumerate() {
         let mut last = 0;
@@ -238,7 +238,7 @@ fn lags(lags: &[Lag], name: &dyn Fn(&Lag) -> String) -> Option<String> {
     }
     let most = worst.values().copied().max()?.max(1);
     let mut names: Vec<String> = worst.keys().cloned().collect();
-    names.sort_by_cached_key(|name| Reverse(worst[name]));
+    sort_few(&mut names, |name| Reverse(worst[name]));
     if names.len() > SERIES_MAX {
         names.truncate(SERIES_MAX);
         names.push("others".to_owned());
