@@ -11,7 +11,7 @@ use std::hint::black_box;
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Criterion, criterion_group, criterion_main};
 use messenger::internals::{Call, CallKey, PeerId, Pending, TimerKey, Wheel};
-use messenger::{Duration, Instant, Policy};
+use messenger::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 

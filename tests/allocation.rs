@@ -231,9 +231,9 @@ impl Calls {
 }
 
 #[test]
-fn a_call_allocates_only_its_callback() {
+fn a_call_reuses_the_memory_of_earlier_calls() {
     const COUNT: usize = 1000;
-    for (kind, is_called_back) in [("forget", false), ("call", true), ("retry", true)] {
+    for kind in ["forget", "call", "retry"] {
         let mut calls = Calls::new();
         let request = format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"{kind}","times":1}}}}"#);
         let mut next_msg_id = 0..;
@@ -258,11 +258,10 @@ fn a_call_allocates_only_its_callback() {
             let allocated = ALLOCATIONS.get() - before;
             assert_eq!(calls.node.pending_calls(), 0);
             if round > 0 {
-                let expected = if is_called_back { COUNT as u64 } else { 0 };
-                assert!(allocated <= expected, "{allocated} allocations for {COUNT} of {kind:?}");
+                assert_eq!(allocated, 0, "{allocated} allocations for {COUNT} of {kind:?}");
             }
         }
-        let answered = if is_called_back { 3 * COUNT } else { 0 };
+        let answered = if kind == "forget" { 0 } else { 3 * COUNT };
         assert_eq!(calls.node.handler().answered, answered);
     }
 }

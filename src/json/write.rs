@@ -249,6 +249,31 @@ impl<K: AsRef<str>, V: WriteJson> WriteJson for BTreeMap<K, V> {
 mod tests {
     use super::*;
 
+    fn written(value: impl WriteJson) -> String {
+        let mut out = Vec::new();
+        value.write_json(&mut out);
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn integers_have_their_decimal_digits() {
+        // Each group of four digits in both halves, and the numbers around each power of ten.
+        let groups = (0..10_000_i64).flat_map(|group| [group, group * 10_001, group * 10_000 + 9_999]);
+        let edges = (0..19).map(|power| 10_i64.pow(power)).flat_map(|edge| [edge - 1, edge, -edge]);
+        for number in groups.chain(edges) {
+            assert_eq!(written(number), number.to_string());
+        }
+    }
+
+    #[test]
+    fn a_newline_is_found_at_each_place() {
+        for (before, after) in (0..140).flat_map(|before| (0..40).map(move |after| (before, after))) {
+            let text = format!("[{:before$}\n{:after$}]", "", "");
+            assert_eq!(written(Raw(text.as_bytes())), text.replace('\n', " "));
+            assert_eq!(written(&text), format!("{text:?}"));
+        }
+    }
+
     #[test]
     fn every_character_of_a_string_reads_back() {
         let all: String = ('\0'..='\u{2ff}').chain("\u{2028}\u{d7ff}\u{1f600}".chars()).collect();

@@ -12,6 +12,7 @@
 //! | `call`, `calls`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
+//! | `spare` | memory that later calls and responses reuse |
 
 mod admission;
 mod answer;

@@ -28,3 +28,15 @@ impl<T> Spare<T> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_beyond_the_limit_are_dropped() {
+        let mut spare = Spare::new();
+        (0..=KEPT).for_each(|value| spare.give(value));
+        assert_eq!(std::iter::from_fn(|| spare.take()).count(), KEPT);
+    }
+}

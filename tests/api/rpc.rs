@@ -4,8 +4,9 @@ use crate::one_node::{OneNode as _, message, n1};
 use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;
 use messenger::rpc::breaker::BreakerConfig;
+use messenger::wire::{lines::Line, out::OutBuffer};
 use messenger::workbench::{Latency, TestCluster};
-use messenger::{Answer, Duration, HandlerFn, handler_fn};
+use messenger::{Answer, Duration, HandlerFn, Instant, handler_fn};
 use serde_json::{Value, json};
 
 fn node(cluster: &TestCluster) -> &Node<Messenger> {
@@ -42,6 +43,75 @@ fn proxy_returns_the_whole_reply() {
     cluster.pass_ms(10_000);
     assert!(cluster.take().is_empty());
     assert!(node(&cluster).is_idle());
+}
+
+/// The first line of each form is parsed, and a template reads the second.
+#[test]
+fn a_forwarded_body_loses_only_its_ids_and_outer_white_space() {
+    for (inner, members) in [
+        (r#"{"type":"read"}"#, r#""type":"read""#),
+        (r#"{"type":"read","a":{"msg_id":5}}"#, r#""type":"read","a":{"msg_id":5}"#),
+        (r#"{"type":"read","msg_id":5,"a":1}"#, r#""type":"read","a":1"#),
+        (r#"{"type":"read","a":1,"in_reply_to":5}"#, r#""type":"read","a":1"#),
+        (r#"{"type":"x","type":"read"}"#, r#""type":"x","type":"read""#),
+        (r#"{"type":"read", "a" : [1, 2] ,"b":"\"" }"#, r#""type":"read","a":[1, 2],"b":"\"""#),
+        (r#"{"type":"read", "a":1}"#, r#""type":"read","a":1"#),
+        (r#"{"a":"b","type":"read"}"#, r#""a":"b","type":"read""#),
+        (r#"{"msg\u005fid":5,"t\u0079pe":"r\u0065ad"}"#, r#""t\u0079pe":"r\u0065ad""#),
+    ] {
+        let forward = handler_fn(|request, cx| {
+            let inner = request.object("inner")?;
+            cx.forward("n2", inner)?.forget()?;
+            assert_eq!((&*cx.trace(1)[0].kind, inner.as_integer()), ("read", None));
+            Ok(())
+        });
+        let mut node = Node::new(forward, Config::default());
+        let mut receive = |body: &str| {
+            let line = format!(r#"{{"src":"c1","dest":"n1","body":{body}}}"#);
+            let (padded, mut out) = (format!("{line:200}"), OutBuffer::new());
+            node.handle_line(Instant::START, Line::first_of(padded.as_bytes(), line.len()), &mut out);
+            String::from_utf8(out.waiting().to_vec()).unwrap()
+        };
+        receive(r#"{"type":"init","node_id":"n1","node_ids":["n1","n2"]}"#);
+        for id in 0..2 {
+            let sent = receive(&format!(r#"{{"type":"proxy","msg_id":1,"inner":{inner}}}"#));
+            assert_eq!(
+                sent.trim_end(),
+                format!(r#"{{"src":"n1","dest":"n2","body":{{{members},"msg_id":{id}}}}}"#)
+            );
+        }
+    }
+}
+
+/// There are more calls than slots for recent attempts, and the second round reuses the memory of the first.
+#[test]
+fn many_replies_in_any_order_each_reach_their_client_once() {
+    let (mut cluster, mut rng) = (start(), fastrand::Rng::with_seed(1));
+    for _ in 0..2 {
+        let request = |id: u64| if id.is_multiple_of(3) { relay("relay", id) } else { proxy(id) };
+        let client = |id: u64| format!("c{}", 100 + id % 7);
+        let mut calls: Vec<_> =
+            (0..1500).map(|id| (id, cluster.deliver(&client(id), &request(id)).remove(0).1)).collect();
+        rng.shuffle(&mut calls);
+        for (id, call) in calls {
+            let reply = json!({"type": "read_ok", "in_reply_to": call["msg_id"]});
+            let (dest, response) = cluster.deliver("n2", &reply).remove(0);
+            assert_eq!((dest, &response["in_reply_to"]), (client(id), &json!(id)));
+            assert_eq!(cluster.deliver("n2", &reply), []);
+        }
+        assert!(node(&cluster).is_idle());
+    }
+}
+
+#[test]
+fn a_call_inherits_no_attempts_from_an_earlier_call() {
+    let mut cluster = start();
+    let rounds = [(); 2].map(|()| {
+        cluster.receive("c1", relay("relay", 7));
+        cluster.sent_in_ms(10_000).into_iter().map(|(_, body)| body["type"].clone()).collect::<Vec<_>>()
+    });
+    assert_eq!(rounds[0][0], "read");
+    assert_eq!(rounds[0], rounds[1]);
 }
 
 #[test]

@@ -40,7 +40,7 @@ impl<'a> Value<'a> {
             match T::deserialize(&mut Reader::new(self.raw(), self.escapes, &superseded)) {
                 Ok(value) => return Ok(value),
                 Err(error) => {
-                    superseded = keys_to_skip(self.raw(), name, None, error, !superseded.is_empty())?
+                    superseded = keys_to_skip(self.raw(), name, None, error, !superseded.is_empty())?;
                 }
             }
         }
@@ -64,7 +64,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
         match T::deserialize(body) {
             Ok(value) => return Ok(value),
             Err(error) => {
-                superseded = keys_to_skip(body.text(), "body", Some(kind), error, !superseded.is_empty())?
+                superseded = keys_to_skip(body.text(), "body", Some(kind), error, !superseded.is_empty())?;
             }
         }
     }
