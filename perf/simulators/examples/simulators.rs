@@ -1,5 +1,6 @@
 //! Simulated messages per second of processor time: ten clients send echo requests of 100 bytes to one server, one at a
-//! time, with a latency of 1 ms.
+//! time. madsim and turmoil delay each message by 1 ms. Messenger delivers the messages of clients at once, and has timers
+//! for the start and the timeout of each request.
 //!
 //! `cd perf/simulators && cargo run --release --example simulators`
 
