@@ -382,7 +382,7 @@ impl MessageWriter {
     }
 }
 
-/// What [`Message::send`] does with the unfinished message.
+/// What [`Message::send`] does with the unfinished message. A separate tag (`repr`) takes fewer instructions to test.
 #[derive(Debug)]
 #[repr(u8)]
 pub(super) enum Draft {

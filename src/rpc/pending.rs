@@ -61,7 +61,7 @@ impl<C> Call<C> {
 }
 
 impl Retries {
-    /// Removes all state, but keeps the memory of the body.
+    /// Removes the body, the retries and the refusal. Keeps the memory of the body.
     pub(crate) fn clear(&mut self) {
         self.body.clear();
         (self.msg_ids, self.refusal) = Default::default();

@@ -219,7 +219,7 @@ impl Hosts {
 }
 
 impl Host {
-    /// Lets the node handle its input, timers and disk. Returns whether there was anything to handle.
+    /// Lets the node handle its input, timers and disk, and updates `due`. Returns whether there was anything to handle.
     fn take_turn(&mut self, inbox: &mut OutBuffer, now: Instant) -> bool {
         let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else {
             self.due = [None; 2];
