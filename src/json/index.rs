@@ -1,71 +1,96 @@
 //! Finds the tokens of a text with simd-json.
 //!
 //! simd-json works in two stages. The first finds the structural characters with SIMD instructions and checks the UTF-8. The
-//! second decodes strings and numbers. This module needs only the first stage. It sets the maximum depth to zero. Then the
-//! second stage stops at the opening bracket and changes nothing.
-//!
-//! The text is one line or several. A newline between tokens is white space. A newline within a string is an error, so each
-//! string ends in its line.
+//! second decodes strings and numbers in place, which loses their spelling and refuses integers beyond 64 bits. This module
+//! needs only the first stage. It sets the maximum depth to zero. Then the second stage stops at the opening bracket and
+//! changes nothing.
 
 use std::fmt;
 
 use simd_json::{Buffers, ErrorType, INPUT_PADDING, Tape};
 
-use super::text::has_spans;
-
-/// Length in bytes. After a longer text, the memory of the index is freed.
+/// Size in bytes. The memory for a longer text is freed after its use.
 const TEXT_KEPT: usize = 1024 * 1024;
 
-/// Number of bytes that must follow an indexed text. These bytes can have any value.
-pub(crate) const PADDING: usize = INPUT_PADDING;
-
 /// simd-json's index of the structural characters of a text, and the memory that it takes.
-///
-/// A token is the byte offset of a bracket, colon, comma or opening quote, or of the first byte of other text, such as a
-/// number. Other text begins after a bracket, colon, comma, closing quote or white space.
 pub(crate) struct Index {
+    /// A copy of the text: simd-json needs a mutable text with padding.
+    text: Vec<u8>,
+    /// The start of the text in its line.
+    base: usize,
     buffers: Buffers,
-    /// Storage for simd-json's second stage. `None` only while [`fill`](Self::fill) runs.
+    /// Storage for simd-json's second stage.
     tape: Option<Tape<'static>>,
-    /// The length of the longest text.
-    longest: usize,
+}
+
+/// Tokens of an indexed text.
+///
+/// A token is a bracket, colon, comma or string, or other text, such as a number. Other text begins after a bracket, colon,
+/// comma, closing quote or white space.
+pub(crate) struct Tokens<'a> {
+    /// The text, followed by [`INPUT_PADDING`] zeros.
+    pub(super) text: &'a [u8],
+    /// The start of the text in its line.
+    pub(super) base: usize,
+    /// The start of each token in the text.
+    pub(super) starts: &'a [u32],
+}
+
+impl Tokens<'_> {
+    /// The length of the text without its padding.
+    pub(super) const fn length(&self) -> usize {
+        self.text.len() - INPUT_PADDING
+    }
 }
 
 impl Index {
     pub(crate) fn new() -> Self {
-        Self { buffers: Buffers::with_max_depth(0, 0), tape: None, longest: 0 }
+        Self { text: Vec::new(), base: 0, buffers: Buffers::with_max_depth(0, 0), tape: None }
     }
 
-    /// Indexes the first `length` bytes. At least [`PADDING`] more bytes have to follow. Returns `false` if the text is not
-    /// UTF-8, does not begin with a bracket, or has a broken string. The tokens are invalid then.
-    pub(crate) fn fill(&mut self, bytes: &mut [u8], length: usize) -> bool {
-        let text = &bytes[..length];
+    /// Indexes a line from `start` on. Returns `None` if that text is not UTF-8, does not begin with a bracket, or has a
+    /// broken string.
+    #[inline]
+    pub(crate) fn fill(&mut self, line: &[u8], start: usize) -> Option<Tokens<'_>> {
+        let text = line.get(start..)?;
         // simd-json's second stage stops at a bracket, but would decode any other value.
-        if !has_spans(text) || !matches!(text.trim_ascii_start().first(), Some(b'{' | b'[')) {
-            return false;
+        if !matches!(text.trim_ascii_start().first(), Some(b'{' | b'[')) {
+            return None;
         }
-        self.longest = self.longest.max(length);
+
+        self.base = start;
+        self.text.clear();
+        self.text.reserve(text.len() + INPUT_PADDING);
+        self.text.extend_from_slice(text);
+        self.text.extend_from_slice(&[0; INPUT_PADDING]);
+
         let mut tape = self.tape.take().unwrap_or_else(Tape::null).reset();
-        let stopped = simd_json::fill_tape_padded(bytes, length, &mut self.buffers, &mut tape);
+        let stopped = simd_json::fill_tape_padded(&mut self.text, text.len(), &mut self.buffers, &mut tape);
         self.tape = Some(tape.reset());
-        stopped.is_err_and(|error| matches!(error.error(), ErrorType::DepthLimitExceeded))
+
+        let is_indexed = stopped.is_err_and(|error| matches!(error.error(), ErrorType::DepthLimitExceeded));
+        is_indexed.then(|| Tokens {
+            text: &self.text,
+            base: start,
+            starts: self.buffers.structural_indexes(),
+        })
     }
 
-    /// The tokens of the text that was indexed last.
-    pub(crate) fn tokens(&self) -> &[u32] {
-        self.buffers.structural_indexes()
+    /// The tokens of the indexed line from the offset `start` on.
+    pub(crate) fn tokens_from(&self, start: usize) -> Tokens<'_> {
+        let starts = self.buffers.structural_indexes();
+        let first = starts.partition_point(|&token| self.base + (token as usize) < start);
+        Tokens { text: &self.text, base: self.base, starts: &starts[first..] }
     }
 
-    /// Frees the memory that a long text needed.
-    pub(crate) fn give_back(&mut self) {
-        if self.longest > TEXT_KEPT {
-            *self = Self::new();
-        }
+    /// Whether the index has more memory than usual lines need.
+    pub(crate) const fn is_large(&self) -> bool {
+        self.text.capacity() > TEXT_KEPT
     }
 }
 
 impl fmt::Debug for Index {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Index").field("tokens", &self.tokens().len()).finish_non_exhaustive()
+        f.debug_struct("Index").finish_non_exhaustive()
     }
 }

@@ -1,8 +1,9 @@
-//! The places of keys and values in a line.
+//! The positions of a body's keys and values in a line.
 
 use std::ops::Range;
 
-use super::text::{Span, Text};
+use super::tape::{Entry, Pairs, Tag, Tree};
+use super::text::Text;
 use super::unescape::is_named;
 
 /// Maximum number of slots of a template, and of members in its body.
@@ -11,16 +12,23 @@ pub(crate) const SLOTS_MAX: usize = 15;
 /// Number of boundaries: the start of the line, and the end of each slot.
 pub(crate) const BOUNDARIES: usize = SLOTS_MAX + 1;
 
-/// The offsets of the boundaries in a line.
-pub(crate) type Boundaries = [u32; BOUNDARIES];
-
-/// The places of the body and of its members.
+/// The positions of the body and of its members.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Members<'a> {
-    /// The place of the body, and of the key and value of each member.
-    Found(Span, &'a [(Span, Span)]),
-    /// The places that a template computes from the boundaries in the line.
-    Templated(&'a Layout, &'a Boundaries),
+    /// The body in a tape.
+    Taped(Tree<'a>),
+    /// The positions that a template computes from the slots of the line.
+    Templated(&'a Layout, &'a Slots),
+}
+
+/// The values that a template has found in a line.
+#[derive(Debug, Default)]
+pub(crate) struct Slots {
+    /// The offset of each boundary in the line.
+    pub(crate) boundaries: [u32; BOUNDARIES],
+    /// For each boundary after an array or object, the index of this value in `tape`.
+    pub(crate) roots: [u32; BOUNDARIES],
+    pub(crate) tape: Vec<Entry>,
 }
 
 /// The places of a body and its members in all lines of a template.
@@ -39,53 +47,83 @@ pub(crate) struct Field {
     pub(crate) name: Box<str>,
     pub(crate) key: Place,
     pub(crate) value: Place,
+    /// The tag of the value, or `None` if the value is in the tape.
+    pub(crate) tag: Option<Tag>,
 }
 
 /// The place of a key or value in all lines of a template.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
-    /// Whether the text is [plain](Span::plain), provided that the line has no escapes.
-    pub(crate) is_plain: bool,
 }
 
-/// A place in a line: a number of bytes after a boundary.
-#[derive(Clone, Copy, Debug)]
+/// A position in a line: a number of bytes after a boundary.
+#[derive(Clone, Debug)]
 pub(crate) struct Offset {
     pub(crate) boundary: u8,
     pub(crate) bytes: u8,
 }
 
 impl<'a> Members<'a> {
-    pub(crate) fn body(self, text: Text<'_>) -> Span {
+    #[inline]
+    pub(crate) fn body(&self) -> Entry {
         match self {
-            Self::Found(body, _) => body,
-            Self::Templated(layout, boundaries) => layout.body.span(boundaries, text.escapes),
+            Self::Taped(body) => body.root,
+            Self::Templated(layout, slots) => Entry::new(Tag::Object, slots.range(&layout.body)),
         }
     }
 
     /// The value of the last member with this name.
     #[inline(always)]
-    pub(crate) fn find(self, text: Text<'_>, name: &str) -> Option<Span> {
+    pub(crate) fn find(&self, text: Text<'_>, name: &str) -> Option<Tree<'a>> {
         match self {
-            Self::Templated(layout, boundaries) => layout.find(boundaries, text, name),
-            Self::Found(_, members) => find(text, members, name),
+            Self::Taped(body) => find_last(text, body.pairs(), name),
+            Self::Templated(layout, slots) => Some(slots.value(layout.find(name)?)),
         }
     }
 
-    /// Iterates over the keys, with their quotes, and the values.
-    pub(crate) fn iter(self, text: Text<'a>) -> impl Iterator<Item = (Span, Span)> + 'a {
-        (0..).map_while(move |place| self.get(text, place))
+    /// Iterates over the keys and values.
+    #[inline]
+    pub(crate) fn iter(&self) -> Iter<'a> {
+        match self {
+            Self::Taped(body) => Iter::Taped(body.pairs()),
+            Self::Templated(layout, slots) => Iter::Templated(layout.members.iter(), slots),
+        }
     }
 
-    /// The key, with its quotes, and the value of the member at `place`.
-    pub(crate) fn get(self, text: Text<'_>, place: usize) -> Option<(Span, Span)> {
+    /// Copies the entries inside the body.
+    pub(crate) fn to_tape(self) -> Vec<Entry> {
         match self {
-            Self::Found(_, members) => members.get(place).copied(),
-            Self::Templated(layout, boundaries) => {
-                let Field { key, value, .. } = layout.members.get(place)?;
-                Some((key.span(boundaries, text.escapes), value.span(boundaries, text.escapes)))
+            Self::Taped(body) => body.inner.to_vec(),
+            Self::Templated(layout, slots) => {
+                let mut tape = Vec::with_capacity(2 * layout.members.len() + slots.tape.len());
+                for (key, value) in self.iter() {
+                    tape.extend([key, value.root]);
+                    tape.extend(value.inner);
+                }
+                tape
+            }
+        }
+    }
+}
+
+/// The keys and values of a body.
+pub(crate) enum Iter<'a> {
+    Taped(Pairs<'a>),
+    Templated(std::slice::Iter<'a, Field>, &'a Slots),
+}
+
+impl<'a> Iterator for Iter<'a> {
+    type Item = (Entry, Tree<'a>);
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        match self {
+            Self::Taped(pairs) => pairs.next(),
+            Self::Templated(fields, slots) => {
+                let field = fields.next()?;
+                Some((Entry::new(Tag::Key, slots.range(&field.key)), slots.value(field)))
             }
         }
     }
@@ -98,44 +136,38 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 }
 
 #[inline(never)]
-fn find(text: Text<'_>, members: &[(Span, Span)], name: &str) -> Option<Span> {
-    members.iter().rev().find(|&&(key, _)| is_named(text, key, name)).map(|&(_, value)| value)
+fn find_last<'a>(text: Text<'_>, pairs: Pairs<'a>, name: &str) -> Option<Tree<'a>> {
+    pairs.filter(|&(key, _)| is_named(text, key, name)).last().map(|(_, value)| value)
 }
 
 impl Layout {
     #[inline(always)]
-    fn find(&self, boundaries: &Boundaries, text: Text<'_>, name: &str) -> Option<Span> {
-        let is_named = |field: &&Field| {
+    fn find(&self, name: &str) -> Option<&Field> {
+        let members = if is_reserved(name) { &self.members } else { &self.unreserved };
+        members.iter().rev().find(|field| {
             let quoted = field.name.as_bytes();
             quoted.len() == name.len() + 2 && quoted[1..=name.len()] == *name.as_bytes()
-        };
-        let members = if is_reserved(name) { &self.members } else { &self.unreserved };
-        let field = members.iter().rev().find(is_named)?;
-        Some(field.value.span(boundaries, text.escapes))
+        })
     }
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "see `Place`")]
-impl Offset {
+impl Slots {
     #[inline(always)]
-    fn resolve(&self, boundaries: &Boundaries) -> usize {
-        boundaries[usize::from(self.boundary) % BOUNDARIES] as usize + usize::from(self.bytes)
-    }
-}
-
-#[allow(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "the bytes of a copy have to be shifted out of a register"
-)]
-impl Place {
-    #[inline(always)]
-    pub(crate) fn range(&self, boundaries: &Boundaries) -> Range<usize> {
-        self.start.resolve(boundaries)..self.end.resolve(boundaries)
+    pub(crate) fn range(&self, place: &Place) -> Range<usize> {
+        self.resolve(&place.start)..self.resolve(&place.end)
     }
 
     #[inline(always)]
-    pub(crate) fn span(&self, boundaries: &Boundaries, escapes: bool) -> Span {
-        let Range { start, end } = self.range(boundaries);
-        if self.is_plain && !escapes { Span::plain(start, end) } else { Span::new(start, end) }
+    pub(crate) fn value(&self, field: &Field) -> Tree<'_> {
+        if let Some(tag) = field.tag {
+            return Tree::leaf(Entry::new(tag, self.range(&field.value)));
+        }
+        let root = self.roots[usize::from(field.value.end.boundary) % BOUNDARIES];
+        Tree::first(&self.tape[root as usize..])
+    }
+
+    #[inline(always)]
+    fn resolve(&self, offset: &Offset) -> usize {
+        self.boundaries[usize::from(offset.boundary) % BOUNDARIES] as usize + usize::from(offset.bytes)
     }
 }

@@ -1,17 +1,21 @@
 //! Reads JSON in place and writes it.
 //!
-//! simd-json finds the tokens of a line, and a cursor over them checks the grammar. Values stay as they arrived, with their
-//! escapes and digits: a [`Value`](value::Value) borrows from the line, and is decoded on access.
+//! simd-json finds the tokens of a line. One pass over them checks the grammar and writes a tape, from which serde reads.
+//! Values stay as they arrived, with their escapes and digits: a [`Value`](value::Value) borrows from the line, and is
+//! decoded on access.
 
-pub(crate) mod cursor;
 pub mod error;
+pub(crate) mod grammar;
 pub(crate) mod index;
 pub(crate) mod lanes;
 pub(crate) mod members;
 pub(crate) mod naturals;
+pub(crate) mod number;
 pub(crate) mod parser;
 pub mod read;
+pub(crate) mod scalar;
 pub(crate) mod scan;
+pub(crate) mod tape;
 pub mod text;
 pub mod to_json;
 pub(crate) mod typed;

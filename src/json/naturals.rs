@@ -1,6 +1,9 @@
 //! Checks arrays of natural numbers, many bytes at once. Most long messages have such an array.
 
+use std::ops::Range;
+
 use super::lanes::{Bits, WIDTH, equal, others_than_digits};
+use super::scalar::digits_len;
 
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
@@ -8,13 +11,33 @@ const BLOCK: usize = 4 * WIDTH;
 /// Returns the length of the array at the start of `text`, if it has only integers of at most 16 digits without a sign.
 ///
 /// A comma can have one space after it, as Python writes it. `None` does not mean that the text is invalid.
-#[inline(never)]
+#[inline]
 pub(crate) fn naturals_len(text: &[u8]) -> Option<usize> {
-    let mut rest = match text {
-        [b'[', b']', ..] => return Some(2),
-        [b'[', rest @ ..] => rest,
-        _ => return None,
-    };
+    match text {
+        [b'[', b']', ..] => Some(2),
+        [b'[', b'0'..=b'9' | b' ', ..] => non_empty_len(text),
+        _ => None,
+    }
+}
+
+/// Removes the first number from `rest`, a range inside a checked array. Returns the range of its digits.
+#[inline(always)]
+pub(crate) fn next_natural(text: &[u8], rest: &mut Range<usize>) -> Option<Range<usize>> {
+    while rest.start < rest.end {
+        let start = rest.start;
+        let end = start + digits_len(&text[start..]);
+        rest.start = end + 1;
+        // Otherwise, this was the space after a comma.
+        if end > start {
+            return Some(start..end);
+        }
+    }
+    None
+}
+
+#[inline(never)]
+fn non_empty_len(text: &[u8]) -> Option<usize> {
+    let mut rest = &text[1..];
     let mut last = [0; BLOCK];
     // Each block begins after a comma or the bracket, so blocks are independent.
     loop {

@@ -1,73 +1,57 @@
-//! Reads single lines.
+//! Reads whole lines: simd-json indexes a line, and its tokens become a tape.
 
 use std::fmt;
 
-use memchr::memchr;
-use simdutf8::basic::from_utf8;
-
-use super::cursor::{Cursor, Walked, not_indexed};
 use super::error::SyntaxError;
-use super::index::{Index, PADDING};
-use super::text::{Span, Text, has_spans};
+use super::grammar::{Violation, check_nested, is_white_space, not_indexed};
+use super::index::Index;
+use super::tape::{Entry, TEXT_MAX, Tree};
+use super::text::Text;
 use super::value::Value;
 
 /// Reads one text at a time and reuses its memory.
 pub struct Parser {
-    pub(crate) index: Index,
-    /// A copy of the text with padding: simd-json needs a mutable text.
-    pub(crate) copy: Vec<u8>,
-    /// The keys and values of an object, for readers that need them all.
-    pub(crate) members: Vec<(Span, Span)>,
+    index: Index,
+    tape: Vec<Entry>,
 }
-
-/// Size in bytes. A larger copy is freed.
-const COPY_KEPT: usize = 1024 * 1024;
 
 impl Parser {
     /// Creates a parser.
     pub fn new() -> Self {
-        Self { index: Index::new(), copy: Vec::new(), members: Vec::new() }
+        Self { index: Index::new(), tape: Vec::new() }
     }
 
     /// Frees the memory that a long line needed.
+    #[inline]
     pub(crate) fn give_back(&mut self) {
-        self.index.give_back();
-        if self.copy.capacity() > COPY_KEPT {
-            self.copy = Vec::new();
+        if self.index.is_large() {
+            *self = Self::new();
         }
     }
 
     /// Reads a line that is an object or array.
-    pub(crate) fn value<'a>(&mut self, line: &'a [u8]) -> Walked<Value<'a>> {
-        self.give_back();
-        let Self { index, copy, .. } = self;
-        let mut cursor = cursor_of(index, copy, line, None)?;
-        let span = cursor.whole()?;
-        Ok(Value::at(cursor.text(), span))
+    pub(crate) fn value<'a>(&mut self, line: &'a [u8]) -> Result<Value<'a>, Box<SyntaxError>> {
+        let text = Text::from_utf8(line).ok_or_else(|| not_indexed(line))?;
+        Ok(Value::at(text, self.tree(text)?.root))
     }
-}
 
-/// Indexes a copy of a line, and returns a cursor at its first token. `text` is the line if it is known to be UTF-8.
-pub(crate) fn cursor_of<'a, 'i>(
-    index: &'i mut Index,
-    copy: &mut Vec<u8>,
-    line: &'a [u8],
-    text: Option<Text<'a>>,
-) -> Walked<Cursor<'a, 'i>> {
-    if !has_spans(line) {
-        return Err(Box::new(SyntaxError::TooLong { length: line.len() }));
-    }
-    copy.clear();
-    copy.extend_from_slice(line);
-    copy.resize(line.len() + PADDING, 0);
-    let is_indexed = index.fill(copy, line.len());
-    let text = text.or_else(|| {
-        let line = from_utf8(line).ok()?;
-        Some(Text { line, escapes: memchr(b'\\', line.as_bytes()).is_some() })
-    });
-    match text {
-        Some(text) if is_indexed => Ok(Cursor::new(text, index.tokens(), 0)),
-        _ => Err(Box::new(not_indexed(line))),
+    /// Checks a text that is an object or array, and returns its tape.
+    pub(crate) fn tree(&mut self, text: Text<'_>) -> Result<Tree<'_>, SyntaxError> {
+        let line = text.line.as_bytes();
+        if line.len() > TEXT_MAX {
+            return Err(SyntaxError::TooLong { length: line.len() });
+        }
+
+        self.give_back();
+        self.tape.clear();
+        let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
+        let end = check_nested(&tokens, 0, text.escapes, &mut self.tape)
+            .map_err(|violation| violation.explain(text.line))?;
+
+        if let Some(at) = (end..line.len()).find(|&at| !is_white_space(line[at])) {
+            return Err(Violation::Token { at, expected: "the end of the line" }.explain(text.line));
+        }
+        Ok(Tree::first(&self.tape))
     }
 }
 

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use super::error::{SchemaError, SyntaxError};
 use super::parser::Parser;
 use super::text::excerpt;
+use super::typed::Parsed;
 use super::value::{OwnedValue, Value};
 
 /// A type that can be read from a JSON value. Every type that implements `serde::Deserialize` and does not borrow is such a
@@ -23,6 +24,12 @@ pub trait FromJson: Sized {
     fn read(value: Value<'_>, name: &str) -> Result<Self, SchemaError> {
         Self::from_json(value)
             .ok_or_else(|| SchemaError::new(name.to_owned(), Self::EXPECTED, Some(value.raw())))
+    }
+
+    /// Like [`read`](Self::read), for a value whose tape exists.
+    #[doc(hidden)]
+    fn read_parsed(parsed: Parsed<'_, '_>, name: &str) -> Result<Self, SchemaError> {
+        Self::read(parsed.value(), name)
     }
 }
 
@@ -68,5 +75,10 @@ impl<T: serde_core::de::DeserializeOwned> FromJson for T {
 
     fn read(value: Value<'_>, name: &str) -> Result<Self, SchemaError> {
         value.parse(name)
+    }
+
+    #[inline]
+    fn read_parsed(parsed: Parsed<'_, '_>, name: &str) -> Result<Self, SchemaError> {
+        parsed.read(name)
     }
 }

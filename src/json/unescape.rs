@@ -2,42 +2,106 @@
 
 use std::borrow::Cow;
 
-use memchr::memchr;
-use simd_json::Node;
+use super::scan::find_special_from;
+use super::tape::{Entry, Tag};
+use super::text::Text;
 
-use super::text::{Span, Text};
-
-/// Decodes a string, which includes its quotes. Returns `None` if the string has half of a surrogate pair.
-pub(crate) fn unescape(raw: &str) -> Option<String> {
-    let mut copy = raw.as_bytes().to_vec();
-    match simd_json::to_tape(&mut copy).ok()?.0.first() {
-        Some(Node::String(text)) => Some((*text).to_owned()),
-        _ => None,
+/// Decodes the checked text between the quotes of a string. Returns `None` if it has half of a surrogate pair.
+pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
+    let bytes = text.as_bytes();
+    let mut next_escape = find_special_from(bytes, 0);
+    if next_escape.is_none() {
+        return Some(Cow::Borrowed(text));
     }
+
+    let mut decoded = String::with_capacity(text.len());
+    let mut copied = 0;
+    while let Some(escape) = next_escape {
+        if escape > copied {
+            decoded.push_str(&text[copied..escape]);
+        }
+        let (character, length) = decode_escape(&bytes[escape..])?;
+        decoded.push(character);
+        copied = escape + length;
+        next_escape = find_special_from(bytes, copied);
+    }
+    decoded.push_str(&text[copied..]);
+    Some(Cow::Owned(decoded))
 }
 
-/// Decodes the string in a span. Returns `None` for other values, like [`Value::as_str`](super::value::Value::as_str).
+/// The character of the escape at the start of `text`, and the length of the escape.
+#[inline]
+fn decode_escape(text: &[u8]) -> Option<(char, usize)> {
+    let character = match *text.get(1)? {
+        b'b' => '\x08',
+        b'f' => '\x0c',
+        b'n' => '\n',
+        b'r' => '\r',
+        b't' => '\t',
+        b'u' => return decode_utf16(text),
+        itself => char::from(itself),
+    };
+    Some((character, 2))
+}
+
+/// Decodes `\u00e9`, or a surrogate pair such as `\ud83d\ude00`.
+#[inline]
+fn decode_utf16(text: &[u8]) -> Option<(char, usize)> {
+    const LENGTH: usize = r"\u0000".len();
+    let first = code_unit(text)?;
+    if let Some(character) = char::from_u32(first.into()) {
+        return Some((character, LENGTH));
+    }
+    let second = code_unit(&text[LENGTH..])?;
+    Some((char::decode_utf16([first, second]).next()?.ok()?, 2 * LENGTH))
+}
+
+#[inline]
+fn code_unit(text: &[u8]) -> Option<u16> {
+    let digits: &[u8; 4] = text.strip_prefix(br"\u")?.first_chunk()?;
+    // Only letters have bit 6, and their lowest four bits count from 1.
+    Some(digits.iter().fold(0, |unit, digit| unit << 4 | u16::from((digit & 15) + 9 * (digit >> 6))))
+}
+
+/// Decodes a key or string. Returns `None` for other values, like [`Value::as_str`](super::value::Value::as_str).
 #[inline(always)]
-pub(crate) fn string_at(text: Text<'_>, span: Span) -> Option<Cow<'_, str>> {
-    if text.first(span) != b'"' {
+pub(crate) fn string_at(text: Text<'_>, entry: Entry) -> Option<Cow<'_, str>> {
+    if !matches!(entry.tag, Tag::Key | Tag::String) {
         return None;
     }
-    if !span.is_plain() && text.escapes && memchr(b'\\', text.inner(span)).is_some() {
-        return unescape(&text.line[span.range()]).map(Cow::Owned);
-    }
-    text.line.get(span.start() + 1..span.end() - 1).map(Cow::Borrowed)
+    let inside = text.get(entry.inside())?;
+    if text.escapes { unescape(inside) } else { Some(Cow::Borrowed(inside)) }
 }
 
 /// Whether a key is equal to `name`.
 #[inline(always)]
-pub(crate) fn is_named(text: Text<'_>, key: Span, name: &str) -> bool {
+pub(crate) fn is_named(text: Text<'_>, key: Entry, name: &str) -> bool {
     if text.escapes {
         return name_at(text, key) == name;
     }
-    key.range().len() == name.len() + 2 && text.inner(key) == name.as_bytes()
+    key.inside().len() == name.len() && text.line.as_bytes()[key.inside()] == *name.as_bytes()
 }
 
 /// Decodes a key. A key with half of a surrogate pair stays encoded, so the key matches no name.
-pub(crate) fn name_at(text: Text<'_>, key: Span) -> Cow<'_, str> {
-    string_at(text, key).unwrap_or(Cow::Borrowed(&text.line[key.range()]))
+#[inline]
+pub(crate) fn name_at(text: Text<'_>, key: Entry) -> Cow<'_, str> {
+    string_at(text, key).unwrap_or_else(|| Cow::Borrowed(&text.line[key.range()]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_of_escape_is_decoded() {
+        let decoded = unescape(r#"é\"\\\/\b\f\n\r\t \u00e9\u20AC\ud83d\uDE00."#).unwrap();
+        assert_eq!(decoded, "é\"\\/\x08\x0c\n\r\t é€\u{1f600}.");
+    }
+
+    #[test]
+    fn half_of_a_surrogate_pair_is_refused() {
+        for text in [r"\ud83d", r"\ud83dabcdef", r"\ud83d\u0041", r"\ude00\ud83d"] {
+            assert_eq!(unescape(text), None, "{text}");
+        }
+    }
 }

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use memchr::memchr;
-
-use super::text::{Span, Text};
+use super::number::double;
+use super::tape::{Entry, Tag};
+use super::text::Text;
 use super::unescape::unescape;
 use super::walk::Walk;
 
@@ -17,7 +17,7 @@ pub struct Value<'a> {
     raw: &'a str,
     /// Whether the value can have a backslash.
     pub(super) escapes: bool,
-    /// `true` if the value is certainly [plain](Span::plain).
+    /// `true` if the value is certainly a [`Tag::Natural`] or [`Tag::Naturals`].
     is_plain: bool,
 }
 
@@ -55,10 +55,11 @@ impl<'a> Value<'a> {
         Self::new(integer.0, false, false)
     }
 
-    /// The value in a span of a text.
-    #[inline]
-    pub(crate) fn at(text: Text<'a>, span: Span) -> Self {
-        Self::new(&text.line[span.range()], text.escapes, span.is_plain())
+    /// The value of an entry in a text.
+    #[inline(always)]
+    pub(crate) fn at(text: Text<'a>, entry: Entry) -> Self {
+        let raw = text.get(entry.range()).expect("the entry belongs to the text");
+        Self::new(raw, text.escapes, matches!(entry.tag, Tag::Natural | Tag::Naturals))
     }
 
     /// The text of the value, byte for byte as it arrived.
@@ -70,14 +71,7 @@ impl<'a> Value<'a> {
         self.escapes
     }
 
-    /// Whether the value is certainly an object that can be forwarded as it is. It begins with a `type` that is a string,
-    /// and has no other reserved key, no escapes, and no white space around its members.
-    pub(crate) fn is_plain_body(self) -> bool {
-        self.is_plain && self.raw.starts_with('{')
-    }
-
     /// Whether the value is certainly an array of [natural numbers](super::naturals).
-    #[cfg(feature = "workbench")]
     pub(crate) fn is_naturals(self) -> bool {
         self.raw.starts_with('[')
             && (self.is_plain || super::naturals::naturals_len(self.raw.as_bytes()).is_some())
@@ -115,10 +109,7 @@ impl<'a> Value<'a> {
     #[inline]
     pub fn as_str(self) -> Option<Cow<'a, str>> {
         let inner = self.raw.strip_prefix('"')?.strip_suffix('"')?;
-        if self.is_plain || !self.escapes || memchr(b'\\', inner.as_bytes()).is_none() {
-            return Some(Cow::Borrowed(inner));
-        }
-        unescape(self.raw).map(Cow::Owned)
+        if self.escapes { unescape(inner) } else { Some(Cow::Borrowed(inner)) }
     }
 
     /// Returns an integer that fits into an `i64`, or `None` for other values.
@@ -141,7 +132,7 @@ impl<'a> Value<'a> {
     /// Returns the nearest double of a number, or `None` for other types and beyond the range of a double.
     pub fn as_f64(self) -> Option<f64> {
         match self.kind() {
-            Kind::Integer | Kind::Float => self.raw.parse().ok().filter(|number: &f64| number.is_finite()),
+            Kind::Integer | Kind::Float => double(self.raw),
             _ => None,
         }
     }

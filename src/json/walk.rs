@@ -31,16 +31,6 @@ impl<'a> Walk<'a> {
         0
     }
 
-    /// Steps over the next token if it is `byte`, a bracket, comma or colon. Returns whether it was.
-    #[inline(always)]
-    pub(crate) fn take(&mut self, byte: u8) -> bool {
-        if self.peek() != byte {
-            return false;
-        }
-        self.at += 1;
-        true
-    }
-
     /// Steps over the value that begins here, and returns its text.
     #[inline(always)]
     pub(crate) fn value(&mut self) -> &'a str {
@@ -100,13 +90,13 @@ pub(crate) fn value_len(text: &[u8]) -> usize {
 }
 
 /// Whether this byte ends a number, `true`, `false` or `null`.
-pub(crate) const fn ends_scalar(byte: u8) -> bool {
+const fn ends_scalar(byte: u8) -> bool {
     matches!(byte, b',' | b']' | b'}' | b' ' | b'\t' | b'\r' | b'\n')
 }
 
 /// The end of the string that begins at `start`, after its closing quote.
 #[inline(always)]
-pub(crate) fn string_end(text: &[u8], start: usize) -> usize {
+fn string_end(text: &[u8], start: usize) -> usize {
     let mut at = start + 1;
     while let Some(special) = find_special_from(text, at) {
         at = special;

@@ -6,8 +6,6 @@ use super::context::{Callback, Context, no_such_peer};
 use super::fields::{builder, write_members};
 use super::outcome::{CallError, CallOutcome};
 use crate::json::value::Value;
-use crate::json::walk::string_end;
-use crate::json::write::write_in_one_line;
 use crate::rpc::pending::{CallKey, PeerId};
 use crate::rpc::retry::Policy;
 use crate::time::Duration;
@@ -113,12 +111,6 @@ impl<H> Call<'_, H> {
 /// Code 12 if the body has no `type`.
 #[inline]
 pub(super) fn write_forwarded(body: Value<'_>, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
-    if body.is_plain_body() {
-        const KEY: usize = "\"type\":".len();
-        let (start, members) = (line.len(), &body.raw().as_bytes()[1..body.raw().len() - 1]);
-        write_in_one_line(members, line);
-        return Ok(start + KEY..start + string_end(members, KEY));
-    }
     let kind = write_members(body, true, line);
     kind.ok_or_else(|| RpcError::malformed("type of the forwarded body: expected a string"))
 }

@@ -3,18 +3,17 @@
 use std::borrow::Cow;
 
 use super::lines::Line;
-use crate::json::cursor::{Cursor, Walked};
 pub use crate::json::error::SchemaError;
 use crate::json::error::SyntaxError;
+use crate::json::grammar::not_indexed;
 use crate::json::members::Members;
-use crate::json::parser::{Parser, cursor_of};
+use crate::json::parser::Parser;
 use crate::json::read::FromJson;
-use crate::json::text::{OwnedText, Span, Text};
+use crate::json::tape::{Entry, Tag, Tree};
+use crate::json::text::{OwnedText, Text};
+use crate::json::typed::Parsed;
 use crate::json::unescape::{name_at, string_at};
 use crate::json::value::{Integer, Kind, Value};
-
-/// Maximum number of members whose memory is kept.
-const MEMBERS_KEPT: usize = 64 * 1024;
 
 /// A valid message, borrowed from its line.
 ///
@@ -67,13 +66,13 @@ impl<'a> Body<'a> {
     /// The whole body, an object.
     #[inline]
     pub fn value(&self) -> Value<'a> {
-        Value::at(self.text, self.members.body(self.text))
+        Value::at(self.text, self.members.body())
     }
 
     /// The names of the fields, in their order.
     pub fn names(&self) -> impl Iterator<Item = Cow<'a, str>> {
         let text = self.text;
-        self.members.iter(text).map(move |(key, _)| name_at(text, key))
+        self.members.iter().map(move |(key, _)| name_at(text, key))
     }
 
     /// The first field that is not known, other than `type`, `msg_id` and `in_reply_to`.
@@ -89,13 +88,13 @@ impl<'a> Body<'a> {
     /// Returns a copy that outlives the line.
     pub fn detach(&self) -> OwnedBody {
         let Self { text, members, .. } = self;
-        OwnedBody { text: text.detach(), value: members.body(*text), members: members.iter(*text).collect() }
+        OwnedBody { text: text.detach(), value: members.body(), members: members.to_tape() }
     }
 
     /// The value of a field, if present.
     #[inline(always)]
     pub fn get(&self, name: &str) -> Option<Value<'a>> {
-        Some(Value::at(self.text, self.members.find(self.text, name)?))
+        Some(Value::at(self.text, self.members.find(self.text, name)?.root))
     }
 
     /// The value of a field.
@@ -177,8 +176,8 @@ impl<'a> Body<'a> {
     /// # Errors
     /// If the field is missing or has another type: `value[2]: expected an integer of 64 bits, found "x"`.
     pub fn field<T: FromJson>(&self, name: &str) -> Result<T, SchemaError> {
-        match self.get(name) {
-            Some(value) => T::read(value, name),
+        match self.members.find(self.text, name) {
+            Some(tree) => T::read_parsed(Parsed { text: self.text, tree }, name),
             None => Err(SchemaError::new(name.to_owned(), T::EXPECTED, None)),
         }
     }
@@ -218,18 +217,24 @@ impl<'a> Body<'a> {
 #[derive(Clone, Debug)]
 pub struct OwnedBody {
     text: OwnedText,
-    value: Span,
-    members: Box<[(Span, Span)]>,
+    value: Entry,
+    members: Vec<Entry>,
 }
 
 impl OwnedBody {
     /// The body.
     pub fn body(&self) -> Body<'_> {
-        let (text, members) = (self.text.text(), Members::Found(self.value, &self.members));
-        let mut body = Body { kind: Cow::Borrowed(""), msg_id: None, in_reply_to: None, text, members };
-        body.kind = body.get("type").and_then(Value::as_str).unwrap_or_default();
-        body.msg_id = body.get("msg_id").and_then(Value::as_integer);
-        body.in_reply_to = body.get("in_reply_to").and_then(Value::as_integer);
+        let text = self.text.text();
+        let tree = Tree { root: self.value, inner: &self.members };
+        let mut body = Body::new(Cow::Borrowed(""), None, None, text, Members::Taped(tree));
+        for (key, value) in tree.pairs() {
+            match Name::at(text, key) {
+                Name::Type => body.kind = string_at(text, value.root).unwrap_or_default(),
+                Name::MsgId => body.msg_id = Value::at(text, value.root).as_integer(),
+                Name::InReplyTo => body.in_reply_to = Value::at(text, value.root).as_integer(),
+                _ => {}
+            }
+        }
         body
     }
 }
@@ -239,17 +244,17 @@ impl OwnedBody {
 /// This type is for lines that are not valid messages: an error response needs their `src` and `msg_id`.
 #[derive(Debug, Default)]
 pub struct UncheckedEnvelope<'a> {
-    text: Text<'a>,
+    pub(super) text: Text<'a>,
     /// The value of each key of the schema.
     parts: Parts,
     /// The last unknown key at the top level.
-    unknown: Option<Span>,
-    /// Keys and values of the body, in their order.
-    members: &'a [(Span, Span)],
+    unknown: Option<Entry>,
+    /// The tape inside the body.
+    members: &'a [Entry],
 }
 
 /// Values, indexed by [`Name`].
-type Parts = [Option<Span>; Name::COUNT];
+type Parts = [Option<Entry>; Name::COUNT];
 
 #[cfg_attr(
     not(feature = "cli"),
@@ -262,72 +267,40 @@ impl<'a> UncheckedEnvelope<'a> {
     /// If the line is not JSON.
     pub fn parse(parser: &'a mut Parser, line: Line<'a>) -> Result<Self, SyntaxError> {
         let mut unchecked = Self::default();
-        match unchecked.read_alone(parser, line) {
-            Ok(()) => Ok(unchecked),
-            Err(error) => Err(*error),
-        }
+        unchecked.read(parser, line)?;
+        Ok(unchecked)
     }
 
-    /// Indexes a line, and reads it like [`read`](Self::read).
-    pub(super) fn read_alone(&mut self, parser: &'a mut Parser, line: Line<'a>) -> Walked<()> {
-        parser.give_back();
-        let Parser { index, copy, members } = parser;
-        self.read(cursor_of(index, copy, line.bytes(), None)?, members)?;
-        Ok(())
-    }
-
-    /// Reads a line by its tokens into an empty envelope and returns the number of its tokens. The envelope stays in place,
-    /// because moving it takes longer than writing it.
-    #[inline(always)]
-    pub(super) fn read(
-        &mut self,
-        mut cursor: Cursor<'a, '_>,
-        members: &'a mut Vec<(Span, Span)>,
-    ) -> Walked<usize> {
-        let text = cursor.text();
-        cursor.open_object()?;
-        let mut is_first = true;
-        while let Some(key) = cursor.member(is_first)? {
-            is_first = false;
-            let name = Name::at(text, key).of_envelope();
-            if name == Name::Body {
-                self.read_body(&mut cursor, members)?;
-                continue;
-            }
-            self.parts[name as usize] = Some(cursor.value(1)?);
-            if name == Name::Other {
-                self.unknown = Some(key);
-            }
-        }
+    /// Reads a line into an empty envelope, and returns the tape of the line. The envelope stays in place, because moving it
+    /// takes longer than writing it.
+    pub(super) fn read(&mut self, parser: &'a mut Parser, line: Line<'a>) -> Result<Tree<'a>, SyntaxError> {
+        let bytes = line.bytes();
+        let text = match line.text().or_else(|| Text::from_utf8(bytes)) {
+            Some(text) if bytes.trim_ascii_start().starts_with(b"{") => text,
+            _ => return Err(not_indexed(bytes)),
+        };
+        let message = parser.tree(text)?;
         self.text = text;
-        self.members = members;
-        cursor.end()
+
+        for (key, value) in message.pairs() {
+            let name = Name::at(text, key).of_envelope();
+            self.parts[name as usize] = Some(value.root);
+            match name {
+                Name::Body => self.members = value.inner,
+                Name::Other => self.unknown = Some(key),
+                _ => {}
+            }
+        }
+        if let Some(body) = self.object_part() {
+            for (key, value) in body.pairs() {
+                self.parts[Name::at(text, key).of_body() as usize] = Some(value.root);
+            }
+        }
+        Ok(message)
     }
 
     #[inline(always)]
-    fn read_body(&mut self, cursor: &mut Cursor<'a, '_>, members: &mut Vec<(Span, Span)>) -> Walked<()> {
-        for name in [Name::Type, Name::MsgId, Name::InReplyTo] {
-            self.parts[name as usize] = None;
-        }
-        members.clear();
-        members.shrink_to(MEMBERS_KEPT);
-        if cursor.peek() != b'{' {
-            self.parts[Name::Body as usize] = Some(cursor.value(1)?);
-            return Ok(());
-        }
-        let start = cursor.open_object()?;
-        while let Some(key) = cursor.member(members.is_empty())? {
-            let name = Name::at(cursor.text(), key).of_body();
-            let value = cursor.value(2)?;
-            self.parts[name as usize] = Some(value);
-            members.push((key, value));
-        }
-        self.parts[Name::Body as usize] = Some(Span::new(start, cursor.stepped()));
-        Ok(())
-    }
-
-    #[inline(always)]
-    const fn part(&self, name: Name) -> Option<Span> {
+    const fn part(&self, name: Name) -> Option<Entry> {
         self.parts[name as usize]
     }
 
@@ -352,7 +325,7 @@ impl<'a> UncheckedEnvelope<'a> {
     /// # Errors
     /// If `body` is missing or not an object.
     pub fn body(&self) -> Result<Value<'a>, SchemaError> {
-        Ok(Value::at(self.text, self.object()?))
+        Ok(Value::at(self.text, self.object()?.root))
     }
 
     /// `id`, an optional integer.
@@ -370,7 +343,7 @@ impl<'a> UncheckedEnvelope<'a> {
     /// If `body` is missing or not an object.
     pub fn loose_body(&self) -> Result<Body<'a>, SchemaError> {
         Ok(Body {
-            members: Members::Found(self.object()?, self.members),
+            members: Members::Taped(self.object()?),
             kind: self.kind().unwrap_or_default(),
             msg_id: self.msg_id().unwrap_or_default(),
             in_reply_to: self.in_reply_to().unwrap_or_default(),
@@ -436,7 +409,7 @@ impl<'a> UncheckedEnvelope<'a> {
             msg_id: self.integer_part(Name::MsgId).ok()?,
             in_reply_to: self.integer_part(Name::InReplyTo).ok()?,
             text: self.text,
-            members: Members::Found(value, self.members),
+            members: Members::Taped(value),
         };
         let is_bare = self.part(Name::Id).is_none() && self.unknown.is_none();
         Some(Envelope { src, dest, body, is_bare })
@@ -455,14 +428,15 @@ impl<'a> UncheckedEnvelope<'a> {
     }
 
     #[inline(always)]
-    fn object_part(&self) -> Option<Span> {
-        self.part(Name::Body).filter(|&body| self.text.first(body) == b'{')
+    fn object_part(&self) -> Option<Tree<'a>> {
+        let root = self.part(Name::Body).filter(|body| body.tag == Tag::Object)?;
+        Some(Tree { root, inner: self.members })
     }
 
     #[inline(always)]
     fn integer_part(&self, name: Name) -> Result<Option<Integer<'a>>, ()> {
         match self.part(name) {
-            Some(span) => Value::at(self.text, span).as_integer().map(Some).ok_or(()),
+            Some(entry) => Value::at(self.text, entry).as_integer().map(Some).ok_or(()),
             None => Ok(None),
         }
     }
@@ -471,7 +445,7 @@ impl<'a> UncheckedEnvelope<'a> {
         self.string_part(name).ok_or_else(|| self.error(name, "a string"))
     }
 
-    fn object(&self) -> Result<Span, SchemaError> {
+    fn object(&self) -> Result<Tree<'a>, SchemaError> {
         self.object_part().ok_or_else(|| self.error(Name::Body, "an object"))
     }
 
@@ -481,7 +455,7 @@ impl<'a> UncheckedEnvelope<'a> {
 
     #[cold]
     fn error(&self, name: Name, expected: &'static str) -> SchemaError {
-        let found = self.part(name).map(|span| Value::at(self.text, span).raw());
+        let found = self.part(name).map(|entry| Value::at(self.text, entry).raw());
         SchemaError::new(PATHS[name as usize], expected, found)
     }
 }
@@ -526,8 +500,12 @@ impl Name {
 
     /// Returns the name of a key in a text.
     #[inline(always)]
-    pub(super) fn at(text: Text<'_>, key: Span) -> Self {
-        if text.escapes { Self::of(name_at(text, key).as_bytes()) } else { Self::of(text.inner(key)) }
+    pub(super) fn at(text: Text<'_>, key: Entry) -> Self {
+        if text.escapes {
+            Self::of(name_at(text, key).as_bytes())
+        } else {
+            Self::of(&text.line.as_bytes()[key.inside()])
+        }
     }
 
     #[inline(always)]

@@ -5,7 +5,6 @@ use std::ops::Range;
 use memchr::memrchr;
 use simdutf8::basic::from_utf8;
 
-use crate::json::index::{Index, PADDING};
 use crate::json::scan::find_line;
 use crate::json::text::Text;
 
@@ -16,7 +15,7 @@ pub const READ_SIZE: usize = 64 * 1024;
 const CAPACITY_KEPT: usize = 1024 * 1024;
 
 /// Number of readable bytes after the end of a line. They allow readers to compare blocks of bytes.
-pub(super) const MARGIN: usize = PADDING;
+pub(super) const MARGIN: usize = 64;
 
 /// Cuts a stream into lines at `\n`, in place, and reuses its memory.
 ///
@@ -161,11 +160,6 @@ impl LineBuffer {
         Lines { bytes, text, first: *start, start, whole: *whole, limit: *limit, skipped }
     }
 
-    /// Indexes the complete lines in place. Returns `false` if one of the lines is invalid.
-    pub(super) fn index(&mut self, index: &mut Index) -> bool {
-        index.fill(&mut self.bytes[self.start..], self.whole - self.start)
-    }
-
     /// The last line of a stream that ended without a newline. Call it once, when [`lines`](Self::lines) is
     /// empty.
     pub fn last_line(&mut self) -> Option<NextLine<'_>> {
@@ -189,8 +183,8 @@ impl LineBuffer {
 /// Reserves memory for a line. Returns `false` if there is too little memory for the line, its index and its copy in the
 /// output. Without this check, a failed allocation would abort the process.
 fn may_grow(bytes: &mut Vec<u8>, size: usize) -> bool {
-    /// The index of a line with short values is this many times as large as the line.
-    const HANDLING: usize = 30;
+    /// Index and tape of a line with short values are this many times as large as the line.
+    const HANDLING: usize = 46;
     bytes.try_reserve_exact(size - bytes.len()).is_ok()
         && (size <= CAPACITY_KEPT
             || Vec::<u8>::new().try_reserve_exact(size.saturating_mul(HANDLING)).is_ok())
@@ -214,11 +208,6 @@ impl<'a> Lines<'a> {
     /// Whether all lines are taken.
     pub(super) const fn is_empty(&self) -> bool {
         *self.start == self.whole
-    }
-
-    /// The length of the lines that were taken.
-    pub(super) const fn offset(&self) -> usize {
-        *self.start - self.first
     }
 
     /// The buffer and the text of all complete lines, both from the next line on. `None` if a line is not UTF-8, if no

@@ -8,6 +8,7 @@ pub(crate) mod envelope;
 pub mod error;
 mod learn;
 pub mod lines;
+mod nested;
 pub mod out;
 pub(crate) mod reader;
 pub(crate) mod template;

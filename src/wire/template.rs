@@ -4,25 +4,24 @@
 //! A template is a line without its values: segments of text, with slots for values between them. `dest` and `type` rarely
 //! change, so they belong to the text. Templates are learned from valid messages. They form a tree, in which equal
 //! beginnings are shared. A line is a valid message if it has all segments of a template, and a value of the same kind in
-//! each slot. All other lines are parsed as JSON.
+//! each slot. An array or object is one value, which [simd-json reads](super::nested). All other lines are parsed whole.
 
 use std::borrow::Cow;
 use std::num::NonZeroUsize;
-use std::ops::Range;
 
 use simdutf8::basic::from_utf8;
 
 use super::envelope::{Body, Envelope};
 use super::lines::{Line, Lines, MARGIN};
-use crate::json::cursor::{escape_len, is_scalar};
-use crate::json::lanes::{WIDTH, others_than_digits, specials};
-use crate::json::members::{BOUNDARIES, Boundaries, Layout, Members, Place};
-use crate::json::naturals::naturals_len;
+use super::nested::NestedReader;
+use crate::json::lanes::{WIDTH, specials};
+use crate::json::members::{BOUNDARIES, Layout, Members, Place, Slots};
+use crate::json::scalar::{escape_len, natural_len, scalar_len};
 use crate::json::scan::{self, find_special, find_special_far};
-use crate::json::text::{Span, Text, has_spans};
-use crate::json::unescape::string_at;
+use crate::json::tape::{TEXT_MAX, narrow};
+use crate::json::text::Text;
+use crate::json::unescape::unescape;
 use crate::json::value::Integer;
-use crate::json::walk::ends_scalar;
 
 /// Maximum length of a segment in bytes. Longer text is split into several segments.
 pub const SEGMENT_MAX: usize = 2 * WIDTH;
@@ -58,8 +57,9 @@ pub struct Templates {
     hits: u32,
     /// Credit for new templates. It grows with every line, so input without repetition costs little.
     pub(super) credit: u32,
-    /// The boundaries of the last line.
-    boundaries: Boundaries,
+    /// The values of the last line.
+    slots: Slots,
+    nested: NestedReader,
     /// Whether the last line can have a backslash.
     escapes: bool,
 }
@@ -99,8 +99,8 @@ pub(super) enum Expect {
     Digits,
     /// Any number, `true`, `false` or `null`.
     Scalar,
-    /// An array of integers of at most 16 digits, without a sign.
-    Naturals,
+    /// An array or object.
+    Nested,
     /// The end of the line, which is a message of this template.
     End(u8),
     /// No segment matched the line.
@@ -125,7 +125,7 @@ impl Expect {
     /// scalar, then more text. After more text, no other alternative is tried.
     pub(super) const fn rank(self) -> u8 {
         match self {
-            Self::String | Self::Digits | Self::Naturals | Self::End(_) | Self::Stop => 0,
+            Self::String | Self::Digits | Self::Nested | Self::End(_) | Self::Stop => 0,
             Self::Scalar => 1,
             Self::More => 2,
         }
@@ -166,7 +166,8 @@ impl Templates {
             is_full: false,
             hits: 0,
             credit: CREDIT_MAX,
-            boundaries: [0; BOUNDARIES],
+            slots: Slots::default(),
+            nested: NestedReader::new(),
             escapes: false,
         }
     }
@@ -196,18 +197,18 @@ impl Templates {
         envelope
     }
 
-    /// Finds the template of the line at the start of `bytes`, and stores its boundaries. The line ends at `length` or a
+    /// Finds the template of the line at the start of `bytes`, and stores its slots. The line ends at `length` or a
     /// newline.
     #[inline(always)]
-    #[allow(clippy::cast_possible_truncation, reason = "`has_spans` checks the length")]
     fn find(&mut self, bytes: &[u8], length: Option<NonZeroUsize>) -> Option<Match> {
-        if !has_spans(bytes) {
+        if bytes.len() > TEXT_MAX {
             return None;
         }
-        let (segments, boundaries) = (&*self.segments, &mut self.boundaries);
+        let segments = &*self.segments;
         // With an offset of 32 bits, the compiler needs no checks for overflow.
         let mut at = 0_u32;
         self.escapes = false;
+        self.slots.tape.clear();
         let mut next = segments[0].next;
         loop {
             let ahead = block(bytes, at as usize)?;
@@ -226,13 +227,20 @@ impl Templates {
             {
                 end
             } else if segment.expect == Expect::More {
-                (at, next) = (start as u32, segment.next);
+                at = narrow(start);
+                next = segment.next;
                 continue;
             } else if let Expect::End(template) = segment.expect
                 && length.map_or_else(|| bytes.get(start) == Some(&b'\n'), |length| start == length.get())
             {
                 return Some(Match { template, length: NonZeroUsize::new(start)? });
-            } else if let Some(length) = other_len(segment.expect, &bytes[start..]) {
+            } else if segment.expect == Expect::Nested && matches!(bytes.get(start), Some(b'[' | b'{')) {
+                let Slots { roots, tape, .. } = &mut self.slots;
+                roots[usize::from(segment.boundary) % BOUNDARIES] = narrow(tape.len());
+                self.nested.read(bytes, length, start, &mut self.escapes, tape)?
+            } else if segment.expect == Expect::Scalar
+                && let Some(length) = scalar_len(&bytes[start..])
+            {
                 start + length
             } else if segment.expect == Expect::Stop {
                 return None;
@@ -240,18 +248,19 @@ impl Templates {
                 next = segment.alternative;
                 continue;
             };
-            (at, next) = (end as u32, segment.next);
-            boundaries[usize::from(segment.boundary) % BOUNDARIES] = at;
+            at = narrow(end);
+            next = segment.next;
+            self.slots.boundaries[usize::from(segment.boundary) % BOUNDARIES] = at;
         }
     }
 
     /// Returns the message that [`find`](Self::find) has found at the start of `text`.
     #[inline(always)]
     fn envelope<'a>(&'a mut self, text: &'a str, found: Match) -> Option<Envelope<'a>> {
-        let Self { ref known, ref mut hits, ref boundaries, escapes, .. } = *self;
+        let Self { ref known, ref mut hits, ref slots, escapes, .. } = *self;
         let template = known.get(usize::from(found.template))?;
         let text = Text { line: text.get(..found.length.get())?, escapes };
-        let integer = |place: &Place| part(text.line, place.range(boundaries)).map(Integer::new);
+        let integer = |place: &Place| text.get(slots.range(place)).map(Integer::new);
         let msg_id = match &template.msg_id {
             Some(id) => Some(integer(id)?),
             None => None,
@@ -260,12 +269,8 @@ impl Templates {
             Some(id) => Some(integer(id)?),
             None => None,
         };
-        let src = template.src.range(boundaries);
-        let src = if escapes {
-            string_at(text, Span::new(src.start - 1, src.end + 1))?
-        } else {
-            Cow::Borrowed(part(text.line, src)?)
-        };
+        let src = text.get(slots.range(&template.src))?;
+        let src = if escapes { unescape(src)? } else { Cow::Borrowed(src) };
         *hits = hits.wrapping_add(1);
         Some(Envelope {
             src,
@@ -275,17 +280,25 @@ impl Templates {
                 msg_id,
                 in_reply_to,
                 text,
-                Members::Templated(&template.layout, boundaries),
+                Members::Templated(&template.layout, slots),
             ),
             is_bare: template.is_bare,
         })
     }
 
-    /// Counts a line that matches no template. Returns the number of lines that matched since the last such line.
-    pub(super) fn note_miss(&mut self) -> u32 {
+    /// Counts a line that matches no template.
+    pub(super) fn note_miss(&mut self) {
         let hits = std::mem::take(&mut self.hits);
         self.credit = CREDIT_MAX.min(self.credit.saturating_add(hits).saturating_add(1));
-        hits
+    }
+
+    /// Frees the memory that a long line needed.
+    #[inline]
+    pub(super) fn give_back(&mut self) {
+        if self.nested.index.is_large() {
+            self.nested = NestedReader::new();
+            self.slots = Slots::default();
+        }
     }
 }
 
@@ -293,12 +306,6 @@ impl Default for Templates {
     fn default() -> Self {
         Self::new()
     }
-}
-
-/// Like [`str::get`], but inlined.
-#[inline(always)]
-fn part(text: &str, range: Range<usize>) -> Option<&str> {
-    text.split_at_checked(range.end)?.0.split_at_checked(range.start).map(|(_, part)| part)
 }
 
 /// The `SIZE` bytes from `start` on.
@@ -338,26 +345,10 @@ fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Opti
 
 /// The end of a short integer without a sign, before a comma or a bracket.
 #[inline(always)]
-pub(super) fn digits(bytes: &[u8], start: usize) -> Option<usize> {
+fn digits(bytes: &[u8], start: usize) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    // At most sixteen digits.
-    let length = (others_than_digits(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
-    let is_integer = matches!(ahead[0], b'1'..=b'9') || length == 1;
-    (is_integer && matches!(ahead.get(length), Some(b',' | b'}'))).then_some(start + length)
-}
-
-/// The length of a value in a slot that is neither for a string nor for digits.
-#[cold]
-#[inline(never)]
-fn other_len(expect: Expect, text: &[u8]) -> Option<usize> {
-    match expect {
-        Expect::Naturals => naturals_len(text),
-        Expect::Scalar => {
-            let length = text.iter().position(|&byte| ends_scalar(byte))?;
-            (!text.starts_with(b"\"") && is_scalar(&text[..length], false)).then_some(length)
-        }
-        _ => None,
-    }
+    let length = natural_len(ahead.first_chunk()?)?;
+    matches!(ahead.get(length), Some(b',' | b'}')).then_some(start + length)
 }
 
 #[cfg(test)]

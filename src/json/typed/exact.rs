@@ -78,7 +78,7 @@ impl Serialize for Integer<'_> {
 /// serde, which does not keep the text.
 impl<'de: 'a, 'a> Deserialize<'de> for Value<'a> {
     fn deserialize<D: serde_core::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        if !(is::<D, &mut Reader<'_, '_>>() || is::<D, BodyReader<'_, '_>>()) {
+        if !(is::<D, Reader<'_, '_>>() || is::<D, BodyReader<'_, '_>>()) {
             return Err(de::Error::custom(BUFFERED));
         }
         deserializer.deserialize_newtype_struct(EXACT, ExactVisitor)

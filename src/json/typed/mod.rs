@@ -1,6 +1,6 @@
 //! Reads and writes Rust types with serde, without an intermediate form.
 //!
-//! The deserializer borrows from the text, whose grammar is already checked. If a key is repeated, only the last one is
+//! The deserializer reads a [tape](super::tape), and borrows from its text. If a key is repeated, only the last one is
 //! read. Integers that are out of range, and strings with half of a surrogate pair, are errors. The untyped readers follow
 //! the same rules.
 //!
@@ -16,18 +16,27 @@ mod read_body;
 mod write;
 mod write_body;
 
+use std::cell::Cell;
+
 use serde_core::de::Deserialize;
 
 use self::error::Error;
 use self::locate::{explain, superseded};
-use self::read::Reader;
+use self::read::{Reader, Source};
 use self::read_body::BodyReader;
 pub(crate) use self::write::{Unwritable, write_value};
 pub(crate) use self::write_body::{variant_of, write_body, write_fields, write_variant};
 use super::error::SchemaError;
 use super::members::Members;
+use super::parser::Parser;
+use super::tape::{Entry, Tag, Tree};
 use super::text::Text;
 use super::value::Value;
+
+thread_local! {
+    /// Makes the tape of a [`Value`], which has only its text. `None` while it is in use.
+    static PARSER: Cell<Option<Box<Parser>>> = const { Cell::new(None) };
+}
 
 impl<'a> Value<'a> {
     /// Reads the value as a type, which can borrow from the line.
@@ -35,13 +44,55 @@ impl<'a> Value<'a> {
     /// # Errors
     /// If a value does not fit the type. The error has the path of this value, which begins with `name`.
     pub fn parse<T: Deserialize<'a>>(self, name: &str) -> Result<T, SchemaError> {
+        let text = Text { line: self.raw(), escapes: self.escapes };
+        if let Some(tag) = self.leaf_tag() {
+            let tree = Tree::leaf(Entry::new(tag, 0..text.line.len()));
+            return Parsed { text, tree }.read(name);
+        }
+
+        // The access fails while the thread ends.
+        let mut parser = PARSER.try_with(Cell::take).ok().flatten().unwrap_or_default();
+        let result = match parser.tree(text) {
+            Ok(tree) => Parsed { text, tree }.read(name),
+            Err(_) => Err(SchemaError::new(name.to_owned(), "valid JSON", Some(text.line))),
+        };
+        parser.give_back();
+        let _ = PARSER.try_with(|spare| spare.set(Some(parser)));
+        result
+    }
+
+    /// The tag of a value that has no entries inside it.
+    #[inline]
+    fn leaf_tag(self) -> Option<Tag> {
+        match self.raw().as_bytes() {
+            [b'"', ..] => Some(Tag::String),
+            [b'[' | b'{', ..] => self.is_naturals().then_some(Tag::Naturals),
+            _ => Some(Tag::Scalar),
+        }
+    }
+}
+
+/// A value with its tape.
+#[derive(Clone, Copy, Debug)]
+pub struct Parsed<'de, 't> {
+    pub(crate) text: Text<'de>,
+    pub(crate) tree: Tree<'t>,
+}
+
+impl<'de> Parsed<'de, '_> {
+    pub(crate) fn value(self) -> Value<'de> {
+        Value::at(self.text, self.tree.root)
+    }
+
+    /// See [`Value::parse`].
+    #[inline]
+    pub(crate) fn read<T: Deserialize<'de>>(self, name: &str) -> Result<T, SchemaError> {
         let mut superseded = Vec::new();
         loop {
-            match T::deserialize(&mut Reader::new(self.raw(), self.escapes, &superseded)) {
+            let source = Source { text: self.text, superseded: &superseded };
+            match T::deserialize(Reader::new(&source, &self.tree)) {
                 Ok(value) => return Ok(value),
-                Err(error) => {
-                    superseded = keys_to_skip(self.raw(), name, None, error, !superseded.is_empty())?;
-                }
+                Err(error) => superseded = keys_to_skip(&source, self.tree.root, name, None, error)?,
             }
         }
     }
@@ -60,28 +111,28 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     let mut superseded = Vec::new();
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
-        let body = BodyReader { line, members, kind, superseded: &superseded };
-        match T::deserialize(body) {
+        let source = Source { text: *line, superseded: &superseded };
+        match T::deserialize(BodyReader { source: &source, members, kind }) {
             Ok(value) => return Ok(value),
-            Err(error) => {
-                superseded = keys_to_skip(body.text(), "body", Some(kind), error, !superseded.is_empty())?;
-            }
+            Err(error) => superseded = keys_to_skip(&source, members.body(), "body", Some(kind), error)?,
         }
     }
 }
 
-/// Returns the keys that a second attempt has to skip. Code derived by serde refuses repeated keys.
+/// Returns the keys that a second attempt to read `value` has to skip. Code derived by serde refuses repeated keys.
 ///
 /// # Errors
 /// The explained `error`, if it comes from the second attempt or no key is repeated.
 #[cold]
 fn keys_to_skip(
-    text: &str,
+    source: &Source<'_, '_>,
+    value: Entry,
     name: &str,
     kind: Option<&str>,
     error: Error,
-    is_second: bool,
 ) -> Result<Vec<usize>, SchemaError> {
+    let text = &source.text.line[value.range()];
     let keys = superseded(text);
+    let is_second = !source.superseded.is_empty();
     if is_second || keys.is_empty() { Err(explain(text, name, kind, *error.0)) } else { Ok(keys) }
 }

@@ -1,239 +1,321 @@
-//! A serde deserializer for text whose grammar is checked.
+//! A serde deserializer for a value in a tape.
+//!
+//! Each method tests for the tag that its type usually has. All other tags share code that is not inlined.
 
 use std::borrow::Cow;
 use std::iter;
+use std::marker::PhantomData;
+use std::ops::Range;
 
+use memchr::memchr_iter;
 use serde_core::de::value::{BorrowedStrDeserializer, MapDeserializer};
 use serde_core::de::{
-    self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,
+    self, Deserialize, DeserializeSeed, Deserializer as _, EnumAccess, MapAccess, SeqAccess, VariantAccess,
+    Visitor,
 };
 
 use super::error::{Error, array_of};
 use super::name::{RAW_VALUE, is_exact};
-use crate::json::cursor::is_scalar;
+use crate::json::naturals::next_natural;
+use crate::json::number::{Number, double, short_natural};
+use crate::json::scalar::scalar_len;
+use crate::json::tape::{Entry, Pairs, Siblings, Tag, Tree};
+use crate::json::text::Text;
+use crate::json::unescape::{string_at, unescape};
 use crate::json::value::Value;
-use crate::json::walk::Walk;
 
-/// Reads the next value of a text.
-pub(super) struct Reader<'de, 'k> {
-    text: Walk<'de>,
-    /// The sorted addresses of keys to skip, because they occur again later in their object. Empty in a first reading.
-    superseded: &'k [usize],
-    /// Whether the text is a key. In a key, numbers and booleans have quotes.
-    is_key: bool,
+/// The text that all readers of a value share.
+pub(super) struct Source<'de, 't> {
+    pub(super) text: Text<'de>,
+    /// The sorted addresses of keys to skip, because they occur again later in their object. Empty in a first attempt.
+    pub(super) superseded: &'t [usize],
 }
 
-impl<'de, 'k> Reader<'de, 'k> {
-    /// Creates a reader for a text that is one value.
+impl<'de> Source<'de, '_> {
     #[inline(always)]
-    pub(super) const fn new(text: &'de str, escapes: bool, superseded: &'k [usize]) -> Self {
-        Self { text: Walk { text, at: 0, escapes }, superseded, is_key: false }
-    }
-
-    /// Creates a reader for a key, which includes its quotes.
-    #[inline(always)]
-    pub(super) const fn of_key(text: &'de str, escapes: bool) -> Self {
-        Self { is_key: true, ..Self::new(text, escapes, &[]) }
-    }
-
-    /// The first byte of the next value, and its address.
-    #[inline(always)]
-    pub(super) fn start(&mut self) -> (u8, usize) {
-        let first = self.text.peek();
-        (first, self.text.text.as_ptr().addr() + self.text.at)
+    pub(super) fn address(&self, entry: Entry) -> usize {
+        self.bytes().as_ptr().addr() + entry.range().start
     }
 
     #[inline(always)]
-    fn visit<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let (first, at) = self.start();
-        match first {
-            b'{' => self.visit_object(visitor),
-            b'[' => self.visit_array(visitor),
-            _ => self.visit_scalar(visitor),
+    const fn bytes(&self) -> &'de [u8] {
+        self.text.line.as_bytes()
+    }
+
+    #[inline(always)]
+    pub(super) fn is_superseded(&self, key: Entry) -> bool {
+        !self.superseded.is_empty() && is_among(self.superseded, self.address(key))
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn is_among(sorted: &[usize], address: usize) -> bool {
+    sorted.binary_search(&address).is_ok()
+}
+
+/// Reads one key or value. Its two references are passed in registers.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'de, 't> {
+    source: &'t Source<'de, 't>,
+    tree: &'t Tree<'t>,
+}
+
+impl<'de, 't> Reader<'de, 't> {
+    #[inline(always)]
+    pub(super) const fn new(source: &'t Source<'de, 't>, tree: &'t Tree<'t>) -> Self {
+        Self { source, tree }
+    }
+
+    #[inline(always)]
+    const fn tag(self) -> Tag {
+        self.tree.root.tag
+    }
+
+    #[inline(always)]
+    fn raw(self) -> &'de str {
+        Value::at(self.source.text, self.tree.root).raw()
+    }
+
+    #[inline(always)]
+    fn first_byte(self) -> u8 {
+        self.source.bytes()[self.tree.root.range().start]
+    }
+
+    /// Marks this value as the wrong one, unless the error is in an inner value.
+    #[inline(always)]
+    fn locate<T>(self, result: Result<T, Error>) -> Result<T, Error> {
+        result.map_err(|error| error.at(self.source.address(self.tree.root), true))
+    }
+
+    /// Reads the value as a part of an array, object or enum.
+    #[inline(always)]
+    pub(super) fn read_part<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
+        seed.deserialize(self).map_err(|error| error.at(self.source.address(self.tree.root), false))
+    }
+
+    /// The range of a number, `true`, `false` or `null`. As a key, it is between quotes.
+    #[inline(always)]
+    fn scalar(self) -> Option<Range<usize>> {
+        match self.tag() {
+            Tag::Natural | Tag::Scalar => Some(self.tree.root.range()),
+            Tag::Key => {
+                let inside = self.tree.root.inside();
+                (scalar_len(&self.source.bytes()[inside.start..]) == Some(inside.len())).then_some(inside)
+            }
+            _ => None,
         }
-        .map_err(|error| error.at(at, true))
     }
 
-    #[inline]
-    fn visit_scalar<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        let text = self.text.value();
-        match text.as_bytes()[0] {
-            b'"' => match self.decode(text)? {
-                Cow::Borrowed(text) => visitor.visit_borrowed_str(text),
-                Cow::Owned(text) => visitor.visit_string(text),
-            },
-            b't' | b'f' => visitor.visit_bool(text == "true"),
+    #[inline(always)]
+    fn visit_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let text = self.source.text;
+        let string = text.get(self.tree.root.inside()).expect("the entry belongs to the text");
+        if text.escapes { visit_escaped(string, visitor) } else { visitor.visit_borrowed_str(string) }
+    }
+
+    #[inline(always)]
+    fn visit_scalar<V: Visitor<'de>>(self, range: Range<usize>, visitor: V) -> Result<V::Value, Error> {
+        match self.source.bytes()[range.start] {
+            b't' => visitor.visit_bool(true),
+            b'f' => visitor.visit_bool(false),
             b'n' => visitor.visit_unit(),
-            _ => visit_number(visitor, text),
+            _ => match Number::decode(self.source.text.line, range) {
+                Some(Number::Unsigned(number)) => visitor.visit_u64(number),
+                Some(Number::Signed(number)) => visitor.visit_i64(number),
+                Some(Number::Float(number)) => visitor.visit_f64(number),
+                None => Err(Error::expected("a number")),
+            },
         }
     }
 
-    #[inline(always)]
-    fn decode(&self, string: &'de str) -> Result<Cow<'de, str>, Error> {
-        let text = Value::new(string, self.text.escapes, false).as_str();
-        text.ok_or_else(|| Error::expected("a string"))
+    #[inline(never)]
+    fn deserialize_scalar<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.scalar() {
+            Some(range) => self.locate(self.visit_scalar(range, visitor)),
+            None => self.deserialize_any(visitor),
+        }
     }
 
+    /// Reads the text of a number with `read`, and other values by their type.
     #[inline]
-    fn visit_array<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        self.text.at += 1;
-        let mut count = 0;
-        let value = visitor.visit_seq(Elements { reader: &mut *self, count: &mut count })?;
-        // Through `self`: rustc 1.95 drops this step from optimised code if `Elements` returns the reader.
-        if self.text.take(b']') { Ok(value) } else { Err(Error::expected(array_of(count))) }
-    }
-
-    #[inline]
-    fn visit_object<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Error> {
-        self.text.at += 1;
-        let value = visitor.visit_map(&mut *self)?;
-        if self.text.take(b'}') { Ok(value) } else { Err(Error::expected("an object with fewer members")) }
-    }
-
-    /// Reads a number with `read`, and other values by their type.
-    #[inline]
-    fn visit_number<V: Visitor<'de>>(
-        &mut self,
+    fn deserialize_number<V: Visitor<'de>>(
+        self,
         visitor: V,
         read: impl FnOnce(V, &str) -> Result<V::Value, Error>,
     ) -> Result<V::Value, Error> {
-        let (first, at) = self.unquoted().start();
-        match first {
-            b'-' | b'0'..=b'9' => read(visitor, self.text.value()).map_err(|error| error.at(at, true)),
-            _ => self.visit(visitor),
+        match self.scalar().and_then(|range| self.source.text.get(range)) {
+            Some(text) if matches!(text.as_bytes(), [..=b'9', ..]) => self.locate(read(visitor, text)),
+            _ => self.deserialize_scalar(visitor),
         }
     }
 
-    /// Removes the quotes around a number or boolean that is a key.
     #[inline(always)]
-    fn unquoted(&mut self) -> &mut Self {
-        if self.is_key {
-            let inner = &self.text.text[1..self.text.text.len() - 1];
-            if is_scalar(inner.as_bytes(), true) {
-                self.text.text = inner;
-            }
-        }
-        self
+    fn elements(self) -> Elements<'de, 't> {
+        let naturals = if self.tag() == Tag::Naturals { self.tree.root.inside() } else { 0..0 };
+        Elements { source: self.source, entries: self.tree.elements(), naturals }
     }
 
-    /// Steps to the value of the next member, and returns the key.
     #[inline(always)]
-    fn key(&mut self) -> Option<&'de str> {
-        loop {
-            self.text.take(b',');
-            if self.text.peek() == b'}' {
-                return None;
-            }
-            let key = self.text.value();
-            self.text.take(b':');
-            if self.superseded.is_empty() || self.superseded.binary_search(&key.as_ptr().addr()).is_err() {
-                return Some(key);
-            }
-            self.text.peek();
-            self.text.value();
+    fn visit_array<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let mut elements = self.elements();
+        let value = visitor.visit_seq(&mut elements)?;
+        if elements.is_empty() { Ok(value) } else { Err(self.too_long(elements)) }
+    }
+
+    #[cold]
+    fn too_long(self, unread: Elements<'_, '_>) -> Error {
+        Error::expected(array_of(self.elements().len() - unread.len()))
+    }
+
+    #[inline(always)]
+    fn visit_object<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let mut object = Object::new(self);
+        let value = visitor.visit_map(&mut object)?;
+        match object.pairs.next() {
+            None => Ok(value),
+            Some(_) => Err(Error::expected("an object with fewer members")),
         }
     }
-}
 
-#[inline]
-fn visit_number<'de, V: Visitor<'de>>(visitor: V, text: &str) -> Result<V::Value, Error> {
-    if let Ok(number) = text.parse() {
-        return visitor.visit_u64(number);
-    }
-    match text.parse() {
-        Ok(number) => visitor.visit_i64(number),
-        Err(_) => visit_f64(visitor, text),
-    }
-}
-
-/// Reads the nearest double. `-0` keeps its sign.
-fn visit_f64<'de, V: Visitor<'de>>(visitor: V, text: &str) -> Result<V::Value, Error> {
-    match text.parse() {
-        Ok(number) if f64::is_finite(number) => visitor.visit_f64(number),
-        _ => Err(Error::expected("a number")),
-    }
-}
-
-fn visit_f32<'de, V: Visitor<'de>>(visitor: V, text: &str) -> Result<V::Value, Error> {
-    match text.parse() {
-        Ok(number) if f32::is_finite(number) => visitor.visit_f32(number),
-        _ => Err(Error::expected("a number")),
-    }
-}
-
-fn visit_wide<'de, V: Visitor<'de>>(visitor: V, text: &str) -> Result<V::Value, Error> {
-    match (text.parse(), text.parse()) {
-        (Ok(number), _) => visitor.visit_u128(number),
-        (_, Ok(number)) => visitor.visit_i128(number),
-        _ => Err(Error::expected("an integer of 128 bits")),
-    }
-}
-
-macro_rules! by_type {
-    ($read:ident: $($method:ident)*) => {$(
-        #[inline]
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            self.$read(visitor)
+    /// Reads a variant of an enum from the only member of an object.
+    #[inline(never)]
+    fn visit_member<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let mut object = Object::new(self);
+        if self.tag() == Tag::Object
+            && let Some((key, value)) = object.next()
+            && object.next().is_none()
+        {
+            let key = Tree::leaf(key);
+            return visitor.visit_enum(Variant { name: Reader::new(self.source, &key), value: Some(&value) });
         }
-    )*};
-    ($($method:ident $read:ident)*) => {$(
+        Err(Error::expected("a name, or an object with one member"))
+    }
+}
+
+#[cold]
+fn visit_escaped<'de, V: Visitor<'de>>(string: &'de str, visitor: V) -> Result<V::Value, Error> {
+    match unescape(string) {
+        Some(Cow::Borrowed(string)) => visitor.visit_borrowed_str(string),
+        Some(Cow::Owned(string)) => visitor.visit_string(string),
+        None => Err(Error::expected("a string")),
+    }
+}
+
+/// Defines methods that call `$visit` for the usual tags of their type.
+macro_rules! usually {
+    ($tags:pat => $visit:ident: $($method:ident($($unused:ty),*))*) => {$(
         #[inline]
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            self.visit_number(visitor, $read)
+        fn $method<V: Visitor<'de>>(self, $(_: $unused,)* visitor: V) -> Result<V::Value, Error> {
+            match self.tag() {
+                $tags => self.locate(self.$visit(visitor)),
+                _ => self.deserialize_any(visitor),
+            }
         }
     )*};
 }
 
-impl<'de> de::Deserializer<'de> for &mut Reader<'de, '_> {
+macro_rules! integers {
+    ($($method:ident)*) => {$(
+        #[inline(always)]
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            if self.tag() == Tag::Natural
+                && let Some(number) = short_natural(self.source.bytes(), self.tree.root.range())
+            {
+                return self.locate(visitor.visit_u64(number));
+            }
+            self.deserialize_scalar(visitor)
+        }
+    )*};
+}
+
+impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     type Error = Error;
 
-    by_type! {
-        visit: deserialize_any deserialize_char deserialize_str deserialize_string deserialize_seq deserialize_map
-        deserialize_unit
-    }
-    by_type! {
-        deserialize_i8 visit_number  deserialize_i16 visit_number  deserialize_i32 visit_number
-        deserialize_i64 visit_number  deserialize_i128 visit_wide  deserialize_u8 visit_number
-        deserialize_u16 visit_number  deserialize_u32 visit_number  deserialize_u64 visit_number
-        deserialize_u128 visit_wide  deserialize_f32 visit_f32  deserialize_f64 visit_f64
+    #[inline(never)]
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.locate(match self.tag() {
+            Tag::Key | Tag::String => self.visit_string(visitor),
+            Tag::Natural | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
+            Tag::Naturals | Tag::Array => self.visit_array(visitor),
+            Tag::Object => self.visit_object(visitor),
+        })
     }
 
+    usually! { Tag::Key | Tag::String => visit_string: deserialize_char() deserialize_str() deserialize_string() }
+    usually! {
+        Tag::Naturals | Tag::Array => visit_array:
+        deserialize_seq() deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize)
+    }
+    usually! { Tag::Object => visit_object: deserialize_map() deserialize_struct(&'static str, &'static [&'static str]) }
+    integers! {
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
+        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
+    }
+
+    #[inline]
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.unquoted().visit(visitor)
+        self.deserialize_scalar(visitor)
+    }
+
+    fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_number(visitor, |visitor, text| match (text.parse(), text.parse()) {
+            (Ok(number), _) => visitor.visit_u128(number),
+            (_, Ok(number)) => visitor.visit_i128(number),
+            _ => Err(Error::expected("an integer of 128 bits")),
+        })
+    }
+
+    fn deserialize_u128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_i128(visitor)
+    }
+
+    #[inline]
+    fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_number(visitor, |visitor, text| match text.parse() {
+            Ok(number) if f32::is_finite(number) => visitor.visit_f32(number),
+            _ => Err(Error::expected("a number")),
+        })
+    }
+
+    #[inline]
+    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_number(visitor, |visitor, text| {
+            visitor.visit_f64(double(text).ok_or_else(|| Error::expected("a number"))?)
+        })
     }
 
     /// Reads a name. Refuses a number, which code derived by serde would accept.
-    #[inline]
+    #[inline(always)]
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (first, at) = self.start();
-        let name = if first == b'"' { self.visit_scalar(visitor) } else { Err(Error::expected("a string")) };
-        name.map_err(|error| error.at(at, true))
+        self.locate(match self.tag() {
+            Tag::Key | Tag::String => self.visit_string(visitor),
+            _ => Err(Error::expected("a string")),
+        })
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (first, at) = self.start();
-        if first != b'"' {
-            return self.visit(visitor);
+        if !matches!(self.tag(), Tag::Key | Tag::String) {
+            return self.deserialize_any(visitor);
         }
-        let string = self.text.value();
-        let bytes = self.decode(string).and_then(|text| match text {
-            Cow::Borrowed(text) => visitor.visit_borrowed_bytes(text.as_bytes()),
-            Cow::Owned(text) => visitor.visit_byte_buf(text.into_bytes()),
-        });
-        bytes.map_err(|error| error.at(at, true))
+        self.locate(match string_at(self.source.text, self.tree.root) {
+            Some(Cow::Borrowed(text)) => visitor.visit_borrowed_bytes(text.as_bytes()),
+            Some(Cow::Owned(text)) => visitor.visit_byte_buf(text.into_bytes()),
+            None => Err(Error::expected("a string")),
+        })
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.deserialize_bytes(visitor)
     }
 
-    #[inline]
+    #[inline(always)]
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.text.peek() == b'n' {
-            self.text.value();
-            return visitor.visit_none();
+        if self.tag() == Tag::Scalar && self.first_byte() == b'n' {
+            visitor.visit_none()
+        } else {
+            visitor.visit_some(self)
         }
-        visitor.visit_some(self)
     }
 
     #[inline]
@@ -242,44 +324,34 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de, '_> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.text.peek();
         if is_exact(name) {
-            return visitor.visit_borrowed_str(self.text.value());
+            return visitor.visit_borrowed_str(self.raw());
         }
         if name == RAW_VALUE {
-            return visit_raw_value(self.text.value(), visitor);
+            return visit_raw_value(self.raw(), visitor);
         }
         visitor.visit_newtype_struct(self)
     }
 
+    #[inline]
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &'static str,
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (_, at) = self.start();
-        let expected = || Error::expected("a name, or an object with one member");
-        let has_value = self.text.take(b'{');
-        let value = match self.text.peek() {
-            b'"' => visitor.visit_enum(Variant { reader: &mut *self, has_value }),
-            _ => Err(expected()),
-        };
-        match value {
-            Ok(_) if has_value && !self.text.take(b'}') => Err(expected()),
-            value => value,
-        }
-        .map_err(|error| error.at(at, true))
+        self.locate(match self.tag() {
+            Tag::Key | Tag::String => visitor.visit_enum(Variant { name: self, value: None }),
+            _ => self.visit_member(visitor),
+        })
     }
 
     #[inline]
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.text.peek();
-        self.text.value();
         visitor.visit_unit()
     }
 
-    serde_core::forward_to_deserialize_any! { unit_struct tuple tuple_struct struct }
+    serde_core::forward_to_deserialize_any! { unit unit_struct }
 }
 
 /// Passes JSON text to `serde_json::value::RawValue`, which expects a map with the text as its only member.
@@ -288,89 +360,159 @@ pub(super) fn visit_raw_value<'de, V: Visitor<'de>>(text: &'de str, visitor: V) 
     visitor.visit_map(MapDeserializer::new(iter::once(member)))
 }
 
-struct Elements<'r, 'de, 'k> {
-    reader: &'r mut Reader<'de, 'k>,
-    count: &'r mut usize,
+/// The unread elements of an array.
+struct Elements<'de, 't> {
+    source: &'t Source<'de, 't>,
+    /// Those of a [`Tag::Array`].
+    entries: Siblings<'t>,
+    /// The text of those of a [`Tag::Naturals`].
+    naturals: Range<usize>,
 }
 
-impl<'de> SeqAccess<'de> for Elements<'_, 'de, '_> {
-    type Error = Error;
+impl Elements<'_, '_> {
+    #[inline(always)]
+    fn is_empty(&self) -> bool {
+        self.naturals.is_empty() && self.entries.clone().next().is_none()
+    }
 
-    #[inline]
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
-        self.reader.text.take(b',');
-        if self.reader.text.peek() == b']' {
-            return Ok(None);
+    #[inline(always)]
+    fn len(&self) -> usize {
+        if self.naturals.is_empty() {
+            self.entries.clone().count()
+        } else {
+            1 + memchr_iter(b',', &self.source.bytes()[self.naturals.clone()]).count()
         }
-        *self.count += 1;
-        let (_, at) = self.reader.start();
-        seed.deserialize(&mut *self.reader).map(Some).map_err(|error| error.at(at, false))
     }
 }
 
-impl<'de> MapAccess<'de> for Reader<'de, '_> {
+impl<'de> SeqAccess<'de> for &mut Elements<'de, '_> {
     type Error = Error;
 
-    #[inline]
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
-        let Some(key) = self.key() else { return Ok(None) };
-        let key = seed.deserialize(&mut Reader::of_key(key, self.text.escapes));
-        key.map(Some).map_err(|error| error.in_key(self.start().1))
+    #[inline(always)]
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
+        let element = if let Some(element) = self.entries.next() {
+            element
+        } else if let Some(digits) = next_natural(self.source.bytes(), &mut self.naturals) {
+            Tree::leaf(Entry::new(Tag::Natural, digits))
+        } else {
+            return Ok(None);
+        };
+        Reader::new(self.source, &element).read_part(seed).map(Some)
     }
 
+    /// The default method is not inlined.
+    #[inline(always)]
+    fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>, Error> {
+        self.next_element_seed(PhantomData)
+    }
+
+    /// The exact number lets a collection allocate once.
     #[inline]
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.len())
+    }
+}
+
+/// The unread members of an object.
+struct Object<'de, 't> {
+    source: &'t Source<'de, 't>,
+    pairs: Pairs<'t>,
+    /// The value of the key that was read last.
+    value: Tree<'t>,
+}
+
+impl<'de, 't> Object<'de, 't> {
+    #[inline(always)]
+    const fn new(reader: Reader<'de, 't>) -> Self {
+        Self { source: reader.source, pairs: reader.tree.pairs(), value: Tree::EMPTY }
+    }
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<(Entry, Tree<'t>)> {
+        loop {
+            let (key, value) = self.pairs.next()?;
+            if !self.source.is_superseded(key) {
+                return Some((key, value));
+            }
+        }
+    }
+}
+
+impl<'de> MapAccess<'de> for &mut Object<'de, '_> {
+    type Error = Error;
+
+    #[inline(always)]
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
+        let Some((key, value)) = self.next() else { return Ok(None) };
+        self.value = value;
+        let key = seed.deserialize(Reader::new(self.source, &Tree::leaf(key)));
+        key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
+    }
+
+    #[inline(always)]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
-        let (_, at) = self.start();
-        seed.deserialize(self).map_err(|error| error.at(at, false))
+        Reader::new(self.source, &self.value).read_part(seed)
+    }
+
+    /// The default method is not inlined.
+    #[inline(always)]
+    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Error> {
+        self.next_value_seed(PhantomData)
     }
 }
 
 /// A variant of an enum. In JSON, it is a string or the only member of an object.
-struct Variant<'r, 'de, 'k> {
-    reader: &'r mut Reader<'de, 'k>,
-    has_value: bool,
+struct Variant<'de, 't> {
+    name: Reader<'de, 't>,
+    value: Option<&'t Tree<'t>>,
 }
 
-impl<'r, 'de, 'k> Variant<'r, 'de, 'k> {
-    fn value(self, expected: &'static str) -> Result<&'r mut Reader<'de, 'k>, Error> {
-        if self.has_value { Ok(self.reader) } else { Err(Error::expected(expected)) }
+impl<'de, 't> Variant<'de, 't> {
+    #[inline]
+    fn value(self, expected: &'static str) -> Result<Reader<'de, 't>, Error> {
+        let value = self.value.ok_or_else(|| Error::expected(expected))?;
+        Ok(Reader::new(self.name.source, value))
     }
 }
 
-impl<'de> EnumAccess<'de> for Variant<'_, 'de, '_> {
+impl<'de> EnumAccess<'de> for Variant<'de, '_> {
     type Error = Error;
     type Variant = Self;
 
+    #[inline(always)]
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
-        let name = if self.has_value {
-            self.reader.next_key_seed(seed)?.expect("it has a member")
-        } else {
-            seed.deserialize(&mut *self.reader)?
-        };
-        Ok((name, self))
+        match (seed.deserialize(self.name), self.value) {
+            (Ok(name), _) => Ok((name, self)),
+            (Err(error), Some(value)) => Err(error.in_key(self.name.source.address(value.root))),
+            (Err(error), None) => Err(error),
+        }
     }
 }
 
-impl<'de> VariantAccess<'de> for Variant<'_, 'de, '_> {
+impl<'de> VariantAccess<'de> for Variant<'de, '_> {
     type Error = Error;
 
+    #[inline(always)]
     fn unit_variant(self) -> Result<(), Error> {
-        if self.has_value { Deserialize::deserialize(self.reader) } else { Ok(()) }
+        self.value.map_or(Ok(()), |value| Deserialize::deserialize(Reader::new(self.name.source, value)))
     }
 
+    #[inline]
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
-        self.value("an object with one member")?.next_value_seed(seed)
+        self.value("an object with one member")?.read_part(seed)
     }
 
+    #[inline]
     fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
-        self.value("an object with one member, whose value is an array")?.visit(visitor)
+        self.value("an object with one member, whose value is an array")?.deserialize_seq(visitor)
     }
 
+    #[inline]
     fn struct_variant<V: Visitor<'de>>(
         self,
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.value("an object with one member, whose value is an object")?.visit(visitor)
+        self.value("an object with one member, whose value is an object")?.deserialize_map(visitor)
     }
 }

@@ -1,105 +1,129 @@
 //! Reads bodies of messages by the places of their members.
 
+use std::marker::PhantomData;
+use std::slice;
+
 use serde_core::de::value::StrDeserializer;
-use serde_core::de::{self, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
+use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, VariantAccess, Visitor};
 
 use super::error::{Error, KIND};
 use super::name::{RAW_VALUE, is_exact};
-use super::read::{Reader, visit_raw_value};
-use crate::json::members::{Members, is_reserved};
+use super::read::{Reader, Source, visit_raw_value};
+use crate::json::members::{Field, Iter, Members, Slots, is_reserved};
+use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
-use crate::json::value::Value;
+use crate::json::unescape::name_at;
 
 #[derive(Clone, Copy)]
-pub(super) struct BodyReader<'de, 'k> {
-    pub(super) line: &'k Text<'de>,
-    pub(super) members: &'k Members<'de>,
+pub(super) struct BodyReader<'de, 't> {
+    pub(super) source: &'t Source<'de, 't>,
+    pub(super) members: &'t Members<'de>,
     /// The type of the message.
-    pub(super) kind: &'k str,
-    pub(super) superseded: &'k [usize],
+    pub(super) kind: &'t str,
 }
 
 impl<'de> BodyReader<'de, '_> {
     #[inline]
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
-        let reads_unreserved = self.superseded.is_empty() && !fields.iter().any(|field| is_reserved(field));
-        let members = BodyMembers { body: self, fields, reads_unreserved, place: 0, value: "" };
-        visitor.visit_map(members).map_err(|error| error.at(self.text().as_ptr().addr(), true))
+        let source = self.source;
+        let result = match self.members {
+            Members::Templated(layout, slots)
+                if source.superseded.is_empty() && !fields.iter().any(|field| is_reserved(field)) =>
+            {
+                let members = Unreserved { fields: layout.unreserved.iter(), slots };
+                visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
+            }
+            _ => self.visit_visible(fields, visitor),
+        };
+        result.map_err(|error| error.at(self.source.address(self.members.body()), true))
     }
 
-    #[inline]
-    pub(super) fn text(self) -> &'de str {
-        &self.line.line[self.members.body(*self.line).range()]
+    #[inline(never)]
+    fn visit_visible<V: Visitor<'de>>(
+        self,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let members = Visible { source: self.source, members: self.members.iter(), fields };
+        visitor.visit_map(BodyMembers { source: self.source, members, value: Tree::EMPTY })
     }
-}
 
-/// Returns the place, key and value of the first member from `place` on that a struct with these fields gets.
-fn find_visible<'de>(
-    line: &Text<'de>,
-    members: &Members<'de>,
-    superseded: &[usize],
-    fields: &[&str],
-    mut place: usize,
-) -> Option<(usize, &'de str, &'de str)> {
-    loop {
-        let (key, value) = members.get(*line, place)?;
-        let key = Value::at(*line, key);
-        let is_hidden = key.as_str().is_some_and(|name| is_reserved(&name) && !fields.contains(&&*name));
-        if !is_hidden && superseded.binary_search(&key.raw().as_ptr().addr()).is_err() {
-            return Some((place, key.raw(), &line.line[value.range()]));
-        }
-        place += 1;
+    fn text(self) -> &'de str {
+        &self.source.text.line[self.members.body().range()]
     }
 }
 
-struct BodyMembers<'de, 'k> {
-    body: BodyReader<'de, 'k>,
-    /// The fields of the struct to read. It gets `type`, `msg_id` and `in_reply_to` only if it has these fields.
+/// A key with its quotes, and its value.
+type Member<'de> = (Text<'de>, Tree<'de>);
+
+/// The members that a struct gets: `type`, `msg_id` and `in_reply_to` only if it has these fields.
+struct Visible<'de, 't> {
+    source: &'t Source<'de, 't>,
+    members: Iter<'de>,
     fields: &'static [&'static str],
-    /// Whether exactly the members that are not reserved are visible.
-    reads_unreserved: bool,
-    /// The place of the next member.
-    place: usize,
-    /// The value of the member whose key was read last.
-    value: &'de str,
 }
 
-impl<'de, 'k> BodyMembers<'de, 'k> {
-    /// Returns the key, with its quotes, and the value of the next visible member.
-    #[inline(always)]
-    fn next(&mut self) -> Option<(&'de str, &'de str)> {
-        let BodyReader { line, members, superseded, .. } = self.body;
-        if let (Members::Templated(layout, boundaries), true) = (members, self.reads_unreserved) {
-            let field = layout.unreserved.get(self.place)?;
-            self.place += 1;
-            return Some((&field.name, &line.line[field.value.range(boundaries)]));
+impl<'de> Iterator for Visible<'de, '_> {
+    type Item = Member<'de>;
+
+    fn next(&mut self) -> Option<Member<'de>> {
+        let text = self.source.text;
+        loop {
+            let (key, value) = self.members.next()?;
+            let name = name_at(text, key);
+            let is_hidden = is_reserved(&name) && !self.fields.contains(&&*name);
+            if !is_hidden && !self.source.is_superseded(key) {
+                return Some((Text { line: text.get(key.range())?, ..text }, value));
+            }
         }
-        let (place, key, value) = find_visible(line, members, superseded, self.fields, self.place)?;
-        self.place = place + 1;
-        Some((key, value))
-    }
-
-    /// Returns a reader for the value whose key was read last.
-    #[inline(always)]
-    fn value(&self) -> Reader<'de, 'k> {
-        Reader::new(self.value, self.body.line.escapes, self.body.superseded)
     }
 }
 
-impl<'de> MapAccess<'de> for BodyMembers<'de, '_> {
+/// The [`Visible`] members for most structs, which a template has as a list.
+struct Unreserved<'de> {
+    fields: slice::Iter<'de, Field>,
+    slots: &'de Slots,
+}
+
+impl<'de> Iterator for Unreserved<'de> {
+    type Item = Member<'de>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Member<'de>> {
+        let field = self.fields.next()?;
+        Some((Text { line: &field.name, escapes: false }, self.slots.value(field)))
+    }
+}
+
+struct BodyMembers<'de, 't, I> {
+    source: &'t Source<'de, 't>,
+    members: I,
+    /// The value of the key that was read last.
+    value: Tree<'de>,
+}
+
+impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '_, I> {
     type Error = Error;
 
-    #[inline]
+    #[inline(always)]
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
-        let Some((key, value)) = self.next() else { return Ok(None) };
+        let Some((text, value)) = self.members.next() else { return Ok(None) };
         self.value = value;
-        let key = seed.deserialize(&mut Reader::of_key(key, self.body.line.escapes));
-        key.map(Some).map_err(|error| error.in_key(value.as_ptr().addr()))
+
+        let whole = Tree::leaf(Entry::new(Tag::Key, 0..text.line.len()));
+        let key = seed.deserialize(Reader::new(&Source { text, superseded: &[] }, &whole));
+        key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 
-    #[inline]
+    #[inline(always)]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
-        self.value().next_value_seed(seed)
+        Reader::new(self.source, &self.value).read_part(seed)
+    }
+
+    /// The default method is not inlined.
+    #[inline(always)]
+    fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Error> {
+        self.next_value_seed(PhantomData)
     }
 }
 

@@ -1,0 +1,329 @@
+//! Checks the JSON grammar of simd-json's tokens, and writes the [tape](super::tape).
+
+use std::ops::Range;
+use std::slice;
+
+use super::error::SyntaxError;
+use super::index::Tokens;
+use super::lanes::WIDTH;
+use super::scalar::{find_invalid_escape, natural_len, scalar_len};
+use super::tape::{Entry, Tag, narrow};
+use super::text::{MAX_DEPTH, excerpt};
+
+/// Checks the array or object at the first token, and appends it to the tape. Returns its end in the line.
+///
+/// The value is inside `depth` arrays and objects. `escapes` is whether the text can have a backslash.
+pub(crate) fn check_nested(
+    tokens: &Tokens<'_>,
+    depth: usize,
+    escapes: bool,
+    tape: &mut Vec<Entry>,
+) -> Result<usize, Violation> {
+    let root = tape.len();
+    Checker::new(tokens, depth, tape).nested()?;
+    if escapes {
+        check_escapes(tokens, &tape[root..])?;
+    }
+    Ok(tape[root].range().end)
+}
+
+/// Checks the escapes of all strings of a value at once.
+fn check_escapes(tokens: &Tokens<'_>, tape: &[Entry]) -> Result<(), Violation> {
+    let Range { start, end } = tape[0].range();
+    let Some(escape) = find_invalid_escape(&tokens.text[start - tokens.base..end - tokens.base]) else {
+        return Ok(());
+    };
+    let string = tape.partition_point(|entry| entry.range().start < start + escape) - 1;
+    Err(Violation::Scalar(tape[string].range()))
+}
+
+/// Walks the tokens of one value, without recursion. All methods are inlined, so that the fields stay in registers.
+struct Checker<'a> {
+    text: &'a [u8],
+    /// The start of `text` in the line.
+    base: usize,
+    /// The start of the current token in `text`.
+    at: usize,
+    /// The first byte of the current token, or 0 at the end of the text.
+    byte: u8,
+    /// The tokens after the current one.
+    rest: slice::Iter<'a, u32>,
+    /// The length of the text without its padding.
+    length: usize,
+    tape: &'a mut Vec<Entry>,
+    /// The index of the innermost open array or object. While an entry is open, its `inner` is the index of its parent.
+    open: u32,
+    /// The tag of the entry `open`.
+    open_tag: Tag,
+    depth: usize,
+}
+
+/// The parent of the outermost value.
+const NO_PARENT: u32 = u32::MAX;
+
+impl<'a> Checker<'a> {
+    #[inline(always)]
+    fn new(tokens: &Tokens<'a>, depth: usize, tape: &'a mut Vec<Entry>) -> Self {
+        let mut checker = Self {
+            text: tokens.text,
+            base: tokens.base,
+            at: 0,
+            byte: 0,
+            rest: tokens.starts.iter(),
+            length: tokens.length(),
+            tape,
+            open: NO_PARENT,
+            open_tag: Tag::Array,
+            depth,
+        };
+        checker.advance();
+        checker
+    }
+
+    #[inline(always)]
+    fn nested(mut self) -> Result<(), Violation> {
+        loop {
+            // Step over a value, or into it.
+            if self.byte == b'"' {
+                self.string(Tag::String)?;
+            } else if self.byte == b'{' {
+                self.open(Tag::Object)?;
+                if self.byte != b'}' {
+                    self.key()?;
+                    continue;
+                }
+            } else if self.byte == b'[' {
+                self.open(Tag::Array)?;
+                if self.byte != b']' {
+                    continue;
+                }
+            } else {
+                self.scalar()?;
+            }
+
+            // Step to the next value.
+            while self.byte != b',' {
+                self.close()?;
+                let Some(parent) = self.tape.get(self.open as usize) else { return Ok(()) };
+                self.open_tag = parent.tag;
+                self.advance();
+            }
+            self.advance();
+            if self.open_tag == Tag::Object {
+                self.key()?;
+            }
+        }
+    }
+
+    #[inline(always)]
+    fn advance(&mut self) {
+        self.at = self.rest.next().map_or(self.length, |&start| start as usize);
+        self.byte = self.text[self.at];
+    }
+
+    /// Steps over an opening bracket.
+    #[inline(always)]
+    fn open(&mut self, tag: Tag) -> Result<(), Violation> {
+        let start = self.base + self.at;
+        if self.depth == MAX_DEPTH {
+            return Err(Violation::TooDeep(start));
+        }
+
+        let entry = Entry { inner: self.open, ..Entry::new(tag, start..0) };
+        self.open = narrow(self.tape.len());
+        self.open_tag = tag;
+        self.depth += 1;
+        self.tape.push(entry);
+        self.advance();
+        Ok(())
+    }
+
+    /// Completes the innermost open entry at its closing bracket.
+    #[inline(always)]
+    fn close(&mut self) -> Result<(), Violation> {
+        if self.open_tag == Tag::Object {
+            self.expect(b'}', "`,` or `}`")?;
+        } else {
+            self.expect(b']', "`,` or `]`")?;
+        }
+
+        let inner = narrow(self.tape.len()) - self.open - 1;
+        let entry = &mut self.tape[self.open as usize];
+        self.open = entry.inner;
+        self.depth -= 1;
+        entry.inner = inner;
+        entry.end = narrow(self.base + self.at + 1);
+        Ok(())
+    }
+
+    /// Steps over a key and its colon.
+    #[inline(always)]
+    fn key(&mut self) -> Result<(), Violation> {
+        self.expect(b'"', "a key in quotes")?;
+        self.string(Tag::Key)?;
+        self.expect(b':', "`:`")?;
+        self.advance();
+        Ok(())
+    }
+
+    /// Steps over a string. simd-json has checked that it ends and has no control characters.
+    #[inline(always)]
+    fn string(&mut self, tag: Tag) -> Result<(), Violation> {
+        let start = self.at;
+        self.advance();
+
+        let mut end = self.at;
+        if self.text[end - 1] != b'"' {
+            end = trimmed_end(self.text, start..end);
+            if self.text[end - 1] != b'"' {
+                return Err(Violation::Scalar(self.in_line(start..end)));
+            }
+        }
+        self.tape.push(Entry::new(tag, self.in_line(start..end)));
+        Ok(())
+    }
+
+    /// Steps over a number, `true`, `false` or `null`.
+    #[inline(always)]
+    fn scalar(&mut self) -> Result<(), Violation> {
+        let start = self.at;
+        self.advance();
+
+        let mut end = self.at;
+        if self.text[start..start + WIDTH].first_chunk().and_then(natural_len) == Some(end - start) {
+            self.tape.push(Entry::new(Tag::Natural, self.in_line(start..end)));
+            return Ok(());
+        }
+
+        let length = scalar_len(&self.text[start..]);
+        if length != Some(end - start) {
+            end = trimmed_end(self.text, start..end);
+            if length != Some(end - start) {
+                return Err(Violation::Scalar(self.in_line(start..end)));
+            }
+        }
+        self.tape.push(Entry::new(Tag::Scalar, self.in_line(start..end)));
+        Ok(())
+    }
+
+    #[inline(always)]
+    const fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
+        if self.byte == byte { Ok(()) } else { Err(Violation::Token { at: self.base + self.at, expected }) }
+    }
+
+    #[inline(always)]
+    const fn in_line(&self, range: Range<usize>) -> Range<usize> {
+        self.base + range.start..self.base + range.end
+    }
+}
+
+/// The end of a range without its trailing white space.
+#[cold]
+fn trimmed_end(text: &[u8], range: Range<usize>) -> usize {
+    range.end - text[range].iter().rev().take_while(|&&byte| is_white_space(byte)).count()
+}
+
+/// Whether a byte is white space in JSON. `u8::is_ascii_whitespace` also accepts a form feed.
+pub(crate) const fn is_white_space(byte: u8) -> bool {
+    matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
+}
+
+/// An error in the grammar, with its offset in the line.
+#[derive(Debug)]
+pub(crate) enum Violation {
+    Token {
+        at: usize,
+        expected: &'static str,
+    },
+    /// The text where a value has to be is no valid string, number or literal.
+    Scalar(Range<usize>),
+    TooDeep(usize),
+}
+
+impl Violation {
+    #[cold]
+    pub(crate) fn explain(self, line: &str) -> SyntaxError {
+        match self {
+            Self::Token { at, expected } => unexpected(line, at, expected),
+            Self::TooDeep(at) => SyntaxError::TooDeep { at: at + 1 },
+            Self::Scalar(Range { start, end }) => {
+                let scalar = &line.as_bytes()[start..end];
+                let expected = match scalar.first() {
+                    Some(b'"') => "a string with valid escapes",
+                    Some(b'-' | b'0'..=b'9') => "a number",
+                    _ => return unexpected(line, start, "a value"),
+                };
+                let found = format!("`{}`", excerpt(&String::from_utf8_lossy(scalar)));
+                SyntaxError::Unexpected { expected, at: start + 1, found }
+            }
+        }
+    }
+}
+
+/// Returns why a text could not be indexed.
+#[cold]
+pub(crate) fn not_indexed(bytes: &[u8]) -> SyntaxError {
+    let text = match std::str::from_utf8(bytes) {
+        Ok(text) => text,
+        Err(error) => return SyntaxError::NotUtf8 { at: error.valid_up_to() + 1 },
+    };
+    match text.find(|c: char| !c.is_ascii_whitespace()) {
+        None => SyntaxError::Empty,
+        Some(start) if text[start..].starts_with('{') => SyntaxError::BrokenString,
+        Some(start) => unexpected(text, start, "an object"),
+    }
+}
+
+#[cold]
+fn unexpected(text: &str, at: usize, expected: &'static str) -> SyntaxError {
+    let found = match text.get(at..).and_then(|rest| rest.chars().next()) {
+        Some(c) if c.is_control() => format!("`{}`", c.escape_unicode()),
+        Some(c) => format!("`{c}`"),
+        None => "the end of the line".to_owned(),
+    };
+    SyntaxError::Unexpected { expected, at: at + 1, found }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::parser::Parser;
+    use crate::json::text::Text;
+
+    #[test]
+    fn the_tape_has_each_key_and_value_without_white_space() {
+        let line = r#"{ "a" : [1, "x" ], "b" : null }"#;
+        let mut parser = Parser::new();
+        let tape = parser.tree(Text { line, escapes: false }).unwrap().inner;
+        let entries: Vec<_> =
+            tape.iter().map(|entry| (entry.tag, &line[entry.range()], entry.inner)).collect();
+        let expected = [
+            (Tag::Key, r#""a""#, 0),
+            (Tag::Array, r#"[1, "x" ]"#, 2),
+            (Tag::Natural, "1", 0),
+            (Tag::String, r#""x""#, 0),
+            (Tag::Key, r#""b""#, 0),
+            (Tag::Scalar, "null", 0),
+        ];
+        assert_eq!(entries, expected);
+    }
+
+    #[test]
+    fn errors_have_the_place_and_the_token() {
+        for (text, error) in [
+            ("[1,]", "expected a value at byte 4, found `]`"),
+            ("[1", "expected `,` or `]` at byte 3, found the end of the line"),
+            (r#"{"a":[]]"#, "expected `,` or `}` at byte 8, found `]`"),
+            (r#"{"a":1,}"#, "expected a key in quotes at byte 8, found `}`"),
+            (r#"{"a" 1}"#, "expected `:` at byte 6, found `1`"),
+            (r#"["\n","\x",1]"#, r#"expected a string with valid escapes at byte 7, found `"\x"`"#),
+            ("[01]", "expected a number at byte 2, found `01`"),
+            (
+                &"[".repeat(MAX_DEPTH + 1),
+                "expected at most 1024 levels of nesting, found one more at byte 1025",
+            ),
+        ] {
+            assert_eq!(Parser::new().value(text.as_bytes()).unwrap_err().to_string(), error);
+        }
+    }
+}

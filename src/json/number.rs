@@ -1,0 +1,168 @@
+//! Decodes numbers whose grammar is checked.
+
+use std::ops::Range;
+
+use super::scalar::digits_len;
+
+/// Number of digits that are decoded at once.
+const GROUP: usize = 8;
+
+/// The bits with the values of a group of ASCII digits.
+const DIGIT_BITS: u64 = 0x0f0f_0f0f_0f0f_0f0f;
+
+/// Maximum number of digits that always fit into a `u64`.
+const DIGITS_MAX: usize = 19;
+
+/// The powers of ten that fit into a `u64`.
+pub(crate) const POWERS_OF_TEN: [u64; DIGITS_MAX + 1] = {
+    let mut powers = [1; DIGITS_MAX + 1];
+    let mut exponent = 1;
+    while exponent < powers.len() {
+        powers[exponent] = 10 * powers[exponent - 1];
+        exponent += 1;
+    }
+    powers
+};
+
+/// Decodes the digits in a range of a text. Returns `None` for more than eight digits, and near the start of the text.
+#[inline(always)]
+pub(crate) fn short_natural(text: &[u8], digits: Range<usize>) -> Option<u64> {
+    /// For each number of digits, the bits with their values in a group that ends with the last digit.
+    const MASKS: [u64; GROUP + 1] = {
+        let mut masks = [0; GROUP + 1];
+        let mut length = 1;
+        while length <= GROUP {
+            masks[length] = DIGIT_BITS << (8 * (GROUP - length));
+            length += 1;
+        }
+        masks
+    };
+    let mask = MASKS.get(digits.end - digits.start)?;
+    let bytes = text.get(..digits.end)?.last_chunk()?;
+    Some(group(u64::from_le_bytes(*bytes) & mask))
+}
+
+/// Decodes at most 19 digits.
+#[inline]
+fn natural(digits: &[u8]) -> u64 {
+    let (groups, rest) = digits.as_chunks::<GROUP>();
+    let mut number = 0;
+    for &bytes in groups {
+        number = POWERS_OF_TEN[GROUP] * number + group(u64::from_le_bytes(bytes) & DIGIT_BITS);
+    }
+    for digit in rest {
+        number = 10 * number + u64::from(digit - b'0');
+    }
+    number
+}
+
+/// Joins the values of eight digits, of which the first is in the lowest byte. Each step joins all pairs of neighbours.
+#[inline(always)]
+const fn group(digits: u64) -> u64 {
+    let twos = digits.wrapping_mul(10 << 8 | 1) >> 8;
+    let fours = (twos & 0x00ff_00ff_00ff_00ff).wrapping_mul(100 << 16 | 1) >> 16;
+    (fours & 0x0000_ffff_0000_ffff).wrapping_mul(10_000 << 32 | 1) >> 32
+}
+
+/// A number as the first of these types that can represent it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Number {
+    Unsigned(u64),
+    Signed(i64),
+    Float(f64),
+}
+
+impl Number {
+    /// Decodes the number in a range of a text. Returns `None` beyond the range of a double.
+    pub(crate) fn decode(text: &str, range: Range<usize>) -> Option<Self> {
+        Self::integer(text, range.clone()).or_else(|| double(&text[range]).map(Self::Float))
+    }
+
+    #[inline]
+    fn integer(text: &str, range: Range<usize>) -> Option<Self> {
+        let bytes = text.as_bytes();
+        let is_negative = bytes[range.start] == b'-';
+        let digits = range.start + usize::from(is_negative)..range.end;
+        if digits_len(&bytes[digits.start..]) != digits.len() {
+            return None;
+        }
+
+        let magnitude = match short_natural(bytes, digits.clone()) {
+            Some(magnitude) => magnitude,
+            None if digits.len() <= DIGITS_MAX => natural(&bytes[digits]),
+            None => text[digits].parse().ok()?,
+        };
+        if is_negative {
+            0_i64.checked_sub_unsigned(magnitude).map(Self::Signed)
+        } else {
+            Some(Self::Unsigned(magnitude))
+        }
+    }
+}
+
+/// The nearest double, or `None` beyond its range. `-0` keeps its sign.
+pub(crate) fn double(number: &str) -> Option<f64> {
+    short_decimal(number.as_bytes()).or_else(|| number.parse().ok().filter(|number: &f64| number.is_finite()))
+}
+
+/// Decodes a short number without an exponent. Its digits and the power of ten are exact as doubles, so their quotient is
+/// the nearest double.
+#[inline]
+#[allow(clippy::cast_precision_loss, reason = "15 digits fit")]
+fn short_decimal(number: &[u8]) -> Option<f64> {
+    let (sign, unsigned) = match number {
+        [b'-', unsigned @ ..] => (-1.0, unsigned),
+        unsigned => (1.0, unsigned),
+    };
+    if unsigned.len() > f64::DIGITS as usize {
+        return None;
+    }
+
+    let mut digits = 0;
+    let mut decimals = 0;
+    for (index, byte) in unsigned.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => digits = 10 * digits + i64::from(byte - b'0'),
+            b'.' => decimals = unsigned.len() - 1 - index,
+            _ => return None,
+        }
+    }
+    Some(sign * digits as f64 / POWERS_OF_TEN[decimals].cast_signed() as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn digits_of_each_length_are_decoded_anywhere_in_a_text() {
+        for length in 1..=DIGITS_MAX {
+            let digits = &"9876543210123456789"[..length];
+            for before in ["", "[9,", "[99999999,"] {
+                let text = format!("{before}{digits},9");
+                let decoded = Number::decode(&text, before.len()..before.len() + length);
+                assert_eq!(decoded, digits.parse().ok().map(Number::Unsigned), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn decimals_are_rounded_as_by_the_standard_library() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let random = (0..50_000)
+            .map(|_| format!("{}.{:03}", rng.i32(..) >> rng.u8(..32), rng.u64(..) >> rng.u8(..64)));
+        for text in random.chain(["-0", "-0.0", "999999999999999", "1e2"].map(String::from)) {
+            assert_eq!(double(&text).map(f64::to_bits), text.parse().ok().map(f64::to_bits), "{text}");
+        }
+    }
+
+    #[test]
+    fn integers_beyond_64_bits_are_floats() {
+        let decode = |text: &str| Number::decode(text, 0..text.len());
+        assert_eq!(decode("18446744073709551615"), Some(Number::Unsigned(u64::MAX)));
+        assert_eq!(decode("18446744073709551616"), Some(Number::Float(2_f64.powi(64))));
+        assert_eq!(decode("-9223372036854775808"), Some(Number::Signed(i64::MIN)));
+        assert_eq!(decode("-9223372036854775809"), Some(Number::Float(-(2_f64.powi(63)))));
+        assert_eq!(decode("1e400"), None);
+    }
+}

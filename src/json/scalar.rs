@@ -1,0 +1,110 @@
+//! The grammar of numbers, literals and escapes.
+
+use memchr::memchr;
+
+use super::lanes::{WIDTH, others_than_digits};
+
+/// The length of the number, `true`, `false` or `null` at the start of `text`.
+pub(crate) fn scalar_len(text: &[u8]) -> Option<usize> {
+    if text.starts_with(b"null") || text.starts_with(b"true") {
+        Some(4)
+    } else if text.starts_with(b"false") {
+        Some(5)
+    } else {
+        Some(text.len() - skip_number(text)?.len())
+    }
+}
+
+/// Returns the text after a number.
+#[inline(always)]
+fn skip_number(text: &[u8]) -> Option<&[u8]> {
+    let mut rest = match text.strip_prefix(b"-").unwrap_or(text) {
+        [b'0', rest @ ..] => rest,
+        digits => skip_digits(digits)?,
+    };
+    if let [b'.', fraction @ ..] = rest {
+        rest = skip_digits(fraction)?;
+    }
+    match rest {
+        [b'e' | b'E', b'+' | b'-', exponent @ ..] | [b'e' | b'E', exponent @ ..] => skip_digits(exponent),
+        _ => Some(rest),
+    }
+}
+
+/// Returns the text after one or more digits.
+#[inline(always)]
+fn skip_digits(text: &[u8]) -> Option<&[u8]> {
+    match digits_len(text) {
+        0 => None,
+        length => text.get(length..),
+    }
+}
+
+/// The number of digits at the start of `text`.
+#[inline(always)]
+pub(crate) fn digits_len(text: &[u8]) -> usize {
+    match text.first_chunk().map(others_than_digits) {
+        Some(0) => WIDTH + digits_len_bytewise(&text[WIDTH..]),
+        Some(others) => others.trailing_zeros() as usize,
+        None => digits_len_bytewise(text),
+    }
+}
+
+#[cold]
+fn digits_len_bytewise(text: &[u8]) -> usize {
+    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
+}
+
+/// The number of digits at the start of a block, unless there are none or they have a leading zero.
+#[inline(always)]
+pub(crate) fn natural_len(block: &[u8; WIDTH]) -> Option<usize> {
+    let length = (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize;
+    (matches!(block[0], b'1'..=b'9') || length == 1).then_some(length)
+}
+
+/// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.
+#[inline]
+pub(crate) fn escape_len(text: &[u8]) -> Option<usize> {
+    match text {
+        [b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', ..] => Some(2),
+        [b'\\', b'u', a, b, c, d, ..] if [a, b, c, d].iter().all(|x| x.is_ascii_hexdigit()) => Some(6),
+        _ => None,
+    }
+}
+
+/// Finds the first escape that RFC 8259 does not allow.
+pub(crate) fn find_invalid_escape(text: &[u8]) -> Option<usize> {
+    let mut at = 0;
+    loop {
+        at += memchr(b'\\', &text[at..])?;
+        match escape_len(&text[at..]) {
+            Some(length) => at += length,
+            None => return Some(at),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_ends_where_its_grammar_does() {
+        for (text, length) in [("-0.5E+3,", 7), ("01", 1), ("1.5.", 3), ("12345678901234567890]", 20)] {
+            assert_eq!(scalar_len(text.as_bytes()), Some(length), "{text}");
+        }
+    }
+
+    #[test]
+    fn each_part_of_a_number_needs_a_digit() {
+        for text in ["", "-", "+1", ".5", "1.", "1.e3", "1e", "1e+"] {
+            assert_eq!(scalar_len(text.as_bytes()), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_escaped_backslash_begins_no_escape() {
+        assert_eq!(find_invalid_escape(br"\\x"), None);
+        assert_eq!(find_invalid_escape(br"\\\x"), Some(2));
+    }
+}

@@ -1,0 +1,67 @@
+//! Reads the arrays and objects in the slots of a [template](super::template).
+
+use std::num::NonZeroUsize;
+
+use memchr::memchr;
+
+use crate::json::grammar::check_nested;
+use crate::json::index::Index;
+use crate::json::naturals::naturals_len;
+use crate::json::scan::find_line;
+use crate::json::tape::{Entry, Tag};
+
+/// Number of objects around the value of a field: the envelope and the body.
+const FIELD_DEPTH: usize = 2;
+
+/// Checks nested values. simd-json indexes a line once, from its first such value on.
+#[derive(Debug)]
+pub(super) struct NestedReader {
+    pub(super) index: Index,
+    /// Whether `index` belongs to the current line.
+    is_indexed: bool,
+}
+
+impl NestedReader {
+    pub(super) fn new() -> Self {
+        Self { index: Index::new(), is_indexed: false }
+    }
+
+    /// Appends the array or object at `start` to the tape, and returns its end. An empty tape means a new line.
+    ///
+    /// The line begins with `bytes`, and ends at `length` or a newline. Sets `escapes` if the value can have a backslash.
+    #[inline(never)]
+    pub(super) fn read(
+        &mut self,
+        bytes: &[u8],
+        length: Option<NonZeroUsize>,
+        start: usize,
+        escapes: &mut bool,
+        tape: &mut Vec<Entry>,
+    ) -> Option<usize> {
+        if tape.is_empty() {
+            self.is_indexed = false;
+        }
+        let rest = match length {
+            Some(length) => bytes.get(start..length.get())?,
+            None => &bytes[start..],
+        };
+
+        if let Some(length) = naturals_len(rest) {
+            tape.push(Entry::new(Tag::Naturals, start..start + length));
+            return Some(start + length);
+        }
+
+        let tokens = if self.is_indexed {
+            self.index.tokens_from(start)
+        } else {
+            let (rest_length, has_backslash) = match length {
+                Some(_) => (rest.len(), memchr(b'\\', rest).is_some()),
+                None => find_line(rest)?,
+            };
+            *escapes |= has_backslash;
+            self.index.fill(&bytes[..start + rest_length], start)?
+        };
+        self.is_indexed = true;
+        check_nested(&tokens, FIELD_DEPTH, *escapes, tape).ok()
+    }
+}
