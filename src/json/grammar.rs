@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::slice;
 
 use super::error::SyntaxError;
-use super::index::Tokens;
+use super::index::{PADDING, Tokens};
 use super::lanes::WIDTH;
 use super::scalar::{find_invalid_escape, natural_len, scalar_len};
 use super::tape::{Entry, Tag, narrow};
@@ -20,6 +20,7 @@ pub(crate) fn check_nested(
     tape: &mut Vec<Entry>,
 ) -> Result<usize, Violation> {
     let root = tape.len();
+    tape.reserve(tokens.starts.len());
     Checker::new(tokens, depth, tape).nested()?;
     if escapes {
         check_escapes(tokens, &tape[root..])?;
@@ -48,8 +49,6 @@ struct Checker<'a> {
     byte: u8,
     /// The tokens after the current one.
     rest: slice::Iter<'a, u32>,
-    /// The length of the text without its padding.
-    length: usize,
     tape: &'a mut Vec<Entry>,
     /// The index of the innermost open array or object. While an entry is open, its `inner` is the index of its parent.
     open: u32,
@@ -70,7 +69,6 @@ impl<'a> Checker<'a> {
             at: 0,
             byte: 0,
             rest: tokens.starts.iter(),
-            length: tokens.length(),
             tape,
             open: NO_PARENT,
             open_tag: Tag::Array,
@@ -117,8 +115,15 @@ impl<'a> Checker<'a> {
 
     #[inline(always)]
     fn advance(&mut self) {
-        self.at = self.rest.next().map_or(self.length, |&start| start as usize);
+        self.at = self.rest.next().map_or_else(|| end_of(self.text), |&start| start) as usize;
         self.byte = self.text[self.at];
+    }
+
+    #[inline(always)]
+    fn push(&mut self, entry: Entry) {
+        // Without a reallocation in the loop, fewer registers have to be saved.
+        assert!(self.tape.len() != self.tape.capacity(), "there is room for each token");
+        self.tape.push(entry);
     }
 
     /// Steps over an opening bracket.
@@ -133,7 +138,7 @@ impl<'a> Checker<'a> {
         self.open = narrow(self.tape.len());
         self.open_tag = tag;
         self.depth += 1;
-        self.tape.push(entry);
+        self.push(entry);
         self.advance();
         Ok(())
     }
@@ -160,6 +165,18 @@ impl<'a> Checker<'a> {
     #[inline(always)]
     fn key(&mut self) -> Result<(), Violation> {
         self.expect(b'"', "a key in quotes")?;
+
+        // A colon right before the value is the token between key and value, so this token needs no look.
+        if let [_, value, rest @ ..] = self.rest.as_slice()
+            && let Some([.., b'"', b':', first]) = self.text.get(..=*value as usize)
+        {
+            self.push(Entry::new(Tag::Key, self.in_line(self.at..*value as usize - 1)));
+            self.at = *value as usize;
+            self.byte = *first;
+            self.rest = rest.iter();
+            return Ok(());
+        }
+
         self.string(Tag::Key)?;
         self.expect(b':', "`:`")?;
         self.advance();
@@ -179,7 +196,7 @@ impl<'a> Checker<'a> {
                 return Err(Violation::Scalar(self.in_line(start..end)));
             }
         }
-        self.tape.push(Entry::new(tag, self.in_line(start..end)));
+        self.push(Entry::new(tag, self.in_line(start..end)));
         Ok(())
     }
 
@@ -191,7 +208,7 @@ impl<'a> Checker<'a> {
 
         let mut end = self.at;
         if self.text[start..start + WIDTH].first_chunk().and_then(natural_len) == Some(end - start) {
-            self.tape.push(Entry::new(Tag::Natural, self.in_line(start..end)));
+            self.push(Entry::new(Tag::Natural, self.in_line(start..end)));
             return Ok(());
         }
 
@@ -202,7 +219,7 @@ impl<'a> Checker<'a> {
                 return Err(Violation::Scalar(self.in_line(start..end)));
             }
         }
-        self.tape.push(Entry::new(Tag::Scalar, self.in_line(start..end)));
+        self.push(Entry::new(Tag::Scalar, self.in_line(start..end)));
         Ok(())
     }
 
@@ -215,6 +232,12 @@ impl<'a> Checker<'a> {
     const fn in_line(&self, range: Range<usize>) -> Range<usize> {
         self.base + range.start..self.base + range.end
     }
+}
+
+/// The end of a text without its padding. Only an incomplete value reaches it.
+#[cold]
+const fn end_of(text: &[u8]) -> u32 {
+    narrow(text.len() - PADDING)
 }
 
 /// The end of a range without its trailing white space.

@@ -7,7 +7,10 @@
 
 use std::fmt;
 
-use simd_json::{Buffers, ErrorType, INPUT_PADDING, Tape};
+use simd_json::{Buffers, ErrorType, Tape};
+
+/// Number of bytes after an indexed text.
+pub(super) const PADDING: usize = simd_json::INPUT_PADDING;
 
 /// Size in bytes. The memory for a longer text is freed after its use.
 const TEXT_KEPT: usize = 1024 * 1024;
@@ -28,19 +31,12 @@ pub(crate) struct Index {
 /// A token is a bracket, colon, comma or string, or other text, such as a number. Other text begins after a bracket, colon,
 /// comma, closing quote or white space.
 pub(crate) struct Tokens<'a> {
-    /// The text, followed by [`INPUT_PADDING`] zeros.
+    /// The text, followed by [`PADDING`] zeros.
     pub(super) text: &'a [u8],
     /// The start of the text in its line.
     pub(super) base: usize,
     /// The start of each token in the text.
     pub(super) starts: &'a [u32],
-}
-
-impl Tokens<'_> {
-    /// The length of the text without its padding.
-    pub(super) const fn length(&self) -> usize {
-        self.text.len() - INPUT_PADDING
-    }
 }
 
 impl Index {
@@ -60,9 +56,9 @@ impl Index {
 
         self.base = start;
         self.text.clear();
-        self.text.reserve(text.len() + INPUT_PADDING);
+        self.text.reserve(text.len() + PADDING);
         self.text.extend_from_slice(text);
-        self.text.extend_from_slice(&[0; INPUT_PADDING]);
+        self.text.extend_from_slice(&[0; PADDING]);
 
         let mut tape = self.tape.take().unwrap_or_else(Tape::null).reset();
         let stopped = simd_json::fill_tape_padded(&mut self.text, text.len(), &mut self.buffers, &mut tape);

@@ -100,7 +100,9 @@ impl<'a> Members<'a> {
                 let mut tape = Vec::with_capacity(2 * layout.members.len() + slots.tape.len());
                 for (key, value) in self.iter() {
                     tape.extend([key, value.root]);
-                    tape.extend(value.inner);
+                    if !value.inner.is_empty() {
+                        tape.extend(value.inner);
+                    }
                 }
                 tape
             }

@@ -4,6 +4,7 @@
 //! Values stay as they arrived, with their escapes and digits: a [`Value`](value::Value) borrows from the line, and is
 //! decoded on access.
 
+pub(crate) mod append;
 pub mod error;
 pub(crate) mod grammar;
 pub(crate) mod index;
@@ -23,3 +24,4 @@ pub(crate) mod unescape;
 pub mod value;
 pub(crate) mod walk;
 pub(crate) mod write;
+pub(crate) mod write_number;

@@ -1,9 +1,10 @@
 //! Checks arrays of natural numbers, many bytes at once. Most long messages have such an array.
 
-use std::ops::Range;
+use memchr::memchr_iter;
 
 use super::lanes::{Bits, WIDTH, equal, others_than_digits};
 use super::scalar::digits_len;
+use super::tape::{Entry, Tag, Tree};
 
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
@@ -18,21 +19,6 @@ pub(crate) fn naturals_len(text: &[u8]) -> Option<usize> {
         [b'[', b'0'..=b'9' | b' ', ..] => non_empty_len(text),
         _ => None,
     }
-}
-
-/// Removes the first number from `rest`, a range inside a checked array. Returns the range of its digits.
-#[inline(always)]
-pub(crate) fn next_natural(text: &[u8], rest: &mut Range<usize>) -> Option<Range<usize>> {
-    while rest.start < rest.end {
-        let start = rest.start;
-        let end = start + digits_len(&text[start..]);
-        rest.start = end + 1;
-        // Otherwise, this was the space after a comma.
-        if end > start {
-            return Some(start..end);
-        }
-    }
-    None
 }
 
 #[inline(never)]
@@ -79,6 +65,50 @@ fn places(block: &[u8; BLOCK], byte: u8) -> u64 {
 #[inline(always)]
 fn bits(block: &[u8; BLOCK], find: impl Fn(&[u8; WIDTH]) -> Bits) -> u64 {
     block.as_chunks().0.iter().rfold(0, |bits, bytes| bits << WIDTH | u64::from(find(bytes)))
+}
+
+/// The numbers in a checked array.
+#[derive(Clone)]
+pub(crate) struct Naturals<'a> {
+    text: &'a [u8],
+    /// The offset after the opening bracket or a comma.
+    at: usize,
+    /// The offset of the closing bracket.
+    end: usize,
+}
+
+impl<'a> Naturals<'a> {
+    #[inline(always)]
+    pub(crate) const fn new(text: &'a [u8], array: Entry) -> Self {
+        let inside = array.inside();
+        Self { text, at: inside.start, end: inside.end }
+    }
+}
+
+impl Iterator for Naturals<'_> {
+    type Item = Tree<'static>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        while self.at < self.end {
+            let start = self.at;
+            let length = digits_len(&self.text[start..]);
+            self.at += length + 1;
+            // Otherwise, this was the space after a comma.
+            if length > 0 {
+                return Some(Tree::leaf(Entry::new(Tag::Natural, start..start + length)));
+            }
+        }
+        None
+    }
+
+    #[inline]
+    fn count(self) -> usize {
+        match self.text.get(self.at..self.end) {
+            None | Some([]) => 0,
+            Some(rest) => 1 + memchr_iter(b',', rest).count(),
+        }
+    }
 }
 
 #[cfg(test)]

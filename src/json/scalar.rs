@@ -59,7 +59,7 @@ fn digits_len_bytewise(text: &[u8]) -> usize {
 #[inline(always)]
 pub(crate) fn natural_len(block: &[u8; WIDTH]) -> Option<usize> {
     let length = (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize;
-    (matches!(block[0], b'1'..=b'9') || length == 1).then_some(length)
+    (length == 1 || (length > 1 && block[0] != b'0')).then_some(length)
 }
 
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.

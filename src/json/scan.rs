@@ -43,18 +43,6 @@ pub(crate) fn find_special_from(text: &[u8], start: usize) -> Option<usize> {
     Some(start + found)
 }
 
-/// Whether a text has a quote, backslash or control character.
-#[inline(always)]
-pub(crate) fn has_special(text: &[u8]) -> bool {
-    match (text.first_chunk(), text.last_chunk()) {
-        (Some(&first), Some(&last)) if text.len() <= WIDTH => {
-            let both = u128::from(u64::from_le_bytes(first)) << 64 | u128::from(u64::from_le_bytes(last));
-            specials(&both.to_le_bytes()) != 0
-        }
-        _ => find_special(text).is_some(),
-    }
-}
-
 /// Whether a text has a newline. Short texts need no call of `memchr`.
 #[inline(always)]
 pub(crate) fn has_newline(text: &[u8]) -> bool {

@@ -2,10 +2,12 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::io::Write as _;
 
-use super::scan::{find_special, has_newline, has_special};
+use super::append::append_first;
+use super::lanes::{WIDTH, specials};
+use super::scan::{find_special, find_special_from, has_newline};
 use super::value::{Integer, OwnedValue, Value};
+use super::write_number::{write_float, write_signed, write_unsigned};
 
 /// Appends exactly one JSON value to `out`.
 pub trait WriteJson {
@@ -56,55 +58,84 @@ impl WriteJson for Integer<'_> {
 }
 
 impl WriteJson for str {
-    #[inline]
+    #[inline(never)]
     fn write_json(&self, out: &mut Vec<u8>) {
-        out.reserve(self.len() + 2);
-        out.push(b'"');
-        if has_special(self.as_bytes()) {
-            write_escaped(self.as_bytes(), out);
-        } else {
-            out.extend_from_slice(self.as_bytes());
+        let text = self.as_bytes();
+        match text.len() {
+            1..=2 => write_halves::<1>(text, out),
+            3..=4 => write_halves::<2>(text, out),
+            5..=8 => write_halves::<4>(text, out),
+            9..=16 => write_halves::<8>(text, out),
+            _ => write_string(text, out),
         }
-        out.push(b'"');
     }
+}
+
+/// Appends a string of `N` to `2 * N` bytes. It is checked and copied as two overlapping halves of constant size.
+#[inline(always)]
+fn write_halves<const N: usize>(text: &[u8], out: &mut Vec<u8>) {
+    const QUOTES: [u8; WIDTH + 2] = [b'"'; WIDTH + 2];
+    let first = &text[..N];
+    let last = &text[text.len() - N..];
+    let mut both = [b' '; WIDTH];
+    both[..N].copy_from_slice(first);
+    both[N..2 * N].copy_from_slice(last);
+    if specials(&both) != 0 || out.capacity() - out.len() < QUOTES.len() {
+        return write_string(text, out);
+    }
+
+    let start = out.len() + 1;
+    append_first(out, &QUOTES, text.len() + 2);
+    let inside = &mut out[start..start + text.len()];
+    inside[..N].copy_from_slice(first);
+    inside[text.len() - N..].copy_from_slice(last);
+}
+
+/// Appends a name as a string between two texts. If they are constants, the compiler joins them.
+#[inline(always)]
+pub(crate) fn write_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
+    let length = before.len() + name.len() + 2 + after.len();
+    let mut joined = [b'"'; 32];
+    if length <= joined.len() && find_special(name.as_bytes()).is_none() {
+        joined[..before.len()].copy_from_slice(before.as_bytes());
+        joined[before.len() + 1..][..name.len()].copy_from_slice(name.as_bytes());
+        joined[length - after.len()..length].copy_from_slice(after.as_bytes());
+        out.extend_from_slice(&joined[..length]);
+    } else {
+        write_any_name(before, name, after, out);
+    }
+}
+
+#[inline(never)]
+fn write_any_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
+    out.extend_from_slice(before.as_bytes());
+    name.write_json(out);
+    out.extend_from_slice(after.as_bytes());
 }
 
 /// Appends a comma, the key of a member, and a colon.
 #[inline(always)]
 pub(crate) fn write_next_key(name: &str, out: &mut Vec<u8>) {
-    // If the name is a constant, the compiler computes the whole key.
-    let mut key = [b'"'; 32];
-    if let Some([comma, _, inner @ .., _, colon]) = key.get_mut(..name.len() + 4)
-        && find_special(name.as_bytes()).is_none()
-    {
-        (*comma, *colon) = (b',', b':');
-        inner.copy_from_slice(name.as_bytes());
-        out.extend_from_slice(&key[..name.len() + 4]);
-    } else {
-        write_any_key(name, out);
-    }
-}
-
-#[inline(never)]
-fn write_any_key(name: &str, out: &mut Vec<u8>) {
-    out.push(b',');
-    name.write_json(out);
-    out.push(b':');
+    write_name(",", name, ":", out);
 }
 
 /// Appends a comma and a member.
 pub(crate) fn write_member(name: &str, value: &impl WriteJson, out: &mut Vec<u8>) {
-    write_any_key(name, out);
+    out.push(b',');
+    name.write_json(out);
+    out.push(b':');
     value.write_json(out);
 }
 
-#[cold]
-fn write_escaped(text: &[u8], out: &mut Vec<u8>) {
+#[inline(never)]
+fn write_string(text: &[u8], out: &mut Vec<u8>) {
     const HEX: &[u8; 16] = b"0123456789abcdef";
-    let mut rest = text;
-    while let Some(at) = find_special(rest) {
-        out.extend_from_slice(&rest[..at]);
-        match rest[at] {
+    out.reserve(text.len() + 2);
+    out.push(b'"');
+    let mut copied = 0;
+    while let Some(at) = find_special_from(text, copied) {
+        out.extend_from_slice(&text[copied..at]);
+        match text[at] {
             b'"' => out.extend_from_slice(b"\\\""),
             b'\\' => out.extend_from_slice(b"\\\\"),
             b'\n' => out.extend_from_slice(b"\\n"),
@@ -116,9 +147,10 @@ fn write_escaped(text: &[u8], out: &mut Vec<u8>) {
                 out.push(HEX[usize::from(control & 15)]);
             }
         }
-        rest = &rest[at + 1..];
+        copied = at + 1;
     }
-    out.extend_from_slice(rest);
+    out.extend_from_slice(&text[copied..]);
+    out.push(b'"');
 }
 
 macro_rules! behind_references {
@@ -135,60 +167,44 @@ macro_rules! behind_references {
 behind_references! { [] String  [] Cow<'_, str>  [T: WriteJson + ?Sized] &T  [T: WriteJson] Vec<T> }
 
 impl WriteJson for bool {
+    #[inline]
     fn write_json(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(if *self { b"true" } else { b"false" });
+        if *self {
+            out.extend_from_slice(b"true");
+        } else {
+            out.extend_from_slice(b"false");
+        }
     }
-}
-
-/// Appends a number of at most eight digits. The digits stay in a register: copying them from a buffer would have to wait
-/// for the stores into that buffer.
-fn write_small(number: u64, out: &mut Vec<u8>) {
-    if let Ok(digit @ ..10) = u8::try_from(number) {
-        return out.push(b'0' + digit);
-    }
-    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 100 or 10.
-    let fours = (number / 10_000) | ((number % 10_000) << 32);
-    let high = ((fours * 10_486) >> 20) & 0x7f_0000_007f;
-    let twos = high | ((fours - 100 * high) << 16);
-    let high = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
-    let digits = high | ((twos - 10 * high) << 8);
-    let zeros = digits.trailing_zeros() as usize / 8;
-    let text = (digits | u64::from_le_bytes([b'0'; 8])) >> (8 * zeros);
-    append_first(out, &text.to_le_bytes(), 8 - zeros);
-}
-
-/// Appends the first `length` bytes of a block. Copying a block of constant size takes less time than a call of `memcpy`.
-#[inline(always)]
-pub(crate) fn append_first<const SIZE: usize>(line: &mut Vec<u8>, block: &[u8; SIZE], length: usize) {
-    let end = line.len() + length;
-    line.extend_from_slice(block);
-    line.truncate(end);
 }
 
 macro_rules! numbers {
-    ($($integer:ty)*; $($float:ty)*) => {
-        $(impl WriteJson for $integer {
+    ($write:ident as $wide:ty: $($number:ty)*) => {$(
+        impl WriteJson for $number {
+            #[inline(always)]
             fn write_json(&self, out: &mut Vec<u8>) {
-                match u64::try_from(*self) {
-                    Ok(small @ ..100_000_000) => write_small(small, out),
-                    _ => out.extend_from_slice(itoa::Buffer::new().format(*self).as_bytes()),
+                match <$wide>::try_from(*self).ok() {
+                    Some(number) => $write(number, out),
+                    None => out.extend_from_slice(itoa::Buffer::new().format(*self).as_bytes()),
                 }
             }
-        })*
-        /// The shortest digits that read back as the same number, or `null` for infinities and NaN, which JSON lacks.
-        $(impl WriteJson for $float {
-            fn write_json(&self, out: &mut Vec<u8>) {
-                if self.is_finite() {
-                    write!(out, "{self:?}").expect("memory takes it");
-                } else {
-                    out.extend_from_slice(b"null");
-                }
-            }
-        })*
-    };
+        }
+    )*};
 }
 
-numbers! { i8 i16 i32 i64 i128 isize u8 u16 u32 u64 u128 usize; f32 f64 }
+numbers! { write_signed as i64: i8 i16 i32 i64 i128 isize }
+numbers! { write_unsigned as u64: u8 u16 u32 u64 u128 usize }
+
+impl WriteJson for f32 {
+    fn write_json(&self, out: &mut Vec<u8>) {
+        write_float(*self, out);
+    }
+}
+
+impl WriteJson for f64 {
+    fn write_json(&self, out: &mut Vec<u8>) {
+        write_float(*self, out);
+    }
+}
 
 impl<T: WriteJson> WriteJson for Option<T> {
     fn write_json(&self, out: &mut Vec<u8>) {
@@ -253,16 +269,6 @@ mod tests {
         let mut out = Vec::new();
         value.write_json(&mut out);
         String::from_utf8(out).unwrap()
-    }
-
-    #[test]
-    fn integers_have_their_decimal_digits() {
-        // Each group of four digits in both halves, and the numbers around each power of ten.
-        let groups = (0..10_000_i64).flat_map(|group| [group, group * 10_001, group * 10_000 + 9_999]);
-        let edges = (0..19).map(|power| 10_i64.pow(power)).flat_map(|edge| [edge - 1, edge, -edge]);
-        for number in groups.chain(edges) {
-            assert_eq!(written(number), number.to_string());
-        }
     }
 
     #[test]

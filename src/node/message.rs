@@ -11,7 +11,8 @@ use super::deferred::{Deferred, ReturnAddress};
 use super::fields::{builder, type_name};
 use super::request::{ReplyState, Request};
 use super::spare::{CAPACITY_KEPT, Spare};
-use crate::json::write::{WriteJson as _, append_first};
+use crate::json::append::append_first;
+use crate::json::write::WriteJson as _;
 use crate::rpc::pending::PeerId;
 use crate::telemetry::label::Label;
 use crate::telemetry::metrics::{Counters, Metrics};
@@ -178,7 +179,7 @@ pub(super) struct MessageWriter {
     /// The receiver of the unfinished message, if it is in `peers`.
     pub(super) peer: Option<PeerId>,
     /// Recent headers, by a hash of receiver and type.
-    headers: Box<[Option<Header>; HEADERS]>,
+    headers: Box<[Option<Box<Header>>; HEADERS]>,
     /// The smallest `msg_id` of a call. Earlier processes of this node used other numbers.
     pub(super) first_call_id: u64,
     numbering: Numbering,
@@ -188,13 +189,21 @@ pub(super) struct MessageWriter {
 }
 
 /// Number of headers in the cache.
-const HEADERS: usize = 64;
+const HEADERS: usize = 256;
 
 /// Maximum bytes of a cached header.
 const HEADER_MAX: usize = 96;
 
 /// Most headers have at most this many bytes.
 const HEADER_USUAL: usize = 64;
+
+/// The index of a header in the cache. Receivers differ in their last digits, and types in their start or length.
+#[inline(always)]
+fn header_index(dest: &[u8], kind: &[u8]) -> usize {
+    let [tens, ones] = dest.last_chunk().copied().unwrap_or_default().map(usize::from);
+    let initial = usize::from(kind.first().copied().unwrap_or(0));
+    (10 * tens + ones + 37 * initial + 11 * kind.len()) % HEADERS
+}
 
 impl MessageWriter {
     pub(super) fn new(config: &Config) -> Self {
@@ -242,8 +251,7 @@ impl MessageWriter {
     /// Starts a message. `dest` is UTF-8. Returns where the members of the body begin in the line.
     #[inline(always)]
     pub(super) fn start(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str) -> usize {
-        let hash = dest.last().unwrap_or(&0) ^ kind.bytes().next().unwrap_or(0).rotate_left(3);
-        let place = usize::from(hash) % HEADERS;
+        let place = header_index(dest, kind.as_bytes());
         match &self.headers[place] {
             Some(header) if header.dest.is(dest) && header.kind.is(kind) => {
                 self.peer = header.peer;
@@ -283,7 +291,7 @@ impl MessageWriter {
             self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
             return members;
         }
-        let header = self.headers[place].get_or_insert_with(Header::new);
+        let header = self.headers[place].get_or_insert_with(|| Box::new(Header::new()));
         header.dest.set(dest);
         header.kind.set(kind);
         header.text[..length].copy_from_slice(&line[start..]);

@@ -40,9 +40,10 @@ impl Reader {
     pub fn read(&mut self, lines: &mut LineBuffer, mut take: impl FnMut(Read<'_>) -> bool) -> bool {
         let mut whole = lines.lines();
         loop {
-            // Match a reference, because moving an envelope is slow.
-            while let Some(envelope) = &self.templates.read_next(&mut whole) {
-                if !take(Read::Message(envelope)) {
+            while let Some(has_room) =
+                self.templates.take_next(&mut whole, |envelope| take(Read::Message(&envelope)))
+            {
+                if !has_room {
                     return false;
                 }
             }

@@ -182,19 +182,28 @@ impl Templates {
         }
         let text = line.text().map(Text::as_str).or_else(|| from_utf8(line.bytes()).ok())?;
         let found = self.find(bytes, Some(NonZeroUsize::new(text.len())?))?;
-        self.envelope(text, found)
+        self.envelope(text, found, |envelope| envelope)
     }
 
-    /// Takes the next line if it matches a template. The template also finds the end of the line.
+    /// Passes the next line to `take` if it matches a template. The template also finds the end of the line.
     #[inline(always)]
-    pub fn read_next<'a, 'l: 'a>(&'a mut self, lines: &mut Lines<'l>) -> Option<Envelope<'a>> {
+    pub(super) fn take_next<'a, 'l: 'a, T>(
+        &'a mut self,
+        lines: &mut Lines<'l>,
+        take: impl FnOnce(Envelope<'a>) -> T,
+    ) -> Option<T> {
         let (bytes, text) = lines.ahead()?;
         let found = self.find(bytes, None).filter(|found| lines.allows(found.length.get()))?;
-        let envelope = self.envelope(text, found);
-        if envelope.is_some() {
+        self.envelope(text, found, |envelope| {
             lines.advance(found.length.get());
-        }
-        envelope
+            take(envelope)
+        })
+    }
+
+    /// Takes the next line if it matches a template.
+    #[inline(always)]
+    pub fn read_next<'a, 'l: 'a>(&'a mut self, lines: &mut Lines<'l>) -> Option<Envelope<'a>> {
+        self.take_next(lines, |envelope| envelope)
     }
 
     /// Finds the template of the line at the start of `bytes`, and stores its slots. The line ends at `length` or a
@@ -238,9 +247,7 @@ impl Templates {
                 let Slots { roots, tape, .. } = &mut self.slots;
                 roots[usize::from(segment.boundary) % BOUNDARIES] = narrow(tape.len());
                 self.nested.read(bytes, length, start, &mut self.escapes, tape)?
-            } else if segment.expect == Expect::Scalar
-                && let Some(length) = scalar_len(&bytes[start..])
-            {
+            } else if let Some(length) = other_len(segment.expect, &bytes[start..]) {
                 start + length
             } else if segment.expect == Expect::Stop {
                 return None;
@@ -254,9 +261,14 @@ impl Templates {
         }
     }
 
-    /// Returns the message that [`find`](Self::find) has found at the start of `text`.
+    /// Passes on the message that [`find`](Self::find) has found at the start of `text`. Returning it would copy it.
     #[inline(always)]
-    fn envelope<'a>(&'a mut self, text: &'a str, found: Match) -> Option<Envelope<'a>> {
+    fn envelope<'a, T>(
+        &'a mut self,
+        text: &'a str,
+        found: Match,
+        take: impl FnOnce(Envelope<'a>) -> T,
+    ) -> Option<T> {
         let Self { ref known, ref mut hits, ref slots, escapes, .. } = *self;
         let template = known.get(usize::from(found.template))?;
         let text = Text { line: text.get(..found.length.get())?, escapes };
@@ -272,7 +284,7 @@ impl Templates {
         let src = text.get(slots.range(&template.src))?;
         let src = if escapes { unescape(src)? } else { Cow::Borrowed(src) };
         *hits = hits.wrapping_add(1);
-        Some(Envelope {
+        Some(take(Envelope {
             src,
             dest: Cow::Borrowed(&template.dest),
             body: Body::new(
@@ -283,7 +295,7 @@ impl Templates {
                 Members::Templated(&template.layout, slots),
             ),
             is_bare: template.is_bare,
-        })
+        }))
     }
 
     /// Counts a line that matches no template.
@@ -349,6 +361,13 @@ fn digits(bytes: &[u8], start: usize) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
     let length = natural_len(ahead.first_chunk()?)?;
     matches!(ahead.get(length), Some(b',' | b'}')).then_some(start + length)
+}
+
+/// The length of the value in a slot for any scalar. `None` for other slots.
+#[cold]
+#[inline(never)]
+fn other_len(expect: Expect, text: &[u8]) -> Option<usize> {
+    if expect == Expect::Scalar { scalar_len(text) } else { None }
 }
 
 #[cfg(test)]

@@ -11,8 +11,11 @@ mod error;
 mod exact;
 mod locate;
 mod name;
+mod probe;
 mod read;
 mod read_body;
+mod sort_naturals;
+mod sort_text;
 mod write;
 mod write_body;
 
@@ -22,10 +25,11 @@ use serde_core::de::Deserialize;
 
 use self::error::Error;
 use self::locate::{explain, superseded};
+pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;
 pub(crate) use self::write::{Unwritable, write_value};
-pub(crate) use self::write_body::{variant_of, write_body, write_fields, write_variant};
+pub(crate) use self::write_body::{write_body, write_fields, write_variant};
 use super::error::SchemaError;
 use super::members::Members;
 use super::parser::Parser;

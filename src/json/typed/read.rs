@@ -7,7 +7,6 @@ use std::iter;
 use std::marker::PhantomData;
 use std::ops::Range;
 
-use memchr::memchr_iter;
 use serde_core::de::value::{BorrowedStrDeserializer, MapDeserializer};
 use serde_core::de::{
     self, Deserialize, DeserializeSeed, Deserializer as _, EnumAccess, MapAccess, SeqAccess, VariantAccess,
@@ -16,10 +15,10 @@ use serde_core::de::{
 
 use super::error::{Error, array_of};
 use super::name::{RAW_VALUE, is_exact};
-use crate::json::naturals::next_natural;
+use crate::json::naturals::Naturals;
 use crate::json::number::{Number, double, short_natural};
 use crate::json::scalar::scalar_len;
-use crate::json::tape::{Entry, Pairs, Siblings, Tag, Tree};
+use crate::json::tape::{Entry, Pairs, Tag, Tree};
 use crate::json::text::Text;
 use crate::json::unescape::{string_at, unescape};
 use crate::json::value::Value;
@@ -137,6 +136,13 @@ impl<'de, 't> Reader<'de, 't> {
         }
     }
 
+    /// Only the copy of the entry has to be in memory, so the usual path keeps the entry in registers.
+    #[inline(always)]
+    fn deserialize_rare<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let copy = *self.tree;
+        Reader::new(self.source, &copy).deserialize_scalar(visitor)
+    }
+
     /// Reads the text of a number with `read`, and other values by their type.
     #[inline]
     fn deserialize_number<V: Visitor<'de>>(
@@ -151,21 +157,24 @@ impl<'de, 't> Reader<'de, 't> {
     }
 
     #[inline(always)]
-    fn elements(self) -> Elements<'de, 't> {
-        let naturals = if self.tag() == Tag::Naturals { self.tree.root.inside() } else { 0..0 };
-        Elements { source: self.source, entries: self.tree.elements(), naturals }
+    fn visit_array<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.visit_elements(self.tree.elements(), visitor)
     }
 
     #[inline(always)]
-    fn visit_array<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let mut elements = self.elements();
-        let value = visitor.visit_seq(&mut elements)?;
-        if elements.is_empty() { Ok(value) } else { Err(self.too_long(elements)) }
+    fn visit_naturals<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.visit_elements(Naturals::new(self.source.bytes(), self.tree.root), visitor)
     }
 
-    #[cold]
-    fn too_long(self, unread: Elements<'_, '_>) -> Error {
-        Error::expected(array_of(self.elements().len() - unread.len()))
+    #[inline(always)]
+    fn visit_elements<'e, V: Visitor<'de>>(
+        self,
+        all: impl Iterator<Item = Tree<'e>> + Clone,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let mut elements = Elements { source: self.source, unread: all.clone() };
+        let value = visitor.visit_seq(&mut elements)?;
+        if elements.unread.clone().next().is_none() { Ok(value) } else { Err(too_many(all, elements.unread)) }
     }
 
     #[inline(always)]
@@ -191,6 +200,11 @@ impl<'de, 't> Reader<'de, 't> {
         }
         Err(Error::expected("a name, or an object with one member"))
     }
+}
+
+#[cold]
+fn too_many<I: Iterator>(all: I, unread: I) -> Error {
+    Error::expected(array_of(all.count() - unread.count()))
 }
 
 #[cold]
@@ -224,7 +238,7 @@ macro_rules! integers {
             {
                 return self.locate(visitor.visit_u64(number));
             }
-            self.deserialize_scalar(visitor)
+            self.deserialize_rare(visitor)
         }
     )*};
 }
@@ -237,14 +251,15 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
             Tag::Natural | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
-            Tag::Naturals | Tag::Array => self.visit_array(visitor),
+            Tag::Naturals => self.visit_naturals(visitor),
+            Tag::Array => self.visit_array(visitor),
             Tag::Object => self.visit_object(visitor),
         })
     }
 
     usually! { Tag::Key | Tag::String => visit_string: deserialize_char() deserialize_str() deserialize_string() }
     usually! {
-        Tag::Naturals | Tag::Array => visit_array:
+        Tag::Array => visit_array:
         deserialize_seq() deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize)
     }
     usually! { Tag::Object => visit_object: deserialize_map() deserialize_struct(&'static str, &'static [&'static str]) }
@@ -361,42 +376,17 @@ pub(super) fn visit_raw_value<'de, V: Visitor<'de>>(text: &'de str, visitor: V) 
 }
 
 /// The unread elements of an array.
-struct Elements<'de, 't> {
+struct Elements<'de, 't, I> {
     source: &'t Source<'de, 't>,
-    /// Those of a [`Tag::Array`].
-    entries: Siblings<'t>,
-    /// The text of those of a [`Tag::Naturals`].
-    naturals: Range<usize>,
+    unread: I,
 }
 
-impl Elements<'_, '_> {
-    #[inline(always)]
-    fn is_empty(&self) -> bool {
-        self.naturals.is_empty() && self.entries.clone().next().is_none()
-    }
-
-    #[inline(always)]
-    fn len(&self) -> usize {
-        if self.naturals.is_empty() {
-            self.entries.clone().count()
-        } else {
-            1 + memchr_iter(b',', &self.source.bytes()[self.naturals.clone()]).count()
-        }
-    }
-}
-
-impl<'de> SeqAccess<'de> for &mut Elements<'de, '_> {
+impl<'de, 'e, I: Iterator<Item = Tree<'e>> + Clone> SeqAccess<'de> for &mut Elements<'de, '_, I> {
     type Error = Error;
 
     #[inline(always)]
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
-        let element = if let Some(element) = self.entries.next() {
-            element
-        } else if let Some(digits) = next_natural(self.source.bytes(), &mut self.naturals) {
-            Tree::leaf(Entry::new(Tag::Natural, digits))
-        } else {
-            return Ok(None);
-        };
+        let Some(element) = self.unread.next() else { return Ok(None) };
         Reader::new(self.source, &element).read_part(seed).map(Some)
     }
 
@@ -409,7 +399,7 @@ impl<'de> SeqAccess<'de> for &mut Elements<'de, '_> {
     /// The exact number lets a collection allocate once.
     #[inline]
     fn size_hint(&self) -> Option<usize> {
-        Some(self.len())
+        Some(self.unread.clone().count())
     }
 }
 

@@ -3,12 +3,16 @@
 use std::any::type_name;
 use std::fmt;
 use std::mem;
+use std::ops::Range;
 
-use serde_core::ser::{self, Error as _, Serialize, SerializeMap as _};
+use serde_core::ser::{self, Error as _, Serialize};
 
 use super::name::{is_exact, is_json_text};
-use crate::json::value::{OwnedValue, Value};
-use crate::json::write::{Raw, WriteJson as _, write_next_key};
+use super::probe::as_natural;
+use super::sort_naturals::{NATURAL_MAX, write_sorted};
+use super::sort_text::{INLINE, Unsorted};
+use crate::json::value::OwnedValue;
+use crate::json::write::{Raw, WriteJson as _, write_name, write_next_key};
 
 /// Appends a value.
 ///
@@ -20,6 +24,7 @@ pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -
 }
 
 /// Appends the key of an object. Numbers and booleans get quotes.
+#[inline(always)]
 fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
     let start = out.len();
     write_value(key, out)?;
@@ -46,8 +51,6 @@ pub(super) const WHOLE: Form = 2;
 pub(super) const FIELDS: Form = 3;
 /// The fields of an enum's variant, each after a comma.
 pub(super) const VARIANT: Form = 4;
-/// No output. The name of an enum's variant is returned as an error.
-pub(super) const NAME: Form = 5;
 
 pub(super) struct Writer<'o, const FORM: Form> {
     pub(super) out: &'o mut Vec<u8>,
@@ -69,19 +72,17 @@ impl<'o, const FORM: Form> Writer<'o, FORM> {
 
     /// Starts the fields of a variant. The name of the variant is the type of the message.
     #[inline(always)]
-    fn fields(self, variant: &'static str) -> Result<Writer<'o, FIELDS>, Unwritable> {
+    fn fields(self) -> Result<Writer<'o, FIELDS>, Unwritable> {
         match FORM {
-            NAME => Err(Unwritable::Variant(variant)),
             VARIANT => Ok(Writer { out: self.out }),
             _ => Err(reserved()),
         }
     }
 
     /// Writes `{"variant":`.
+    #[inline(always)]
     fn open_variant(&mut self, variant: &str) {
-        self.out.push(b'{');
-        variant.write_json(self.out);
-        self.out.push(b':');
+        write_name("{", variant, ":", self.out);
     }
 }
 
@@ -143,15 +144,18 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         self.collect_seq(value)
     }
 
+    #[inline(always)]
     fn serialize_none(self) -> Written {
         if FORM == VALUE { self.serialize_unit() } else { Err(no_object()) }
     }
 
+    #[inline(always)]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Written {
         value.serialize(self)
     }
 
     /// Writes `null` for a value, and no members for a body.
+    #[inline(always)]
     fn serialize_unit(self) -> Written {
         if FORM == VALUE {
             self.out.extend_from_slice(b"null");
@@ -163,8 +167,13 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         self.serialize_unit()
     }
 
+    #[inline(always)]
     fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Written {
-        if FORM == VALUE { self.serialize_str(variant) } else { self.fields(variant).map(drop) }
+        if FORM != VALUE {
+            return self.fields().map(drop);
+        }
+        write_name("", variant, "", self.out);
+        Ok(())
     }
 
     #[inline]
@@ -175,6 +184,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         value.serialize(self)
     }
 
+    #[inline(always)]
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         mut self,
         _: &'static str,
@@ -183,7 +193,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         value: &T,
     ) -> Written {
         if FORM != VALUE {
-            return value.serialize(self.fields(variant)?);
+            return value.serialize(self.fields()?);
         }
         self.open_variant(variant);
         write_value(value, self.out)?;
@@ -191,7 +201,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn serialize_seq(self, _: Option<usize>) -> Result<Parts<'o, FORM>, Unwritable> {
         if FORM != VALUE {
             return Err(no_object());
@@ -200,14 +210,17 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(Parts::new(self.out, "]"))
     }
 
+    #[inline(always)]
     fn serialize_tuple(self, length: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
+    #[inline(always)]
     fn serialize_tuple_struct(self, _: &'static str, length: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
+    #[inline(always)]
     fn serialize_tuple_variant(
         mut self,
         _: &'static str,
@@ -219,11 +232,12 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(Parts { end: "]}", ..self.serialize_seq(Some(length))? })
     }
 
+    #[inline(always)]
     fn serialize_map(self, _: Option<usize>) -> Result<Map<'o, FORM>, Unwritable> {
-        Ok(Map { object: self.object()?, unsorted: Vec::new() })
+        Ok(Map { object: self.object()?, unsorted: Unsorted::default() })
     }
 
-    #[inline]
+    #[inline(always)]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         match FORM {
             VALUE if is_json_text(name) => Ok(Parts::new(self.out, "")),
@@ -241,7 +255,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         _: usize,
     ) -> Result<Parts<'o, FORM>, Unwritable> {
         if FORM != VALUE {
-            return Ok(Parts::new(self.fields(variant)?.out, ""));
+            return Ok(Parts::new(self.fields()?.out, ""));
         }
         self.open_variant(variant);
         Ok(Parts { end: "}}", ..self.object()? })
@@ -251,12 +265,11 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         let mut array = self.serialize_seq(None)?;
         if is_table::<I>() {
-            let texts = elements.into_iter().map(|element| text(|out| write_value(&element, out)));
-            let mut texts = texts.collect::<Result<Vec<_>, _>>()?;
-            texts.sort_unstable();
-            array.out.extend_from_slice(texts.join(",").as_bytes());
+            array.sorted_elements(elements.into_iter())?;
         } else {
-            elements.into_iter().try_for_each(|element| array.element(&element))?;
+            for element in elements {
+                array.element(&element)?;
+            }
         }
         array.close();
         Ok(())
@@ -267,16 +280,16 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     where
         I: IntoIterator<Item = (K, V)>,
     {
-        let mut map = self.serialize_map(None)?;
-        for (key, value) in members {
-            if is_table::<I>() {
-                map.sort_later(&key, &value)?;
-            } else {
-                map.serialize_key(&key)?;
-                map.serialize_value(&value)?;
+        let mut object = self.object()?;
+        if is_table::<I>() {
+            object.sorted_members(members.into_iter())?;
+        } else {
+            for (key, value) in members {
+                object.member(&key, &value)?;
             }
         }
-        map.end()
+        object.close();
+        Ok(())
     }
 }
 
@@ -291,13 +304,6 @@ fn is_table<I>() -> bool {
         "&hashbrown::set::HashSet<",
     ];
     TABLES.iter().any(|table| type_name::<I>().starts_with(table))
-}
-
-/// Returns the text that `write` appends.
-fn text(write: impl FnOnce(&mut Vec<u8>) -> Written) -> Result<String, Unwritable> {
-    let mut text = Vec::new();
-    write(&mut text)?;
-    String::from_utf8(text).map_err(Unwritable::custom)
 }
 
 /// The elements of an array, or the members of an object or a body.
@@ -316,14 +322,14 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         Self { out, is_first: !matches!(FORM, FIELDS | VARIANT), has_type: FORM != WHOLE, end }
     }
 
-    #[inline]
+    #[inline(always)]
     fn separate(&mut self) {
         if !mem::replace(&mut self.is_first, false) {
             self.out.push(b',');
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
         self.separate();
         write_value(value, self.out)
@@ -332,28 +338,116 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     #[inline(always)]
     fn field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Written {
         if FORM == VALUE && self.end.is_empty() {
-            return self.json_text(value);
+            return write_json_text(value, self.out);
         }
         check_key::<FORM>(key.as_bytes(), &mut self.has_type)?;
         if mem::replace(&mut self.is_first, false) {
-            key.write_json(self.out);
-            self.out.push(b':');
+            write_name("", key, ":", self.out);
         } else {
             write_next_key(key, self.out);
         }
         write_value(value, self.out)
     }
 
-    fn json_text<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
-        let json = text(|out| value.serialize(Writer::<TEXT> { out }))?;
-        OwnedValue::parse(&json).map_err(Unwritable::custom)?.write_json(self.out);
+    /// Writes a key of a map. Returns its range without the closing quote, with which `"a b"` would come before `"a"`.
+    #[inline(always)]
+    fn key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<Range<usize>, Unwritable> {
+        self.separate();
+        let start = self.out.len();
+        write_key(key, self.out)?;
+        let end = self.out.len() - 1;
+        if FORM != VALUE {
+            check_key::<FORM>(&self.out[start + 1..end], &mut self.has_type)?;
+        }
+        self.out.push(b':');
+        Ok(start..end)
+    }
+
+    /// Writes a member of a map. Returns the range of its [key](Self::key).
+    #[inline(always)]
+    fn member(
+        &mut self,
+        key: &(impl Serialize + ?Sized),
+        value: &(impl Serialize + ?Sized),
+    ) -> Result<Range<usize>, Unwritable> {
+        let key = self.key(key)?;
+        write_value(value, self.out)?;
+        Ok(key)
+    }
+
+    /// Writes all members of a map in the order of the texts of their keys.
+    #[inline(always)]
+    fn sorted_members(&mut self, members: impl Iterator<Item = (impl Serialize, impl Serialize)>) -> Written {
+        let mut unsorted = Unsorted::default();
+        unsorted.reserve(members.size_hint().0);
+        for (key, value) in members {
+            let key = self.member(&key, &value)?;
+            unsorted.push(key, self.out.len());
+        }
+        unsorted.sort(self.out);
         Ok(())
     }
 
-    #[inline]
+    /// Writes all elements of an array in the order of their texts.
+    #[inline(always)]
+    fn sorted_elements(&mut self, mut elements: impl Iterator<Item: Serialize>) -> Written {
+        let count = elements.size_hint().0;
+        let mut naturals = Vec::new();
+        let mut first_other = None;
+        if count > INLINE {
+            naturals.reserve(count);
+            let mut largest = 0;
+            for element in &mut elements {
+                let Some(number @ ..=NATURAL_MAX) = as_natural(&element) else {
+                    first_other = Some(element);
+                    break;
+                };
+                largest = largest.max(number);
+                naturals.push(number);
+            }
+            if first_other.is_none() {
+                write_sorted(&naturals, largest, self.out);
+                return Ok(());
+            }
+        }
+
+        let mut unsorted = Unsorted::default();
+        unsorted.reserve(count);
+        self.unsorted_elements(naturals, &mut unsorted)?;
+        self.unsorted_elements(first_other, &mut unsorted)?;
+        self.unsorted_elements(elements, &mut unsorted)?;
+        unsorted.sort(self.out);
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn unsorted_elements(
+        &mut self,
+        elements: impl IntoIterator<Item: Serialize>,
+        unsorted: &mut Unsorted,
+    ) -> Written {
+        for element in elements {
+            self.separate();
+            let start = self.out.len();
+            write_value(&element, self.out)?;
+            unsorted.push(start..self.out.len(), self.out.len());
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
     fn close(self) {
         self.out.extend_from_slice(self.end.as_bytes());
     }
+}
+
+/// Checks and appends a string that is JSON text.
+fn write_json_text<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Written {
+    let mut text = Vec::new();
+    value.serialize(Writer::<TEXT> { out: &mut text })?;
+    let text = str::from_utf8(&text).map_err(Unwritable::custom)?;
+    OwnedValue::parse(text).map_err(Unwritable::custom)?.write_json(out);
+    Ok(())
 }
 
 /// Refuses fields that the node sets, and a second `type`.
@@ -374,12 +468,12 @@ macro_rules! parts {
             type Ok = ();
             type Error = Unwritable;
 
-            #[inline]
+            #[inline(always)]
             fn $method<T: Serialize + ?Sized>(&mut self, $($key: &'static str,)? value: &T) -> Written {
                 self.$write($($key,)? value)
             }
 
-            #[inline]
+            #[inline(always)]
             fn end(self) -> Written {
                 self.close();
                 Ok(())
@@ -400,25 +494,8 @@ parts! {
 /// Writes a map, or a struct with flattened fields.
 pub(super) struct Map<'o, const FORM: Form> {
     object: Parts<'o, FORM>,
-    /// The keys and values of a hash table, as JSON. They are written in the order of the keys.
-    unsorted: Vec<(String, String)>,
-}
-
-impl<const FORM: Form> Map<'_, FORM> {
-    fn sort_later(&mut self, key: &(impl Serialize + ?Sized), value: &(impl Serialize + ?Sized)) -> Written {
-        self.unsorted.push((text(|out| write_key(key, out))?, text(|out| write_value(value, out))?));
-        Ok(())
-    }
-
-    fn write_sorted(&mut self) -> Written {
-        let mut members = mem::take(&mut self.unsorted);
-        // Compare without the closing quote. A quote is greater than a space, so `"a b"` would come before `"a"`.
-        members.sort_unstable_by(|(one, _), (other, _)| one[..one.len() - 1].cmp(&other[..other.len() - 1]));
-        members.iter().try_for_each(|(key, value)| {
-            self.serialize_key(&Value::of_checked(key))?;
-            self.serialize_value(&Value::of_checked(value))
-        })
-    }
+    /// The latest members, if they can come from a hash table.
+    unsorted: Unsorted,
 }
 
 impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
@@ -426,13 +503,8 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     type Error = Unwritable;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Written {
-        self.object.separate();
-        let Parts { out, has_type, .. } = &mut self.object;
-        let start = out.len();
-        write_key(key, out)?;
-        check_key::<FORM>(&out[start + 1..out.len() - 1], has_type)?;
-        out.push(b':');
-        Ok(())
+        self.unsorted.sort(self.object.out);
+        self.object.key(key).map(drop)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
@@ -447,42 +519,36 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
         V: Serialize + ?Sized,
     {
         if type_name::<K>().starts_with('&') {
-            return self.sort_later(key, value);
+            let key = self.object.member(key, value)?;
+            self.unsorted.push(key, self.object.out.len());
+            return Ok(());
         }
-        self.write_sorted()?;
         self.serialize_key(key)?;
         self.serialize_value(value)
     }
 
+    #[inline(always)]
     fn end(mut self) -> Written {
-        self.write_sorted()?;
+        self.unsorted.sort(self.object.out);
         self.object.close();
         Ok(())
     }
 }
 
-/// Why a value cannot be written.
+/// Why JSON cannot represent a value, or a message cannot contain it.
 #[derive(Debug)]
-pub(crate) enum Unwritable {
-    /// JSON cannot represent the value, or a message cannot contain it.
-    Invalid(Box<str>),
-    /// The name of the variant, which is the result for [`NAME`].
-    Variant(&'static str),
-}
+pub(crate) struct Unwritable(Box<str>);
 
 impl Unwritable {
     #[cold]
     pub(super) fn new(text: impl Into<Box<str>>) -> Self {
-        Self::Invalid(text.into())
+        Self(text.into())
     }
 }
 
 impl fmt::Display for Unwritable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Invalid(why) => why,
-            Self::Variant(name) => name,
-        })
+        f.write_str(&self.0)
     }
 }
 

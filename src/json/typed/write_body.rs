@@ -4,7 +4,8 @@ use std::ops::Range;
 
 use serde_core::Serialize;
 
-use super::write::{FIELDS, NAME, Unwritable, VARIANT, WHOLE, Writer};
+use super::probe::variant_of;
+use super::write::{FIELDS, Unwritable, VARIANT, WHOLE, Writer};
 use crate::json::walk::value_len;
 use crate::json::write::WriteJson as _;
 
@@ -53,15 +54,6 @@ fn find_type(out: &[u8], start: usize) -> Option<Range<usize>> {
 /// If `fields` is not an object, has a field that the node sets, or cannot be written as JSON.
 pub(crate) fn write_fields<T: Serialize + ?Sized>(fields: &T, out: &mut Vec<u8>) -> Result<(), Unwritable> {
     fields.serialize(Writer::<FIELDS> { out })
-}
-
-/// The type of a body that is an enum: the name of its variant. Empty for other bodies.
-#[inline(always)]
-pub(crate) fn variant_of<T: Serialize + ?Sized>(body: &T) -> &'static str {
-    match body.serialize(Writer::<NAME> { out: &mut Vec::new() }) {
-        Err(Unwritable::Variant(name)) => name,
-        _ => "",
-    }
 }
 
 /// Appends the fields of an enum's variant, each after a comma. The name of the variant is the type of the message.

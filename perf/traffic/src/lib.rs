@@ -1,0 +1,6 @@
+//! Messages of many kinds and a handler for them, for benches, instruction counts and flamegraphs.
+
+pub mod input;
+#[allow(missing_docs, reason = "the names are those in the messages")]
+pub mod messages;
+pub mod state;

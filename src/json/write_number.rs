@@ -1,0 +1,159 @@
+//! Writes numbers.
+
+use std::fmt::Debug;
+use std::io::Write as _;
+
+use super::append::append_first;
+
+/// The numbers below 1,000: their digits, and in the last byte their length.
+#[allow(clippy::cast_possible_truncation, reason = "a digit fits")]
+static SHORT: [[u8; 4]; 1000] = {
+    let mut table = [[0; 4]; 1000];
+    let mut number = 0;
+    while number < table.len() {
+        let hundreds = b'0' + (number / 100) as u8;
+        let tens = b'0' + (number / 10 % 10) as u8;
+        let ones = b'0' + (number % 10) as u8;
+        table[number] = match number {
+            0..10 => [ones, 0, 0, 1],
+            10..100 => [tens, ones, 0, 2],
+            _ => [hundreds, tens, ones, 3],
+        };
+        number += 1;
+    }
+    table
+};
+
+/// The smallest number with more than eight digits.
+const GROUP: u64 = 100_000_000;
+
+const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
+
+#[inline(always)]
+pub(crate) fn write_unsigned(number: u64, out: &mut Vec<u8>) {
+    match short(number) {
+        Some(digits) => append_first(out, digits, digits[3].into()),
+        None => write_long(number, out),
+    }
+}
+
+#[inline(always)]
+pub(crate) fn write_signed(number: i64, out: &mut Vec<u8>) {
+    match short(number.cast_unsigned()) {
+        Some(digits) => append_first(out, digits, digits[3].into()),
+        None if number < 0 => write_negative(number, out),
+        None => write_long(number.cast_unsigned(), out),
+    }
+}
+
+#[inline(always)]
+fn short(number: u64) -> Option<&'static [u8; 4]> {
+    SHORT.get(usize::try_from(number).ok()?)
+}
+
+#[inline(never)]
+fn write_negative(number: i64, out: &mut Vec<u8>) {
+    out.push(b'-');
+    write_unsigned(number.unsigned_abs(), out);
+}
+
+/// Appends a number that is not zero.
+#[inline(never)]
+fn write_long(number: u64, out: &mut Vec<u8>) {
+    if number >= GROUP {
+        return write_groups(number, out);
+    }
+    let digits = eight_digits(number);
+    let leading_zeros = digits.trailing_zeros() as usize / 8;
+    let text = (digits | ZEROS) >> (8 * leading_zeros);
+    append_first(out, &text.to_le_bytes(), 8 - leading_zeros);
+}
+
+#[inline(never)]
+fn write_groups(number: u64, out: &mut Vec<u8>) {
+    write_unsigned(number / GROUP, out);
+    append_first(out, &(eight_digits(number % GROUP) | ZEROS).to_le_bytes(), 8);
+}
+
+/// The values of the digits of a number below [`GROUP`], the first one in the lowest byte.
+///
+/// The digits stay in a register: copying them from a buffer would have to wait for the stores into that buffer.
+#[inline(always)]
+const fn eight_digits(number: u64) -> u64 {
+    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 100 or 10.
+    let fours = (number / 10_000) | ((number % 10_000) << 32);
+    let high = ((fours * 10_486) >> 20) & 0x7f_0000_007f;
+    let twos = high | ((fours - 100 * high) << 16);
+    let high = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
+    high | ((twos - 10 * high) << 8)
+}
+
+/// Appends the shortest digits that read back as the same number, in the notation of `{:?}`. JSON has no infinities and no
+/// NaN: they become `null`.
+#[inline]
+pub(crate) fn write_float<F: zmij::Float + Into<f64> + Debug>(number: F, out: &mut Vec<u8>) {
+    let magnitude = number.into().abs();
+    if !magnitude.is_finite() {
+        return out.extend_from_slice(b"null");
+    }
+
+    let mut buffer = zmij::Buffer::new();
+    let text = buffer.format_finite(number).as_bytes();
+    // In these ranges, zmij has the same notation for both sizes of floats.
+    if (1e-4..1e12).contains(&magnitude) || magnitude < 1e-7 {
+        out.extend_from_slice(text);
+    } else {
+        write_extreme_float(&number, magnitude, text, out);
+    }
+}
+
+/// zmij's `text` has a `+` in a positive exponent, and begins to have an exponent at other magnitudes than `{:?}`.
+fn write_extreme_float(number: &dyn Debug, magnitude: f64, text: &[u8], out: &mut Vec<u8>) {
+    let needs_exponent = !(1e-4..1e16).contains(&magnitude);
+    match text {
+        [.., b'e', b'-', _] => out.extend_from_slice(text),
+        _ => match memchr::memrchr(b'+', text) {
+            Some(plus) if needs_exponent => {
+                out.extend_from_slice(&text[..plus]);
+                out.extend_from_slice(&text[plus + 1..]);
+            }
+            None if !needs_exponent => out.extend_from_slice(text),
+            _ => write!(out, "{number:?}").expect("memory takes it"),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written<T>(write: fn(T, &mut Vec<u8>), number: T) -> String {
+        let mut out = Vec::new();
+        write(number, &mut out);
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn integers_have_their_decimal_digits() {
+        // Each group of four digits in both halves, and the numbers around each power of ten.
+        let groups = (0..10_000_i64).flat_map(|group| [group, group * 10_001, group * 10_000 + 9_999]);
+        let edges = (0..19).map(|power| 10_i64.pow(power)).flat_map(|edge| [edge - 1, edge, -edge]);
+        for number in groups.chain(edges).chain([i64::MIN, i64::MAX]) {
+            assert_eq!(written(write_signed, number), number.to_string());
+            assert_eq!(written(write_unsigned, number.cast_unsigned()), number.cast_unsigned().to_string());
+        }
+    }
+
+    #[test]
+    fn floats_of_each_magnitude_have_the_notation_of_debug() {
+        for exponent in -40..38 {
+            for digits in ["1", "-1.25", "9.99999", "0", "-0"] {
+                let text = format!("{digits}e{exponent}");
+                let double: f64 = text.parse().unwrap();
+                let single: f32 = text.parse().unwrap();
+                assert_eq!(written(write_float, double), format!("{double:?}"));
+                assert_eq!(written(write_float, single), format!("{single:?}"));
+            }
+        }
+    }
+}
