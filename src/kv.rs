@@ -14,7 +14,7 @@ use std::marker::PhantomData;
 
 use crate::json::read::FromJson;
 use crate::json::to_json::ToJson;
-use crate::node::{CallError, Handle, OwnedReply, WaitingCall};
+use crate::node::{CallError, Handle, PendingCall, WaitingCall};
 use crate::rpc::retry::Policy;
 use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -106,11 +106,11 @@ impl<S: Service, W: 'static> Kv<S, W> {
     /// # Errors
     /// Code 20 if there is no such key. Other codes if the call fails, for instance after a timeout.
     pub async fn read<T: FromJson>(&self, key: impl ToJson) -> Result<T, CallError> {
-        Ok(self.read_reply(key).await?.body().field("value")?)
+        Ok(self.read_reply(key).await?.body.fields().field("value")?)
     }
 
-    async fn read_reply(&self, key: impl ToJson) -> Result<OwnedReply, CallError> {
-        self.call("read").field("key", key).policy(self.idempotent).await
+    fn read_reply(&self, key: impl ToJson) -> PendingCall<W> {
+        self.call("read").field("key", key).policy(self.idempotent).send()
     }
 
     /// The value of a key, or `default` if there is no such key.
@@ -129,7 +129,7 @@ impl<S: Service, W: 'static> Kv<S, W> {
     /// # Errors
     /// If the call fails, for instance after a timeout.
     pub async fn write(&self, key: impl ToJson, value: impl ToJson) -> Result<(), CallError> {
-        self.call("write").field("key", key).field("value", value).policy(self.once).await.map(drop)
+        self.call("write").field("key", key).field("value", value).policy(self.once).send().await.map(drop)
     }
 
     /// Sets the value of a key to `to` if it is `from`. Values are compared as JSON.
@@ -163,7 +163,7 @@ impl<S: Service, W: 'static> Kv<S, W> {
     }
 
     async fn send_cas(&self, call: WaitingCall<W>) -> Result<Cas, CallError> {
-        match call.policy(self.once).await {
+        match call.policy(self.once).send().await {
             Ok(_) => Ok(Cas::Swapped),
             Err(error) if error.code() == ErrorCode::PRECONDITION_FAILED => Ok(Cas::Differs),
             Err(error) if error.code() == ErrorCode::KEY_DOES_NOT_EXIST => Ok(Cas::Missing),
@@ -200,8 +200,8 @@ impl<S: Creates, W: 'static> Kv<S, W> {
             // The stored value can have fields that `T` lacks, so `from` is the original JSON value, not `T`.
             let (outcome, after) = match self.read_reply(&key).await {
                 Ok(reply) => {
-                    let after = change(&reply.body().field("value")?);
-                    let before = reply.body().required("value")?.detach();
+                    let after = change(&reply.body.fields().field("value")?);
+                    let before = reply.body.fields().required("value")?.detach();
                     (self.cas_or_create(&key, before, &after).await?, after)
                 }
                 Err(error) if error.code() == ErrorCode::KEY_DOES_NOT_EXIST => {
@@ -238,5 +238,5 @@ impl<S: Creates, W: 'static> Kv<S, W> {
 /// # Errors
 /// If the call fails, for instance after a timeout.
 pub async fn timestamp<W: 'static>(node: &Handle<W>) -> Result<i64, CallError> {
-    Ok(node.call("lin-tso", "ts").policy(IDEMPOTENT).await?.body().field("ts")?)
+    Ok(node.call("lin-tso", "ts").policy(IDEMPOTENT).send().await?.body.fields().field("ts")?)
 }

@@ -146,6 +146,7 @@ pub(super) fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 ///
 /// A panic can leave the handler's state inconsistent. The core's state is consistent whenever code of the handler runs,
 /// and an unfinished message is never sent.
+#[inline(always)]
 fn guard<H, T>(cx: &mut Context<'_, H>, act: impl FnOnce(&mut Context<'_, H>) -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(|| act(cx))).map_err(|panic| count_panic(cx.core, &*panic))
 }
@@ -175,12 +176,17 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         while let Some(end) = cx.continuations.tasks.poll() {
             cx.core.end_task(end, cx.out);
         }
-        for command in cx.continuations.tasks.take_commands() {
+        // Commands that these commands queue run in the next round.
+        let queued = cx.continuations.tasks.commands.borrow().len();
+        for _ in 0..queued {
+            let Some(command) = cx.continuations.tasks.next_command() else { break };
             // If the command panics, its sender is dropped, and the task that waits for its result also panics.
             let _ = guard(cx, |cx| command(handler, cx));
         }
     }
-    cx.core.answer_abandoned(cx.out);
+    if !cx.core.abandoned.borrow().is_empty() {
+        cx.core.answer_abandoned(cx.out);
+    }
 }
 
 /// Returns the text of a panic.

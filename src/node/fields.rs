@@ -58,6 +58,9 @@ macro_rules! builder {
 }
 pub(super) use builder;
 
+/// Most bodies have at most this many bytes, so their buffer is allocated once.
+const BODY_USUAL: usize = 120;
+
 /// A body that is built in a buffer of its own, not in the output.
 #[derive(Clone, Debug)]
 pub(super) struct NewBody {
@@ -83,11 +86,15 @@ impl NewBody {
         mut members: Vec<u8>,
         write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
     ) -> Self {
+        if members.capacity() == 0 {
+            members = Vec::with_capacity(BODY_USUAL);
+        }
         let kind = write(&mut members);
         Self { members, kind }
     }
 
     /// Appends the body to a line. Returns where the type is.
+    #[inline]
     pub(super) fn append_to(self, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
         let (kind, start) = (self.kind?, line.len());
         line.extend_from_slice(&self.members);

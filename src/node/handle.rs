@@ -3,21 +3,26 @@
 //! Each request or task is a future that the node polls on its only thread. While a future waits, it cannot hold a
 //! reference to the handler or the node. Instead, it queues commands, which the node runs between polls.
 
+use std::cell::Cell;
 use std::fmt;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{self, Poll, ready};
+
+use futures_util::FutureExt as _;
 
 use super::answer::Answer;
 use super::call::{CallId, write_forwarded};
 use super::context::{Command, Context};
 use super::fields::{NewBody, builder};
 use super::message::answered_twice;
-use super::oneshot::oneshot;
+use super::oneshot::{Receiver, oneshot};
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
 use super::tasks::Commands;
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
+use crate::telemetry::label::{Label, WHOLE};
 use crate::time::Duration;
 use crate::wire::envelope::{Body, OwnedBody};
 use crate::wire::error::RpcError;
@@ -54,7 +59,7 @@ impl<H: 'static> Context<'_, H> {
         }
         let deferred = self.defer(request);
         let future = handler(self.handle());
-        self.continuations.tasks.start(async move { (Some(deferred), future.await) });
+        self.continuations.tasks.start(future.map(|answer| (Some(deferred), answer)));
         Ok(())
     }
 
@@ -93,7 +98,7 @@ impl<H: 'static> Context<'_, H> {
     {
         self.check_room_for_tasks()?;
         let future = task(self.handle());
-        self.continuations.tasks.start(async move { (None, future.await.map(|()| Answer::new(""))) });
+        self.continuations.tasks.start(future.map(|end| (None, end.map(|()| Answer::new("")))));
         Ok(())
     }
 
@@ -152,7 +157,7 @@ impl<H: 'static> Handle<H> {
     }
 
     pub(super) fn waiting_call(&self, peer: &str, body: NewBody) -> WaitingCall<H> {
-        WaitingCall { node: self.clone(), peer: peer.to_owned(), body, policy: Policy::default() }
+        WaitingCall { node: self.clone(), peer: Label::new(peer), body, policy: Policy::default() }
     }
 
     /// Waits at least this long.
@@ -170,8 +175,13 @@ impl<H: 'static> Handle<H> {
         F: FnOnce(&mut H, &mut Context<'_, H>) -> T + 'static,
     {
         let (sender, receiver) = oneshot();
-        self.commands.borrow_mut().push(Box::new(move |handler, cx| sender.send(act(handler, cx))));
+        self.queue(move |handler, cx| sender.send(act(handler, cx)));
         receiver
+    }
+
+    #[inline]
+    fn queue(&self, command: impl FnOnce(&mut H, &mut Context<'_, H>) + 'static) {
+        self.commands.borrow_mut().push_back(Box::new(command));
     }
 }
 
@@ -180,7 +190,7 @@ impl<H: 'static> Handle<H> {
 #[must_use = "a call is sent by `.await`"]
 pub struct WaitingCall<H> {
     node: Handle<H>,
-    peer: String,
+    peer: Label<WHOLE>,
     body: NewBody,
     policy: Policy,
 }
@@ -191,6 +201,28 @@ impl<H: 'static> WaitingCall<H> {
         self.policy = policy;
         self
     }
+
+    /// Queues the request. Unlike `into_future`, this returns a future without a box.
+    pub(crate) fn send(self) -> PendingCall<H> {
+        let Self { node, peer, body, policy } = self;
+        let (sender, receiver) = oneshot();
+        let id = Rc::new(Cell::new(None));
+        let sent_id = Rc::clone(&id);
+        node.queue(move |_, cx| {
+            let on_refusal = sender.clone();
+            let callback =
+                cx.continuations.store(|_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
+                    sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
+                });
+            let call = cx.call(peer.as_str(), "").whole_body(|line| body.append_to(line)).policy(policy);
+            // When the node exits, it waits for the task's request, if there is one, but not for this call.
+            match call.send(Some(callback), false) {
+                Ok(id) => sent_id.set(Some(id)),
+                Err(error) => on_refusal.send(Err(error)),
+            }
+        });
+        PendingCall { node, id: Some(id), receiver }
+    }
 }
 
 impl<H: 'static> IntoFuture for WaitingCall<H> {
@@ -198,44 +230,43 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output>>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let Self { node, peer, body, policy } = self;
-        Box::pin(async move {
-            let (sender, receiver) = oneshot();
-            let made = node.with(move |_, cx| {
-                let end = |_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
-                    sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
-                };
-                let end = cx.continuations.store(end);
-                let call = cx.call(&peer, "").whole_body(|line| body.append_to(line)).policy(policy);
-                // When the node exits, it waits for the task's request, if there is one, but not for this call.
-                call.send(Some(end), false)
-            });
-            let mut pending = PendingCall { id: Some(made.await?), node: &node };
-            let outcome = receiver.await;
-            pending.id = None;
-            outcome
-        })
+        Box::pin(async move { self.send().await })
     }
 }
 
-/// Cancels a call whose future is dropped before the reply.
-struct PendingCall<'n, H: 'static> {
-    id: Option<CallId>,
-    node: &'n Handle<H>,
+/// The future of a call. If it is dropped before the reply, the call is cancelled.
+pub(crate) struct PendingCall<H: 'static> {
+    node: Handle<H>,
+    /// Gets the id when the request is sent. `None` after the call has ended.
+    id: Option<Rc<Cell<Option<CallId>>>>,
+    receiver: Receiver<Result<OwnedReply, CallError>>,
 }
 
-impl<H> Drop for PendingCall<'_, H> {
+impl<H> Future for PendingCall<H> {
+    type Output = Result<OwnedReply, CallError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
+        let outcome = ready!(Pin::new(&mut self.receiver).poll(cx));
+        self.id = None;
+        Poll::Ready(outcome)
+    }
+}
+
+impl<H> Drop for PendingCall<H> {
     fn drop(&mut self) {
-        if let Some(id) = self.id {
-            drop(self.node.with(move |_, cx| cx.cancel_call(id)));
-        }
+        let Some(id) = self.id.take() else { return };
+        self.node.queue(move |_, cx| {
+            if let Some(id) = id.get() {
+                cx.cancel_call(id);
+            }
+        });
     }
 }
 
 /// The reply to a call in async code.
 #[derive(Clone, Debug)]
 pub struct OwnedReply {
-    body: OwnedBody,
+    pub(crate) body: OwnedBody,
     /// Number of attempts.
     pub attempts: u32,
     /// The sum of the attempts' timeouts.

@@ -56,6 +56,7 @@ use self::core::Core;
 pub use self::deferred::Deferred;
 pub(crate) use self::dispatch::panic_text;
 use self::dispatch::{TakeLine, handle_due, shut_down, take_line};
+pub(crate) use self::handle::PendingCall;
 pub use self::handle::{Handle, OwnedReply, WaitingCall};
 pub use self::handler::{Handler, HandlerFn, handler_fn};
 pub use self::message::Message;

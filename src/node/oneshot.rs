@@ -13,7 +13,7 @@ pub(super) fn oneshot<T>() -> (Sender<T>, Receiver<T>) {
 /// The value that was sent, and the waker of the receiver.
 type Shared<T> = Rc<RefCell<(Option<T>, Option<Waker>)>>;
 
-/// Sends the value. If the sender is dropped without a value, the receiver panics.
+/// Sends the value. The receiver wakes when the last sender is gone, and panics if there is no value.
 pub(super) struct Sender<T>(Shared<T>);
 
 pub(super) struct Receiver<T>(Shared<T>);
@@ -24,9 +24,16 @@ impl<T> Sender<T> {
     }
 }
 
+impl<T> Clone for Sender<T> {
+    fn clone(&self) -> Self {
+        Self(Rc::clone(&self.0))
+    }
+}
+
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
-        if let Some(waker) = self.0.borrow_mut().1.take() {
+        let is_last = Rc::strong_count(&self.0) <= 2;
+        if is_last && let Some(waker) = self.0.borrow_mut().1.take() {
             waker.wake();
         }
     }

@@ -1,7 +1,7 @@
 //! The tasks of a node: futures that it polls, and the commands that they queue.
 
 use std::cell::RefCell;
-use std::mem;
+use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
@@ -22,6 +22,8 @@ pub(super) struct Tasks<C> {
     pub(super) running: FuturesUnordered<Task>,
     pub(super) commands: Commands<C>,
     woken: Arc<Woken>,
+    /// Sets `woken`.
+    waker: Waker,
 }
 
 pub(super) type Task = Pin<Box<dyn Future<Output = TaskEnd>>>;
@@ -30,7 +32,7 @@ pub(super) type Task = Pin<Box<dyn Future<Output = TaskEnd>>>;
 pub(super) type TaskEnd = (Option<Deferred>, Result<Answer, RpcError>);
 
 /// Commands of tasks, the oldest first.
-pub(super) type Commands<C> = Rc<RefCell<Vec<C>>>;
+pub(super) type Commands<C> = Rc<RefCell<VecDeque<C>>>;
 
 /// Whether a task can continue. The flag is atomic, because wakers have to be `Sync`.
 #[derive(Default)]
@@ -44,7 +46,9 @@ impl Wake for Woken {
 
 impl<C> Tasks<C> {
     pub(super) fn new() -> Self {
-        Self { running: FuturesUnordered::new(), commands: Commands::default(), woken: Arc::default() }
+        let woken = Arc::<Woken>::default();
+        let waker = Waker::from(Arc::clone(&woken));
+        Self { running: FuturesUnordered::new(), commands: Commands::default(), woken, waker }
     }
 
     pub(super) fn start(&mut self, task: impl Future<Output = TaskEnd> + 'static) {
@@ -61,8 +65,10 @@ impl<C> Tasks<C> {
     /// Polls tasks until one ends or panics. Returns `None` if all of them wait.
     pub(super) fn poll(&mut self) -> Option<thread::Result<TaskEnd>> {
         self.woken.0.store(false, Ordering::Relaxed);
-        let waker = Waker::from(Arc::clone(&self.woken));
-        let mut cx = Context::from_waker(&waker);
+        if self.running.is_empty() {
+            return None;
+        }
+        let mut cx = Context::from_waker(&self.waker);
         match catch_unwind(AssertUnwindSafe(|| self.running.poll_next_unpin(&mut cx))) {
             Ok(Poll::Ready(Some(end))) => Some(Ok(end)),
             Ok(Poll::Ready(None) | Poll::Pending) => None,
@@ -70,7 +76,7 @@ impl<C> Tasks<C> {
         }
     }
 
-    pub(super) fn take_commands(&mut self) -> Vec<C> {
-        mem::take(&mut *self.commands.borrow_mut())
+    pub(super) fn next_command(&self) -> Option<C> {
+        self.commands.borrow_mut().pop_front()
     }
 }

@@ -224,10 +224,9 @@ pub struct OwnedBody {
 impl OwnedBody {
     /// The body.
     pub fn body(&self) -> Body<'_> {
-        let text = self.text.text();
-        let tree = Tree { root: self.value, inner: &self.members };
-        let mut body = Body::new(Cow::Borrowed(""), None, None, text, Members::Taped(tree));
-        for (key, value) in tree.pairs() {
+        let mut body = self.fields();
+        let text = body.text;
+        for (key, value) in body.members.iter() {
             match Name::at(text, key) {
                 Name::Type => body.kind = string_at(text, value.root).unwrap_or_default(),
                 Name::MsgId => body.msg_id = Value::at(text, value.root).as_integer(),
@@ -236,6 +235,13 @@ impl OwnedBody {
             }
         }
         body
+    }
+
+    /// The body without `kind`, `msg_id` and `in_reply_to`, which take time to find.
+    #[inline]
+    pub(crate) fn fields(&self) -> Body<'_> {
+        let tree = Tree { root: self.value, inner: &self.members };
+        Body::new(Cow::Borrowed(""), None, None, self.text.text(), Members::Taped(tree))
     }
 }
 
