@@ -6,8 +6,8 @@ use std::slice;
 use super::error::SyntaxError;
 use super::index::{PADDING, Tokens};
 use super::lanes::WIDTH;
-use super::scalar::{find_invalid_escape, natural_len, scalar_len};
-use super::tape::{Entry, Tag, narrow};
+use super::scalar::{find_invalid_escape, leading_digits, literal_len, scalar_len};
+use super::tape::{Entry, Tag, Tape, narrow};
 use super::text::{MAX_DEPTH, excerpt};
 
 /// Checks the array or object at the first token, and appends it to the tape. Returns its end in the line.
@@ -17,15 +17,17 @@ pub(crate) fn check_nested(
     tokens: &Tokens<'_>,
     depth: usize,
     escapes: bool,
-    tape: &mut Vec<Entry>,
+    tape: &mut Tape,
 ) -> Result<usize, Violation> {
-    let root = tape.len();
-    tape.reserve(tokens.starts.len());
-    Checker::new(tokens, depth, tape).nested()?;
+    // Each entry has a token, and a comma, colon or bracket after it. Only unfinished entries lack the second token.
+    let token_count = tokens.starts.len();
+    let room = tape.room(token_count.min(token_count / 2 + MAX_DEPTH));
+    let count = Checker::new(tokens, depth, room).nested()?;
+    let entries = tape.commit(count);
     if escapes {
-        check_escapes(tokens, &tape[root..])?;
+        check_escapes(tokens, entries)?;
     }
-    Ok(tape[root].range().end)
+    Ok(entries[0].range().end)
 }
 
 /// Checks the escapes of all strings of a value at once.
@@ -49,7 +51,9 @@ struct Checker<'a> {
     byte: u8,
     /// The tokens after the current one.
     rest: slice::Iter<'a, u32>,
-    tape: &'a mut Vec<Entry>,
+    tape: &'a mut [Entry],
+    /// Number of entries that are written.
+    count: usize,
     /// The index of the innermost open array or object. While an entry is open, its `inner` is the index of its parent.
     open: u32,
     /// The tag of the entry `open`.
@@ -62,7 +66,7 @@ const NO_PARENT: u32 = u32::MAX;
 
 impl<'a> Checker<'a> {
     #[inline(always)]
-    fn new(tokens: &Tokens<'a>, depth: usize, tape: &'a mut Vec<Entry>) -> Self {
+    fn new(tokens: &Tokens<'a>, depth: usize, tape: &'a mut [Entry]) -> Self {
         let mut checker = Self {
             text: tokens.text,
             base: tokens.base,
@@ -70,6 +74,7 @@ impl<'a> Checker<'a> {
             byte: 0,
             rest: tokens.starts.iter(),
             tape,
+            count: 0,
             open: NO_PARENT,
             open_tag: Tag::Array,
             depth,
@@ -78,8 +83,9 @@ impl<'a> Checker<'a> {
         checker
     }
 
+    /// Returns the number of entries.
     #[inline(always)]
-    fn nested(mut self) -> Result<(), Violation> {
+    fn nested(mut self) -> Result<usize, Violation> {
         loop {
             // Step over a value, or into it.
             if self.byte == b'"' {
@@ -102,7 +108,7 @@ impl<'a> Checker<'a> {
             // Step to the next value.
             while self.byte != b',' {
                 self.close()?;
-                let Some(parent) = self.tape.get(self.open as usize) else { return Ok(()) };
+                let Some(parent) = self.tape.get(self.open as usize) else { return Ok(self.count) };
                 self.open_tag = parent.tag;
                 self.advance();
             }
@@ -121,9 +127,8 @@ impl<'a> Checker<'a> {
 
     #[inline(always)]
     fn push(&mut self, entry: Entry) {
-        // Without a reallocation in the loop, fewer registers have to be saved.
-        assert!(self.tape.len() != self.tape.capacity(), "there is room for each token");
-        self.tape.push(entry);
+        self.tape[self.count] = entry;
+        self.count += 1;
     }
 
     /// Steps over an opening bracket.
@@ -135,7 +140,7 @@ impl<'a> Checker<'a> {
         }
 
         let entry = Entry { inner: self.open, ..Entry::new(tag, start..0) };
-        self.open = narrow(self.tape.len());
+        self.open = narrow(self.count);
         self.open_tag = tag;
         self.depth += 1;
         self.push(entry);
@@ -152,7 +157,7 @@ impl<'a> Checker<'a> {
             self.expect(b']', "`,` or `]`")?;
         }
 
-        let inner = narrow(self.tape.len()) - self.open - 1;
+        let inner = narrow(self.count) - self.open - 1;
         let entry = &mut self.tape[self.open as usize];
         self.open = entry.inner;
         self.depth -= 1;
@@ -165,18 +170,6 @@ impl<'a> Checker<'a> {
     #[inline(always)]
     fn key(&mut self) -> Result<(), Violation> {
         self.expect(b'"', "a key in quotes")?;
-
-        // A colon right before the value is the token between key and value, so this token needs no look.
-        if let [_, value, rest @ ..] = self.rest.as_slice()
-            && let Some([.., b'"', b':', first]) = self.text.get(..=*value as usize)
-        {
-            self.push(Entry::new(Tag::Key, self.in_line(self.at..*value as usize - 1)));
-            self.at = *value as usize;
-            self.byte = *first;
-            self.rest = rest.iter();
-            return Ok(());
-        }
-
         self.string(Tag::Key)?;
         self.expect(b':', "`:`")?;
         self.advance();
@@ -190,7 +183,7 @@ impl<'a> Checker<'a> {
         self.advance();
 
         let mut end = self.at;
-        if self.text[end - 1] != b'"' {
+        if self.text[..end].last() != Some(&b'"') {
             end = trimmed_end(self.text, start..end);
             if self.text[end - 1] != b'"' {
                 return Err(Violation::Scalar(self.in_line(start..end)));
@@ -204,22 +197,21 @@ impl<'a> Checker<'a> {
     #[inline(always)]
     fn scalar(&mut self) -> Result<(), Violation> {
         let start = self.at;
+        let first = self.byte;
+        let block: &[u8; WIDTH] = self.text[start..start + WIDTH].first_chunk().expect("it has this length");
         self.advance();
 
-        let mut end = self.at;
-        if self.text[start..start + WIDTH].first_chunk().and_then(natural_len) == Some(end - start) {
-            self.push(Entry::new(Tag::Natural, self.in_line(start..end)));
-            return Ok(());
-        }
-
-        let length = scalar_len(&self.text[start..]);
-        if length != Some(end - start) {
-            end = trimmed_end(self.text, start..end);
-            if length != Some(end - start) {
-                return Err(Violation::Scalar(self.in_line(start..end)));
-            }
-        }
-        self.push(Entry::new(Tag::Scalar, self.in_line(start..end)));
+        let length = self.at - start;
+        let entry = if leading_digits(block) == length && (first > b'0' || length == 1) {
+            Entry::new(Tag::Natural, self.in_line(start..self.at))
+        } else if literal_len(block) == Some(length) {
+            Entry::new(Tag::Scalar, self.in_line(start..self.at))
+        } else {
+            let end = scalar_end(self.text, start..self.at)
+                .map_err(|end| Violation::Scalar(self.in_line(start..end)))?;
+            Entry::new(Tag::Scalar, self.in_line(start..end))
+        };
+        self.push(entry);
         Ok(())
     }
 
@@ -240,8 +232,18 @@ const fn end_of(text: &[u8]) -> u32 {
     narrow(text.len() - PADDING)
 }
 
+/// The end of the scalar in a range, before white space. It is an error if the scalar is invalid.
+#[cold]
+#[inline(never)]
+fn scalar_end(text: &[u8], range: Range<usize>) -> Result<usize, usize> {
+    let valid_end = scalar_len(&text[range.start..]).map(|length| range.start + length);
+    let end = if valid_end == Some(range.end) { range.end } else { trimmed_end(text, range) };
+    if valid_end == Some(end) { Ok(end) } else { Err(end) }
+}
+
 /// The end of a range without its trailing white space.
 #[cold]
+#[inline(never)]
 fn trimmed_end(text: &[u8], range: Range<usize>) -> usize {
     range.end - text[range].iter().rev().take_while(|&&byte| is_white_space(byte)).count()
 }

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use super::tape::{Entry, Pairs, Tag, Tree};
+use super::tape::{Entry, Pairs, Tag, Tape, Tree};
 use super::text::Text;
-use super::unescape::is_named;
+use super::unescape::{is_named, name_at};
 
 /// Maximum number of slots of a template, and of members in its body.
 pub(crate) const SLOTS_MAX: usize = 15;
@@ -28,7 +28,7 @@ pub(crate) struct Slots {
     pub(crate) boundaries: [u32; BOUNDARIES],
     /// For each boundary after an array or object, the index of this value in `tape`.
     pub(crate) roots: [u32; BOUNDARIES],
-    pub(crate) tape: Vec<Entry>,
+    pub(crate) tape: Tape,
 }
 
 /// The places of a body and its members in all lines of a template.
@@ -134,7 +134,27 @@ impl<'a> Iterator for Iter<'a> {
 /// Whether the node itself sets the member with this name.
 #[inline(always)]
 pub(crate) fn is_reserved(name: &str) -> bool {
-    matches!(name, "type" | "msg_id" | "in_reply_to")
+    as_reserved(name.as_bytes()).is_some()
+}
+
+/// The name of a key, if it is [reserved](is_reserved).
+#[inline(always)]
+pub(crate) fn reserved_name(text: Text<'_>, key: Entry) -> Option<&'static str> {
+    if text.escapes {
+        as_reserved(name_at(text, key).as_bytes())
+    } else {
+        as_reserved(&text.line.as_bytes()[key.inside()])
+    }
+}
+
+#[inline(always)]
+fn as_reserved(name: &[u8]) -> Option<&'static str> {
+    match name {
+        b"type" => Some("type"),
+        b"msg_id" => Some("msg_id"),
+        b"in_reply_to" => Some("in_reply_to"),
+        _ => None,
+    }
 }
 
 #[inline(never)]
@@ -165,7 +185,7 @@ impl Slots {
             return Tree::leaf(Entry::new(tag, self.range(&field.value)));
         }
         let root = self.roots[usize::from(field.value.end.boundary) % BOUNDARIES];
-        Tree::first(&self.tape[root as usize..])
+        self.tape.tree(root as usize)
     }
 
     #[inline(always)]

@@ -5,20 +5,20 @@ use std::fmt;
 use super::error::SyntaxError;
 use super::grammar::{Violation, check_nested, is_white_space, not_indexed};
 use super::index::Index;
-use super::tape::{Entry, TEXT_MAX, Tree};
+use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::Text;
 use super::value::Value;
 
 /// Reads one text at a time and reuses its memory.
 pub struct Parser {
     index: Index,
-    tape: Vec<Entry>,
+    tape: Tape,
 }
 
 impl Parser {
     /// Creates a parser.
     pub fn new() -> Self {
-        Self { index: Index::new(), tape: Vec::new() }
+        Self { index: Index::new(), tape: Tape::default() }
     }
 
     /// Frees the memory that a long line needed.
@@ -51,7 +51,7 @@ impl Parser {
         if let Some(at) = (end..line.len()).find(|&at| !is_white_space(line[at])) {
             return Err(Violation::Token { at, expected: "the end of the line" }.explain(text.line));
         }
-        Ok(Tree::first(&self.tape))
+        Ok(self.tape.tree(0))
     }
 }
 

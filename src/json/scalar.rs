@@ -5,13 +5,21 @@ use memchr::memchr;
 use super::lanes::{WIDTH, others_than_digits};
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
+#[inline]
 pub(crate) fn scalar_len(text: &[u8]) -> Option<usize> {
+    match text.first()? {
+        ..=b'9' => Some(text.len() - skip_number(text)?.len()),
+        _ => literal_len(text),
+    }
+}
+
+/// The length of `true`, `false` or `null` at the start of `text`.
+#[inline(always)]
+pub(crate) fn literal_len(text: &[u8]) -> Option<usize> {
     if text.starts_with(b"null") || text.starts_with(b"true") {
         Some(4)
-    } else if text.starts_with(b"false") {
-        Some(5)
     } else {
-        Some(text.len() - skip_number(text)?.len())
+        text.starts_with(b"false").then_some(5)
     }
 }
 
@@ -55,11 +63,10 @@ fn digits_len_bytewise(text: &[u8]) -> usize {
     text.iter().take_while(|byte| byte.is_ascii_digit()).count()
 }
 
-/// The number of digits at the start of a block, unless there are none or they have a leading zero.
+/// The number of digits at the start of a block.
 #[inline(always)]
-pub(crate) fn natural_len(block: &[u8; WIDTH]) -> Option<usize> {
-    let length = (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize;
-    (length == 1 || (length > 1 && block[0] != b'0')).then_some(length)
+pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
+    (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize
 }
 
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.

@@ -65,6 +65,55 @@ pub(crate) const fn narrow(position: usize) -> u32 {
     position as u32
 }
 
+/// Storage for entries. It stays initialised, so that a writer gets a slice and needs no test for growth.
+#[derive(Debug, Default)]
+pub(crate) struct Tape {
+    storage: Vec<Entry>,
+    length: usize,
+}
+
+impl Tape {
+    #[inline(always)]
+    pub(crate) const fn len(&self) -> usize {
+        self.length
+    }
+
+    #[inline(always)]
+    pub(crate) const fn clear(&mut self) {
+        self.length = 0;
+    }
+
+    /// The value whose entry has this index.
+    #[inline(always)]
+    pub(crate) fn tree(&self, index: usize) -> Tree<'_> {
+        let root = self.storage[index];
+        Tree { root, inner: &self.storage[index + 1..][..root.inner as usize] }
+    }
+
+    #[inline]
+    pub(crate) fn push(&mut self, entry: Entry) {
+        self.room(1)[0] = entry;
+        self.length += 1;
+    }
+
+    /// Room for at least `count` more entries.
+    #[inline]
+    pub(super) fn room(&mut self, count: usize) -> &mut [Entry] {
+        if self.storage.len() < self.length + count {
+            self.storage.resize(self.length + count, Tree::EMPTY.root);
+        }
+        &mut self.storage[self.length..]
+    }
+
+    /// Adds the `count` entries that were written into the [`room`](Self::room), and returns them.
+    #[inline]
+    pub(super) fn commit(&mut self, count: usize) -> &[Entry] {
+        let start = self.length;
+        self.length += count;
+        &self.storage[start..self.length]
+    }
+}
+
 /// A value, and the entries inside it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tree<'t> {
@@ -79,12 +128,6 @@ impl<'t> Tree<'t> {
     #[inline(always)]
     pub(crate) const fn leaf(root: Entry) -> Self {
         Self { root, inner: &[] }
-    }
-
-    /// The value at the start of a tape, which must not be empty.
-    #[inline(always)]
-    pub(crate) fn first(tape: &'t [Entry]) -> Self {
-        Siblings(tape).next().expect("the tape begins with a value")
     }
 
     /// The elements of a [`Tag::Array`].

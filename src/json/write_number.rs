@@ -5,16 +5,25 @@ use std::io::Write as _;
 
 use super::append::append_first;
 
-/// The numbers below 1,000: their digits, and in the last byte their length.
+/// The text of a number below 1,000.
+#[derive(Clone, Copy)]
+struct Short {
+    /// The digits, and in the last byte their count.
+    digits: [u8; 4],
+    /// Three digits with leading zeros, and one unused byte.
+    padded: [u8; 4],
+}
+
 #[allow(clippy::cast_possible_truncation, reason = "a digit fits")]
-static SHORT: [[u8; 4]; 1000] = {
-    let mut table = [[0; 4]; 1000];
+static SHORT: [Short; 1000] = {
+    let mut table = [Short { digits: [0; 4], padded: [0; 4] }; 1000];
     let mut number = 0;
     while number < table.len() {
         let hundreds = b'0' + (number / 100) as u8;
         let tens = b'0' + (number / 10 % 10) as u8;
         let ones = b'0' + (number % 10) as u8;
-        table[number] = match number {
+        table[number].padded = [hundreds, tens, ones, 0];
+        table[number].digits = match number {
             0..10 => [ones, 0, 0, 1],
             10..100 => [tens, ones, 0, 2],
             _ => [hundreds, tens, ones, 3],
@@ -32,7 +41,7 @@ const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
 #[inline(always)]
 pub(crate) fn write_unsigned(number: u64, out: &mut Vec<u8>) {
     match short(number) {
-        Some(digits) => append_first(out, digits, digits[3].into()),
+        Some(Short { digits, .. }) => append_first(out, digits, digits[3].into()),
         None => write_long(number, out),
     }
 }
@@ -40,14 +49,14 @@ pub(crate) fn write_unsigned(number: u64, out: &mut Vec<u8>) {
 #[inline(always)]
 pub(crate) fn write_signed(number: i64, out: &mut Vec<u8>) {
     match short(number.cast_unsigned()) {
-        Some(digits) => append_first(out, digits, digits[3].into()),
+        Some(Short { digits, .. }) => append_first(out, digits, digits[3].into()),
         None if number < 0 => write_negative(number, out),
         None => write_long(number.cast_unsigned(), out),
     }
 }
 
 #[inline(always)]
-fn short(number: u64) -> Option<&'static [u8; 4]> {
+fn short(number: u64) -> Option<&'static Short> {
     SHORT.get(usize::try_from(number).ok()?)
 }
 
@@ -57,9 +66,15 @@ fn write_negative(number: i64, out: &mut Vec<u8>) {
     write_unsigned(number.unsigned_abs(), out);
 }
 
-/// Appends a number that is not zero.
+/// Appends a number of at least 1,000.
 #[inline(never)]
 fn write_long(number: u64, out: &mut Vec<u8>) {
+    if let (Some(high), Some(low)) = (short(number / 1000), short(number % 1000)) {
+        let [first, second, third, length] = high.digits;
+        let high = u64::from(u32::from_le_bytes([first, second, third, 0]));
+        let low = u64::from(u32::from_le_bytes(low.padded));
+        return append_first(out, &(high | low << (8 * length)).to_le_bytes(), usize::from(length) + 3);
+    }
     if number >= GROUP {
         return write_groups(number, out);
     }

@@ -8,7 +8,7 @@ use crate::json::grammar::check_nested;
 use crate::json::index::Index;
 use crate::json::naturals::naturals_len;
 use crate::json::scan::find_line;
-use crate::json::tape::{Entry, Tag};
+use crate::json::tape::{Entry, Tag, Tape};
 
 /// Number of objects around the value of a field: the envelope and the body.
 const FIELD_DEPTH: usize = 2;
@@ -36,9 +36,9 @@ impl NestedReader {
         length: Option<NonZeroUsize>,
         start: usize,
         escapes: &mut bool,
-        tape: &mut Vec<Entry>,
+        tape: &mut Tape,
     ) -> Option<usize> {
-        if tape.is_empty() {
+        if tape.len() == 0 {
             self.is_indexed = false;
         }
         let rest = match length {

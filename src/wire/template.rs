@@ -16,7 +16,7 @@ use super::lines::{Line, Lines, MARGIN};
 use super::nested::NestedReader;
 use crate::json::lanes::{WIDTH, specials};
 use crate::json::members::{BOUNDARIES, Layout, Members, Place, Slots};
-use crate::json::scalar::{escape_len, natural_len, scalar_len};
+use crate::json::scalar::{escape_len, leading_digits, scalar_len};
 use crate::json::scan::{self, find_special, find_special_far};
 use crate::json::tape::{TEXT_MAX, narrow};
 use crate::json::text::Text;
@@ -359,8 +359,9 @@ fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Opti
 #[inline(always)]
 fn digits(bytes: &[u8], start: usize) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    let length = natural_len(ahead.first_chunk()?)?;
-    matches!(ahead.get(length), Some(b',' | b'}')).then_some(start + length)
+    let length = leading_digits(ahead.first_chunk()?);
+    let is_integer = matches!(ahead[0], b'1'..=b'9') || length == 1;
+    (is_integer && matches!(ahead.get(length), Some(b',' | b'}'))).then_some(start + length)
 }
 
 /// The length of the value in a slot for any scalar. `None` for other slots.

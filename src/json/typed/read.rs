@@ -136,13 +136,6 @@ impl<'de, 't> Reader<'de, 't> {
         }
     }
 
-    /// Only the copy of the entry has to be in memory, so the usual path keeps the entry in registers.
-    #[inline(always)]
-    fn deserialize_rare<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let copy = *self.tree;
-        Reader::new(self.source, &copy).deserialize_scalar(visitor)
-    }
-
     /// Reads the text of a number with `read`, and other values by their type.
     #[inline]
     fn deserialize_number<V: Visitor<'de>>(
@@ -238,7 +231,7 @@ macro_rules! integers {
             {
                 return self.locate(visitor.visit_u64(number));
             }
-            self.deserialize_rare(visitor)
+            self.deserialize_scalar(visitor)
         }
     )*};
 }
@@ -270,7 +263,10 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
 
     #[inline]
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.deserialize_scalar(visitor)
+        match self.first_byte() {
+            first @ (b't' | b'f') => self.locate(visitor.visit_bool(first == b't')),
+            _ => self.deserialize_scalar(visitor),
+        }
     }
 
     fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

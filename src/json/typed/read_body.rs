@@ -9,10 +9,9 @@ use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, 
 use super::error::{Error, KIND};
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
-use crate::json::members::{Field, Iter, Members, Slots, is_reserved};
+use crate::json::members::{Field, Iter, Members, Slots, is_reserved, reserved_name};
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
-use crate::json::unescape::name_at;
 
 #[derive(Clone, Copy)]
 pub(super) struct BodyReader<'de, 't> {
@@ -66,12 +65,12 @@ struct Visible<'de, 't> {
 impl<'de> Iterator for Visible<'de, '_> {
     type Item = Member<'de>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Member<'de>> {
         let text = self.source.text;
         loop {
             let (key, value) = self.members.next()?;
-            let name = name_at(text, key);
-            let is_hidden = is_reserved(&name) && !self.fields.contains(&&*name);
+            let is_hidden = reserved_name(text, key).is_some_and(|name| !self.fields.contains(&name));
             if !is_hidden && !self.source.is_superseded(key) {
                 return Some((Text { line: text.get(key.range())?, ..text }, value));
             }

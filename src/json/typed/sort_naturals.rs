@@ -1,28 +1,30 @@
-//! Writes natural numbers in the order of their digits: 1, 10, 2. A sort by comparisons would cost more than the writing.
+//! Writes natural numbers in the order of their digits: 1, 10, 2.
+//!
+//! A sort costs more than the writing. The values of a broadcast or a set count from zero, and such dense numbers need none.
 
 use std::mem;
-use std::ops::RangeInclusive;
 
 use crate::json::number::POWERS_OF_TEN;
 use crate::json::write_number::write_unsigned;
 
-/// The largest number that can be written. Its [rank](rank) has to fit into 64 bits.
+/// The largest number that can be written. Its [`rank`] has to fit into 64 bits.
 pub(super) const NATURAL_MAX: u64 = POWERS_OF_TEN[DIGITS_MAX] - 1;
 
 const DIGITS_MAX: usize = 17;
 
 /// Numbers are dense if they are below this multiple of their count.
-const DENSE: usize = 4;
+const DENSE: usize = 6;
 
 /// Dense numbers are below this, so their digits and a comma fit into eight bytes.
 const DENSE_END: usize = 10_000_000;
 
-/// Maximum number of ranks in a bucket that are sorted by insertion.
-const BUCKET_MAX: usize = 24;
-
 /// Appends the numbers with commas between them. `largest` is the largest of them, and at most [`NATURAL_MAX`].
-pub(super) fn write_sorted(numbers: &[u64], largest: u64, out: &mut Vec<u8>) {
-    match presence(numbers, largest) {
+pub(super) fn write_sorted(numbers: Vec<u64>, largest: u64, out: &mut Vec<u8>) {
+    if numbers.is_empty() {
+        return;
+    }
+
+    match presence(&numbers, largest) {
         Some(is_present) => {
             let start = out.len();
             let length_max = largest.max(1).ilog10() as usize + 2;
@@ -32,9 +34,8 @@ pub(super) fn write_sorted(numbers: &[u64], largest: u64, out: &mut Vec<u8>) {
         }
         None => write_sparse(numbers, out),
     }
-    if !numbers.is_empty() {
-        out.pop();
-    }
+    // Each number has a comma after it.
+    out.pop();
 }
 
 /// For each number up to `largest`, whether it occurs. `None` unless the numbers are dense and distinct.
@@ -90,17 +91,10 @@ impl Dense<'_> {
     }
 }
 
-fn write_sparse(numbers: &[u64], out: &mut Vec<u8>) {
-    let mut lowest = u64::MAX;
-    let mut highest = 0;
-    let ranks = numbers.iter().map(|&number| {
-        let rank = rank(number);
-        lowest = lowest.min(rank);
-        highest = highest.max(rank);
-        rank
-    });
-    let ranks: Vec<_> = ranks.collect();
-    for rank in bucket_sort(&ranks, lowest..=highest) {
+fn write_sparse(numbers: Vec<u64>, out: &mut Vec<u8>) {
+    let mut ranks: Vec<_> = numbers.into_iter().map(rank).collect();
+    ranks.sort_unstable();
+    for rank in ranks {
         write_unsigned(number_with_rank(rank), out);
         out.push(b',');
     }
@@ -121,55 +115,13 @@ fn number_with_rank(rank: u64) -> u64 {
     (rank >> 5) / POWERS_OF_TEN[DIGITS_MAX - 1 - (rank & 31) as usize]
 }
 
-/// Sorts in linear time if the ranks are spread evenly over their range.
-#[allow(clippy::cast_possible_truncation, reason = "there are at most twice as many buckets as ranks")]
-fn bucket_sort(ranks: &[u64], range: RangeInclusive<u64>) -> Vec<u64> {
-    if ranks.is_empty() {
-        return Vec::new();
-    }
-    let (lowest, highest) = range.into_inner();
-    let shift = ((highest - lowest) / ranks.len() as u64).max(1).ilog2();
-    let bucket = |rank: u64| ((rank - lowest) >> shift) as usize;
-
-    let mut ends = vec![0; bucket(highest) + 1];
-    for &rank in ranks {
-        let count = &mut ends[bucket(rank)];
-        *count += 1;
-        if *count > BUCKET_MAX {
-            let mut sorted = ranks.to_vec();
-            sorted.sort_unstable();
-            return sorted;
-        }
-    }
-
-    // Each bucket gets its room, and is empty at first.
-    let mut start = 0;
-    for end in &mut ends {
-        start += mem::replace(end, start);
-    }
-
-    // An insertion stops at the start of its bucket, because smaller ranks or zeros are before it.
-    let mut sorted = vec![0; ranks.len()];
-    for &rank in ranks {
-        let end = &mut ends[bucket(rank)];
-        let mut at = *end;
-        *end += 1;
-        while at > 0 && sorted[at - 1] > rank {
-            sorted[at] = sorted[at - 1];
-            at -= 1;
-        }
-        sorted[at] = rank;
-    }
-    sorted
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn assert_order_of_texts(numbers: &[u64]) {
         let mut out = Vec::new();
-        write_sorted(numbers, numbers.iter().copied().max().unwrap_or(0), &mut out);
+        write_sorted(numbers.to_vec(), numbers.iter().copied().max().unwrap_or(0), &mut out);
         let mut texts: Vec<_> = numbers.iter().map(u64::to_string).collect();
         texts.sort();
         assert_eq!(String::from_utf8(out).unwrap(), texts.join(","));
@@ -193,13 +145,5 @@ mod tests {
     fn a_number_comes_before_those_that_begin_with_it() {
         let edges = POWERS_OF_TEN[..DIGITS_MAX].iter().rev().flat_map(|&power| [power + 1, power, power - 1]);
         assert_order_of_texts(&edges.chain([NATURAL_MAX]).collect::<Vec<_>>());
-    }
-
-    #[test]
-    fn a_bucket_can_be_full() {
-        for count in [BUCKET_MAX, BUCKET_MAX + 1] {
-            let close = (0..count as u64).rev().map(|offset| 1_000_000 + offset);
-            assert_order_of_texts(&close.chain([9_000_000]).collect::<Vec<_>>());
-        }
     }
 }

@@ -406,7 +406,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
                 naturals.push(number);
             }
             if first_other.is_none() {
-                write_sorted(&naturals, largest, self.out);
+                write_sorted(naturals, largest, self.out);
                 return Ok(());
             }
         }
