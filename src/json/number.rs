@@ -7,9 +7,6 @@ use super::scalar::digits_len;
 /// Number of digits that are decoded at once.
 const GROUP: usize = 8;
 
-/// The bits with the values of a group of ASCII digits.
-const DIGIT_BITS: u64 = 0x0f0f_0f0f_0f0f_0f0f;
-
 /// Maximum number of digits that always fit into a `u64`.
 const DIGITS_MAX: usize = 19;
 
@@ -24,31 +21,29 @@ pub(crate) const POWERS_OF_TEN: [u64; DIGITS_MAX + 1] = {
     powers
 };
 
-/// Decodes the digits in a range of a text. Returns `None` for more than eight digits, and near the start of the text.
+/// Decodes the 1 to 19 digits in a range of a text.
 #[inline(always)]
-pub(crate) fn short_natural(text: &[u8], digits: Range<usize>) -> Option<u64> {
-    /// For each number of digits, the bits with their values in a group that ends with the last digit.
-    const MASKS: [u64; GROUP + 1] = {
-        let mut masks = [0; GROUP + 1];
-        let mut length = 1;
-        while length <= GROUP {
-            masks[length] = DIGIT_BITS << (8 * (GROUP - length));
-            length += 1;
-        }
-        masks
-    };
-    let mask = MASKS.get(digits.end - digits.start)?;
-    let bytes = text.get(..digits.end)?.last_chunk()?;
-    Some(group(u64::from_le_bytes(*bytes) & mask))
+pub(crate) fn natural(text: &[u8], digits: Range<usize>) -> u64 {
+    let length = digits.end - digits.start;
+    match text.get(digits.start..digits.start + 4).and_then(<[u8]>::first_chunk) {
+        // The shift replaces the bytes after the number by leading zeros.
+        Some(&bytes) if length <= 4 => four_digits(u32::from_le_bytes(bytes) << (8 * (4 - length))).into(),
+        _ => long_natural(text, digits),
+    }
 }
 
-/// Decodes at most 19 digits.
-#[inline]
-fn natural(digits: &[u8]) -> u64 {
-    let (groups, rest) = digits.as_chunks::<GROUP>();
+#[inline(never)]
+fn long_natural(text: &[u8], digits: Range<usize>) -> u64 {
+    if let Some(&bytes) = text[digits.start..].first_chunk()
+        && digits.len() <= GROUP
+    {
+        return eight_digits(u64::from_le_bytes(bytes) << (8 * (GROUP - digits.len())));
+    }
+
+    let (groups, rest) = text[digits].as_chunks::<GROUP>();
     let mut number = 0;
     for &bytes in groups {
-        number = POWERS_OF_TEN[GROUP] * number + group(u64::from_le_bytes(bytes) & DIGIT_BITS);
+        number = POWERS_OF_TEN[GROUP] * number + eight_digits(u64::from_le_bytes(bytes));
     }
     for digit in rest {
         number = 10 * number + u64::from(digit - b'0');
@@ -56,10 +51,16 @@ fn natural(digits: &[u8]) -> u64 {
     number
 }
 
-/// Joins the values of eight digits, of which the first is in the lowest byte. Each step joins all pairs of neighbours.
+/// Decodes digits, of which the first is in the lowest byte. Each step joins all pairs of neighbours.
 #[inline(always)]
-const fn group(digits: u64) -> u64 {
-    let twos = digits.wrapping_mul(10 << 8 | 1) >> 8;
+const fn four_digits(digits: u32) -> u32 {
+    let twos = (digits & 0x0f0f_0f0f).wrapping_mul(10 << 8 | 1) >> 8;
+    (twos & 0x00ff_00ff).wrapping_mul(100 << 16 | 1) >> 16
+}
+
+#[inline(always)]
+const fn eight_digits(digits: u64) -> u64 {
+    let twos = (digits & 0x0f0f_0f0f_0f0f_0f0f).wrapping_mul(10 << 8 | 1) >> 8;
     let fours = (twos & 0x00ff_00ff_00ff_00ff).wrapping_mul(100 << 16 | 1) >> 16;
     (fours & 0x0000_ffff_0000_ffff).wrapping_mul(10_000 << 32 | 1) >> 32
 }
@@ -87,11 +88,8 @@ impl Number {
             return None;
         }
 
-        let magnitude = match short_natural(bytes, digits.clone()) {
-            Some(magnitude) => magnitude,
-            None if digits.len() <= DIGITS_MAX => natural(&bytes[digits]),
-            None => text[digits].parse().ok()?,
-        };
+        let magnitude =
+            if digits.len() <= DIGITS_MAX { natural(bytes, digits) } else { text[digits].parse().ok()? };
         if is_negative {
             0_i64.checked_sub_unsigned(magnitude).map(Self::Signed)
         } else {
@@ -138,9 +136,9 @@ mod tests {
     fn digits_of_each_length_are_decoded_anywhere_in_a_text() {
         for length in 1..=DIGITS_MAX {
             let digits = &"9876543210123456789"[..length];
-            for before in ["", "[9,", "[99999999,"] {
-                let text = format!("{before}{digits},9");
-                let decoded = Number::decode(&text, before.len()..before.len() + length);
+            for after in ["", ",99", ",99999999"] {
+                let text = format!("{digits}{after}");
+                let decoded = Number::decode(&text, 0..length);
                 assert_eq!(decoded, digits.parse().ok().map(Number::Unsigned), "{text}");
             }
         }

@@ -123,6 +123,7 @@ pub(crate) fn write_float<F: zmij::Float + Into<f64> + Debug>(number: F, out: &m
 }
 
 /// zmij's `text` has a `+` in a positive exponent, and begins to have an exponent at other magnitudes than `{:?}`.
+#[cold]
 fn write_extreme_float(number: &dyn Debug, magnitude: f64, text: &[u8], out: &mut Vec<u8>) {
     let needs_exponent = !(1e-4..1e16).contains(&magnitude);
     match text {

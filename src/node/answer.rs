@@ -10,6 +10,7 @@ pub struct Answer(pub(super) NewBody);
 
 impl Answer {
     /// A response of this type, without fields.
+    #[inline]
     pub fn new(kind: &str) -> Self {
         Self(NewBody::new(kind, Vec::new()))
     }

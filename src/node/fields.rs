@@ -72,6 +72,7 @@ pub(super) struct NewBody {
 
 impl NewBody {
     /// Creates a body without fields. `members` is an empty buffer.
+    #[inline]
     pub(super) fn new(kind: &str, members: Vec<u8>) -> Self {
         Self::written(members, |members| {
             members.extend_from_slice(b"\"type\":");
@@ -82,6 +83,7 @@ impl NewBody {
     }
 
     /// Creates a body from the members that `write` appends to an empty buffer. `write` returns where the type is.
+    #[inline]
     pub(super) fn written(
         mut members: Vec<u8>,
         write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,

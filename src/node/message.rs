@@ -244,8 +244,14 @@ impl MessageWriter {
     #[inline(always)]
     fn reset_draft(&mut self) {
         if !matches!(self.draft, Draft::Plain) {
-            self.draft = Draft::Plain;
+            self.drop_draft();
         }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn drop_draft(&mut self) {
+        self.draft = Draft::Plain;
     }
 
     /// Starts a message. `dest` is UTF-8. Returns where the members of the body begin in the line.
@@ -451,6 +457,18 @@ impl Numbering {
         self.next += 1;
         match self.text.get_mut(self.length - Self::AFTER.len() - 1) {
             Some(digit @ b'0'..=b'8') => *digit += 1,
+            _ => self.carry(),
+        }
+    }
+
+    /// Increments a text whose last digit is 9.
+    #[inline(never)]
+    fn carry(&mut self) {
+        match &mut self.text[..self.length - Self::AFTER.len()] {
+            [.., tens @ b'0'..=b'8', ones] => {
+                *tens += 1;
+                *ones = b'0';
+            }
             _ => self.format(),
         }
     }

@@ -9,6 +9,7 @@ use super::answer::Answer;
 use super::cluster::Cluster;
 use super::core::Core;
 use super::deferred::{Deferred, ReturnAddress};
+use super::fields::NewBody;
 use super::message::{Draft, Message};
 use super::request::{ReplyState, Request};
 use super::tasks::TaskEnd;
@@ -95,14 +96,12 @@ impl Core {
     pub(super) fn end_task(&mut self, end: thread::Result<TaskEnd>, out: &mut OutBuffer) {
         match end {
             Err(_) => self.writer.counters.panics += 1,
-            Ok((Some(deferred), answer)) => {
-                match answer.and_then(|Answer(body)| body.kind.clone().map(|_| body)) {
-                    Ok(body) => {
-                        let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
-                        sent.expect("its fields are valid");
-                    }
-                    Err(error) => self.answer_error(deferred, &error, out),
-                }
+            Ok((Some(deferred), Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })))) => {
+                self.answer_error(deferred, &error, out)
+            }
+            Ok((Some(deferred), Ok(Answer(body)))) => {
+                let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
+                sent.expect("its fields are valid");
             }
             Ok((None, Ok(_))) => {}
             Ok((None, Err(error))) => warn!("a background task failed: {error}"),

@@ -16,8 +16,9 @@ pub struct Reader {
     parser: Parser,
 }
 
-/// The result of reading a line.
+/// The result of reading a line. A separate tag (`repr`) takes fewer instructions to test.
 #[derive(Debug)]
+#[repr(u8)]
 pub enum Read<'r> {
     /// A valid message.
     Message(&'r Envelope<'r>),

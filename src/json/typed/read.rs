@@ -16,7 +16,7 @@ use serde_core::de::{
 use super::error::{Error, array_of};
 use super::name::{RAW_VALUE, is_exact};
 use crate::json::naturals::Naturals;
-use crate::json::number::{Number, double, short_natural};
+use crate::json::number::{Number, double, natural};
 use crate::json::scalar::scalar_len;
 use crate::json::tape::{Entry, Pairs, Tag, Tree};
 use crate::json::text::Text;
@@ -111,6 +111,11 @@ impl<'de, 't> Reader<'de, 't> {
         let text = self.source.text;
         let string = text.get(self.tree.root.inside()).expect("the entry belongs to the text");
         if text.escapes { visit_escaped(string, visitor) } else { visitor.visit_borrowed_str(string) }
+    }
+
+    #[inline(always)]
+    fn visit_natural<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_u64(natural(self.source.bytes(), self.tree.root.range()))
     }
 
     #[inline(always)]
@@ -226,12 +231,10 @@ macro_rules! integers {
     ($($method:ident)*) => {$(
         #[inline(always)]
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            if self.tag() == Tag::Natural
-                && let Some(number) = short_natural(self.source.bytes(), self.tree.root.range())
-            {
-                return self.locate(visitor.visit_u64(number));
+            match self.tag() {
+                Tag::Natural => self.locate(self.visit_natural(visitor)),
+                _ => self.deserialize_scalar(visitor),
             }
-            self.deserialize_scalar(visitor)
         }
     )*};
 }
@@ -243,7 +246,8 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
-            Tag::Natural | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
+            Tag::Natural => self.visit_natural(visitor),
+            Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
             Tag::Naturals => self.visit_naturals(visitor),
             Tag::Array => self.visit_array(visitor),
             Tag::Object => self.visit_object(visitor),

@@ -4,11 +4,14 @@
 
 use std::mem;
 
+use serde_core::Serialize;
+
+use super::probe::as_natural;
 use crate::json::number::POWERS_OF_TEN;
 use crate::json::write_number::write_unsigned;
 
 /// The largest number that can be written. Its [`rank`] has to fit into 64 bits.
-pub(super) const NATURAL_MAX: u64 = POWERS_OF_TEN[DIGITS_MAX] - 1;
+const NATURAL_MAX: u64 = POWERS_OF_TEN[DIGITS_MAX] - 1;
 
 const DIGITS_MAX: usize = 17;
 
@@ -18,24 +21,50 @@ const DENSE: usize = 6;
 /// Dense numbers are below this, so their digits and a comma fit into eight bytes.
 const DENSE_END: usize = 10_000_000;
 
-/// Appends the numbers with commas between them. `largest` is the largest of them, and at most [`NATURAL_MAX`].
-pub(super) fn write_sorted(numbers: Vec<u64>, largest: u64, out: &mut Vec<u8>) {
-    if numbers.is_empty() {
-        return;
-    }
+/// Numbers up to [`NATURAL_MAX`], in any order.
+pub(super) struct NaturalSet {
+    pub(super) numbers: Vec<u64>,
+    largest: u64,
+}
 
-    match presence(&numbers, largest) {
-        Some(is_present) => {
-            let start = out.len();
-            let length_max = largest.max(1).ilog10() as usize + 2;
-            out.resize(start + length_max * numbers.len() + size_of::<u64>(), 0);
-            let end = Dense { is_present: &is_present, out }.write_ten(Prefix::default(), start);
-            out.truncate(end);
+/// Takes elements while they are natural numbers. Also returns the first other element.
+#[inline(never)]
+pub(super) fn take_naturals<T: Serialize>(elements: &mut impl Iterator<Item = T>) -> (NaturalSet, Option<T>) {
+    let mut set = NaturalSet { numbers: Vec::with_capacity(elements.size_hint().0), largest: 0 };
+    for element in elements {
+        match as_natural(&element) {
+            // Without a reallocation, the loop keeps its state in registers.
+            Some(number @ ..=NATURAL_MAX) if set.numbers.len() < set.numbers.capacity() => {
+                set.numbers.push(number);
+                set.largest = set.largest.max(number);
+            }
+            _ => return (set, Some(element)),
         }
-        None => write_sparse(numbers, out),
     }
-    // Each number has a comma after it.
-    out.pop();
+    (set, None)
+}
+
+impl NaturalSet {
+    /// Appends the numbers with commas between them.
+    pub(super) fn write_sorted(self, out: &mut Vec<u8>) {
+        let Self { numbers, largest } = self;
+        if numbers.is_empty() {
+            return;
+        }
+
+        match presence(&numbers, largest) {
+            Some(is_present) => {
+                let start = out.len();
+                let length_max = largest.max(1).ilog10() as usize + 2;
+                out.resize(start + length_max * numbers.len() + size_of::<u64>(), 0);
+                let end = Dense { is_present: &is_present, out }.write_ten(Prefix::default(), start);
+                out.truncate(end);
+            }
+            None => write_sparse(numbers, out),
+        }
+        // Each number has a comma after it.
+        out.pop();
+    }
 }
 
 /// For each number up to `largest`, whether it occurs. `None` unless the numbers are dense and distinct.
@@ -121,7 +150,7 @@ mod tests {
 
     fn assert_order_of_texts(numbers: &[u64]) {
         let mut out = Vec::new();
-        write_sorted(numbers.to_vec(), numbers.iter().copied().max().unwrap_or(0), &mut out);
+        take_naturals(&mut numbers.iter()).0.write_sorted(&mut out);
         let mut texts: Vec<_> = numbers.iter().map(u64::to_string).collect();
         texts.sort();
         assert_eq!(String::from_utf8(out).unwrap(), texts.join(","));

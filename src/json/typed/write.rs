@@ -8,8 +8,7 @@ use std::ops::Range;
 use serde_core::ser::{self, Error as _, Serialize};
 
 use super::name::{is_exact, is_json_text};
-use super::probe::as_natural;
-use super::sort_naturals::{NATURAL_MAX, write_sorted};
+use super::sort_naturals::take_naturals;
 use super::sort_text::{INLINE, Unsorted};
 use crate::json::value::OwnedValue;
 use crate::json::write::{Raw, WriteJson as _, write_name, write_next_key};
@@ -392,29 +391,17 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     #[inline(always)]
     fn sorted_elements(&mut self, mut elements: impl Iterator<Item: Serialize>) -> Written {
         let count = elements.size_hint().0;
-        let mut naturals = Vec::new();
-        let mut first_other = None;
+        let mut unsorted = Unsorted::default();
         if count > INLINE {
-            naturals.reserve(count);
-            let mut largest = 0;
-            for element in &mut elements {
-                let Some(number @ ..=NATURAL_MAX) = as_natural(&element) else {
-                    first_other = Some(element);
-                    break;
-                };
-                largest = largest.max(number);
-                naturals.push(number);
-            }
+            let (naturals, first_other) = take_naturals(&mut elements);
             if first_other.is_none() {
-                write_sorted(naturals, largest, self.out);
+                naturals.write_sorted(self.out);
                 return Ok(());
             }
+            unsorted.reserve(count);
+            self.unsorted_elements(naturals.numbers, &mut unsorted)?;
+            self.unsorted_elements(first_other, &mut unsorted)?;
         }
-
-        let mut unsorted = Unsorted::default();
-        unsorted.reserve(count);
-        self.unsorted_elements(naturals, &mut unsorted)?;
-        self.unsorted_elements(first_other, &mut unsorted)?;
         self.unsorted_elements(elements, &mut unsorted)?;
         unsorted.sort(self.out);
         Ok(())
