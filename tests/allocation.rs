@@ -2,7 +2,9 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::collections::{HashMap, HashSet};
 
+use messenger::kv::{Kv, Lin};
 use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;
 use messenger::wire::lines::Line;
@@ -180,6 +182,60 @@ mod typed {
             assert!(receive(line) == 0 || n < 1000);
         }
     }
+}
+
+/// The allocations for the last of 2,000 requests. `reply` is whether each request makes a call to `lin-kv`.
+fn allocations_per_request(handler: impl Handler, reply: bool) -> u64 {
+    let mut node = Node::new(handler, Config { first_call_id: Some(0), ..Config::default() });
+    let mut out = OutBuffer::new();
+    let mut receive = |src: &str, members: &str| {
+        let line = format!(r#"{{"src":"{src}","dest":"n1","body":{{{members}}}}}"#);
+        let before = ALLOCATIONS.get();
+        node.handle_line(Instant::START, Line::new(line.as_bytes()), &mut out);
+        assert!(!out.is_empty() && node.counters().errors == 0);
+        out.consume(out.len());
+        ALLOCATIONS.get() - before
+    };
+
+    let mut allocations = receive("c0", r#""type":"init","node_id":"n1","node_ids":["n1"],"msg_id":1"#);
+    for request in 0..2000 {
+        allocations = receive("c1", r#""type":"read","msg_id":1"#);
+        if reply {
+            allocations += receive(
+                "lin-kv",
+                &format!(r#""type":"read_ok","value":7,"in_reply_to":{}"#, 2 * request + 1),
+            );
+        }
+    }
+    allocations
+}
+
+#[test]
+fn a_hash_table_allocates_nothing_for_each_element() {
+    fn allocations(table: impl serde::Serialize + 'static) -> u64 {
+        let handler = messenger::handler_fn(move |request, cx| {
+            cx.reply(request, "read_ok").field("all", &table).send()
+        });
+        allocations_per_request(handler, false)
+    }
+    for (count, expected) in [(32, 0), (200, 2)] {
+        assert_eq!(allocations((0..count).collect::<HashSet<_>>()), expected);
+        assert_eq!(
+            allocations((0..count).map(|n| (format!("n{n}"), n)).collect::<HashMap<_, _>>()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_read_in_async_code_has_nine_allocations() {
+    let handler = messenger::handler_fn(|request, cx| {
+        cx.wait(request, async |node| {
+            let value: i64 = Kv::<Lin, _>::new(&node).read("x").await?;
+            Ok(messenger::Answer::new("read_ok").field("value", value))
+        })
+    });
+    assert_eq!(allocations_per_request(handler, true), 9);
 }
 
 /// Calls n2 `times` times, in the way that the request's type names.

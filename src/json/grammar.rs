@@ -334,6 +334,16 @@ mod tests {
     }
 
     #[test]
+    fn the_tape_has_room_for_a_text_with_the_most_entries_per_token() {
+        for end in ["", "1", "1 1", "[", "[]"] {
+            for depth in [1, MAX_DEPTH - 1, MAX_DEPTH] {
+                let text = "[".repeat(depth) + &"1,".repeat(3 * MAX_DEPTH) + end;
+                assert!(Parser::new().value(text.as_bytes()).is_err());
+            }
+        }
+    }
+
+    #[test]
     fn errors_have_the_place_and_the_token() {
         for (text, error) in [
             ("[1,]", "expected a value at byte 4, found `]`"),

@@ -266,9 +266,22 @@ mod tests {
     use super::*;
 
     fn written(value: impl WriteJson) -> String {
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(64);
         value.write_json(&mut out);
         String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn a_short_string_is_escaped_at_each_position() {
+        for length in 0..20 {
+            for quote in 0..=length {
+                let text: String = (0..length)
+                    .zip('a'..)
+                    .map(|(at, letter)| if at == quote { '"' } else { letter })
+                    .collect();
+                assert_eq!(written(&text), format!("{text:?}"));
+            }
+        }
     }
 
     #[test]

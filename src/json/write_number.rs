@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     fn written<T>(write: fn(T, &mut Vec<u8>), number: T) -> String {
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(12);
         write(number, &mut out);
         String::from_utf8(out).unwrap()
     }

@@ -97,7 +97,7 @@ impl Core {
         match end {
             Err(_) => self.writer.counters.panics += 1,
             Ok((Some(deferred), Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })))) => {
-                self.answer_error(deferred, &error, out)
+                self.answer_error(deferred, &error, out);
             }
             Ok((Some(deferred), Ok(Answer(body)))) => {
                 let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));

@@ -144,7 +144,7 @@ impl<'a> Draft<'a> {
         for (key, value) in message.pairs() {
             match Name::at(self.text, key).of_envelope() {
                 Name::Body if layout.is_none() && value.root.tag == Tag::Object => {
-                    layout = Some(self.body(value)?)
+                    layout = Some(self.body(value)?);
                 }
                 Name::Body | Name::Other => return None,
                 name => self.value(name, value.root)?,

@@ -3,6 +3,9 @@
 //! For the property tests and the fuzz target. `serde_json` lacks three rules, which are here: the limit of nesting, lone
 //! surrogates are copied and not decoded, and the last of equal keys counts.
 
+#[path = "typed_oracle.rs"]
+mod typed;
+
 use std::borrow::Cow;
 use std::fmt;
 
@@ -18,17 +21,26 @@ use messenger::wire::out::OutBuffer;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+/// Checks the first line of `input` and variations of it, which its template almost matches.
+///
+/// Each further line is an edit: a position, a number of bytes to remove, and the bytes to insert.
+pub fn check_similar_lines(input: &[u8]) {
+    let mut lines = input.split(|&byte| byte == b'\n');
+    let original = lines.next().unwrap_or_default();
+    let mut stream = [original, b"\n"].concat();
+    for edit in lines.take(8) {
+        let [position, removed, inserted @ ..] = edit else { continue };
+        let start = usize::from(*position) % (original.len() + 1);
+        let end = original.len().min(start + usize::from(removed % 16));
+        stream.extend([&original[..start], inserted, &original[end..], b"\n"].concat());
+    }
+    stream.extend([original, b"\n"].concat());
+    check_stream(&stream, stream.len());
+}
+
 /// Checks all lines of `input`, which arrive in reads of `step` bytes.
 pub fn check_stream(input: &[u8], step: usize) {
-    check_stream_with(node(), input, step);
-}
-
-/// Checks the lines with a node that got different lines before, so it indexes all lines of a read together.
-pub fn check_unlike_stream(input: &[u8], step: usize) {
-    check_stream_with(unlike_traffic(node()), input, step);
-}
-
-fn check_stream_with((mut node, mut out): (Node<Messenger>, OutBuffer), input: &[u8], step: usize) {
+    let (mut node, mut out) = node();
     let mut path = LinePath::new();
     let mut lines = LineBuffer::new(1 << 20);
     let mut expected = input.split(|&x| x == b'\n');
@@ -45,7 +57,7 @@ fn check_stream_with((mut node, mut out): (Node<Messenger>, OutBuffer), input: &
             assert_eq!(Some(line.bytes()), expected.next());
             answers.append(&mut path.check(line));
         }
-        // The node reads all lines together. It finds their ends by templates or by the index.
+        // The node reads all lines together. Templates find their ends.
         let mut is_done = false;
         while !is_done {
             is_done = node.handle_lines(Instant::START, &mut lines, &mut out);
@@ -76,19 +88,6 @@ fn node() -> (Node<Messenger>, OutBuffer) {
         br#"{"src":"c","dest":"n","body":{"type":"init","msg_id":1,"node_id":"n","node_ids":[]}}"#.as_slice();
     node.handle_line(Instant::START, Line::new(init), &mut out);
     out.consume(out.len());
-    (node, out)
-}
-
-fn unlike_traffic((mut node, mut out): (Node<Messenger>, OutBuffer)) -> (Node<Messenger>, OutBuffer) {
-    // No template has a slot for nested arrays.
-    let line = "{\"src\":\"c\",\"dest\":\"not n\",\"body\":{\"type\":\"echo\",\"echo\":[[]]}}\n";
-    let mut lines = LineBuffer::new(1 << 20);
-    for _ in 0..32 {
-        lines.space()[..line.len()].copy_from_slice(line.as_bytes());
-        lines.filled(line.len());
-        assert!(node.handle_lines(Instant::START, &mut lines, &mut out));
-    }
-    assert!(out.is_empty());
     (node, out)
 }
 
@@ -148,6 +147,7 @@ fn check_envelope(templates: &mut Templates, line: Line<'_>, reference: &Referen
             assert_eq!(body.get(name).map(Value::raw), parts.in_body(name), "{shown}");
         }
         assert_eq!(body.get("no such name"), None);
+        typed::check_typed(body);
     }
 }
 
@@ -181,7 +181,10 @@ fn check_unchecked<'a>(parser: &'a mut Parser, line: Line<'a>, reference: &Refer
         }
     }
     match (unchecked.body(), &reference.body) {
-        (Ok(body), Some(members)) => check_body(body, members, &shown),
+        (Ok(body), Some(members)) => {
+            check_body(body, members, &shown);
+            typed::check_typed(&unchecked.loose_body().unwrap());
+        }
         (Err(_), None) => {}
         (got, expected) => panic!("{shown}: body is {got:?}, expected {expected:?}"),
     }

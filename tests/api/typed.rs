@@ -579,6 +579,32 @@ fn hash_tables_are_written_in_order() {
     assert_eq!(answer(handler, r#""type":"x""#), format!(r#"{},"type":"x""#, members.join(",")));
 }
 
+/// `cas` compares stored values, so this order must stay: that of the texts, with 10 before 9.
+#[test]
+fn hash_sets_of_each_size_and_type_have_the_order_of_their_texts() {
+    fn check<T: Serialize + std::hash::Hash + Eq + 'static>(element: fn(i64) -> T) {
+        for count in [0, 1, 11, 32, 33, 300, 1200] {
+            let set: HashSet<_> = (0..count).map(element).collect();
+            let mut texts: Vec<_> = set.iter().map(|element| json!(element).to_string()).collect();
+            texts.sort();
+            assert_eq!(written(set), format!("[{}]", texts.join(",")));
+        }
+    }
+    check(|n| n);
+    check(|n| n - 1);
+    check(|n| n.pow(5));
+    check(|n| i64::MAX - n);
+    check(|n| (n > 0).then_some(3 * n));
+    check(|n| (n % 7, n));
+    check(|n| format!("{}{}", n / 4, ["", " ", "\n", "é"][usize::try_from(n % 4).unwrap()]));
+}
+
+#[test]
+fn a_key_of_a_hash_map_comes_before_longer_keys() {
+    let map = HashMap::from([("a b", HashMap::from([(9, 1), (10, 2), (-1, 3)])), ("a", HashMap::new())]);
+    assert_eq!(written(map), r#"{"a":{},"a b":{"-1":3,"10":2,"9":1}}"#);
+}
+
 /// JSON texts that are likely to fit one of the types below.
 fn text() -> impl Strategy<Value = String> {
     let leaf = prop_oneof![

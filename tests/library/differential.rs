@@ -1,6 +1,6 @@
 //! Reads random, mutated and fuzzed lines, and compares the results with those of `serde_json`.
 
-use crate::oracle::{check_stream, check_unlike_stream};
+use crate::oracle::{check_similar_lines, check_stream};
 use messenger::json::text::MAX_DEPTH;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -161,7 +161,7 @@ proptest! {
     }
 }
 
-/// A line for which simd-json refuses the whole read.
+/// A line that simd-json cannot index.
 fn refused() -> impl Strategy<Value = Vec<u8>> {
     select(vec![
         b"\xff".to_vec(),
@@ -193,13 +193,22 @@ proptest! {
         let mut bytes = lines.join(&b'\n');
         bytes.push(b'\n');
         check_stream(&bytes, step);
-        check_unlike_stream(&bytes, step);
     }
 
-    /// Without refused lines, all lines are indexed together.
+    /// The lines share a template, and its slots share an index.
+    #[test]
+    fn lines_with_several_nested_values_are_read_as_by_serde_json(values in vec((value(), value(), value()), 1..20)) {
+        let mut lines = Vec::new();
+        for (first, second, third) in values {
+            let body = format!(r#"{{"k":[{first}],"type":"echo","x":{second},"echo":[{third}],"msg_id":1}}"#);
+            lines.push(format!(r#"{{"body":{body},"src":"c","dest":"n"}}"#) + "\n");
+        }
+        check_stream(lines.concat().as_bytes(), 1 << 16);
+    }
+
     #[test]
     fn whole_reads_are_read_as_line_by_line(lines in vec(prop_oneof![echo(), line()], 1..60)) {
-        check_unlike_stream((lines.join("\n") + "\n").as_bytes(), 1 << 16);
+        check_stream((lines.join("\n") + "\n").as_bytes(), 1 << 16);
     }
 }
 
@@ -211,6 +220,7 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
             .as_slice(),
         br#"{"id":3,"src":"c1","dest":"n","body":{"echo":"seventeen letters, or more","type":"echo","msg_id":10}}"#,
         br#"{"src":"c1","dest":"n","body":{"type":"echo","echo":[0,10, 200],"msg_id":10}}"#,
+        br#"{"src":"","dest":"n","body":{"a":[-1],"type":"","b":{"c":[true]}}}"#,
     ] {
         let mut stream = [line, b"\n"].concat();
         for at in 0..line.len() {
@@ -242,7 +252,10 @@ fn nesting_at_the_limit_is_read_as_by_serde_json() {
                     r#"{{"src":"c","dest":"n","id":{id},"body":{{"type":"echo","echo":{echo},"msg_id":1}}}}"#
                 ) + "\n"
             };
-            check_stream((line("1", "2") + &line(&nested(id), &nested(echo))).as_bytes(), 10_000);
+            check_stream(
+                (line("1", "[]") + &line(&nested(id), &nested(echo)) + &line("1", &nested(echo))).as_bytes(),
+                10_000,
+            );
         }
     }
 }
@@ -256,6 +269,7 @@ fn the_corpus_of_the_fuzzer_is_read_as_by_serde_json() {
         for step in [1, 64, 1000] {
             check_stream(&bytes, step);
         }
+        check_similar_lines(&bytes[1..]);
         count += 1;
     }
     assert!(count > 5);
