@@ -1,6 +1,7 @@
 //! The requests and responses, with the types that solutions of the exercises use.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::hash::{BuildHasherDefault, DefaultHasher};
 
 use serde::{Deserialize, Serialize};
 
@@ -76,12 +77,15 @@ pub enum Response<'a> {
     TopologyOk,
     RecordOk,
     ReadOk { messages: &'a [i64] },
-    ReadSetOk { set: &'a HashSet<i64> },
-    ReadNamesOk { set: &'a HashSet<String> },
-    ReadCountersOk { counters: &'a HashMap<String, u64> },
+    ReadSetOk { set: &'a HashSet<i64, Unseeded> },
+    ReadNamesOk { set: &'a HashSet<String, Unseeded> },
+    ReadCountersOk { counters: &'a HashMap<String, u64, Unseeded> },
     ReadFloatsOk { samples: &'a [f64] },
     FetchOk { value: i64 },
 }
+
+/// The cost of a sort depends on the order of a table. With this hasher it is the same in each run.
+pub type Unseeded = BuildHasherDefault<DefaultHasher>;
 
 pub type Offsets = BTreeMap<String, u64>;
 

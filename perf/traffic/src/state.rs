@@ -6,7 +6,7 @@ use std::hint::black_box;
 use messenger::kv::{Kv, Lin};
 use messenger::{Answer, Config, Context, Duration, Handler, Policy, RpcError};
 
-use crate::messages::{Offsets, Request, Response};
+use crate::messages::{Offsets, Request, Response, Unseeded};
 
 /// Long enough for a node under valgrind.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -15,10 +15,10 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct State {
     log: Vec<(u64, i64)>,
     list: Vec<i64>,
-    set: HashSet<i64>,
-    sparse_set: HashSet<i64>,
-    names: HashSet<String>,
-    counters: HashMap<String, u64>,
+    set: HashSet<i64, Unseeded>,
+    sparse_set: HashSet<i64, Unseeded>,
+    names: HashSet<String, Unseeded>,
+    counters: HashMap<String, u64, Unseeded>,
     samples: Vec<f64>,
 }
 
