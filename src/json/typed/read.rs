@@ -1,6 +1,8 @@
 //! A serde deserializer for a value in a tape.
 //!
 //! Each method tests for the tag that its type usually has. All other tags share code that is not inlined.
+//!
+//! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
 use std::borrow::Cow;
 use std::iter;
@@ -31,17 +33,17 @@ pub(super) struct Source<'de, 't> {
 }
 
 impl<'de> Source<'de, '_> {
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn address(&self, entry: Entry) -> usize {
         self.bytes().as_ptr().addr() + entry.range().start
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     const fn bytes(&self) -> &'de [u8] {
         self.text.line.as_bytes()
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn is_superseded(&self, key: Entry) -> bool {
         !self.superseded.is_empty() && is_among(self.superseded, self.address(key))
     }
@@ -61,40 +63,40 @@ pub(super) struct Reader<'de, 't> {
 }
 
 impl<'de, 't> Reader<'de, 't> {
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) const fn new(source: &'t Source<'de, 't>, tree: &'t Tree<'t>) -> Self {
         Self { source, tree }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     const fn tag(self) -> Tag {
         self.tree.root.tag
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn raw(self) -> &'de str {
         Value::at(self.source.text, self.tree.root).raw()
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn first_byte(self) -> u8 {
         self.source.bytes()[self.tree.root.range().start]
     }
 
     /// Marks this value as the wrong one, unless the error is in an inner value.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn locate<T>(self, result: Result<T, Error>) -> Result<T, Error> {
         result.map_err(|error| error.at(self.source.address(self.tree.root), true))
     }
 
     /// Reads the value as a part of an array, object or enum.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn read_part<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
         seed.deserialize(self).map_err(|error| error.at(self.source.address(self.tree.root), false))
     }
 
     /// The range of a number, `true`, `false` or `null`. As a key, it is between quotes.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn scalar(self) -> Option<Range<usize>> {
         match self.tag() {
             Tag::Natural | Tag::Scalar => Some(self.tree.root.range()),
@@ -106,19 +108,19 @@ impl<'de, 't> Reader<'de, 't> {
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let text = self.source.text;
         let string = text.get(self.tree.root.inside()).expect("the entry belongs to the text");
         if text.escapes { visit_escaped(string, visitor) } else { visitor.visit_borrowed_str(string) }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_natural<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         visitor.visit_u64(natural(self.source.bytes(), self.tree.root.range()))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_scalar<V: Visitor<'de>>(self, range: Range<usize>, visitor: V) -> Result<V::Value, Error> {
         match self.source.bytes()[range.start] {
             b't' => visitor.visit_bool(true),
@@ -154,17 +156,17 @@ impl<'de, 't> Reader<'de, 't> {
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_array<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.visit_elements(self.tree.elements(), visitor)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_naturals<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.visit_elements(Naturals::new(self.source.bytes(), self.tree.root), visitor)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_elements<'e, V: Visitor<'de>>(
         self,
         all: impl Iterator<Item = Tree<'e>> + Clone,
@@ -175,7 +177,7 @@ impl<'de, 't> Reader<'de, 't> {
         if elements.unread.clone().next().is_none() { Ok(value) } else { Err(too_many(all, elements.unread)) }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_object<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let mut object = Object::new(self);
         let value = visitor.visit_map(&mut object)?;
@@ -229,7 +231,7 @@ macro_rules! usually {
 
 macro_rules! integers {
     ($($method:ident)*) => {$(
-        #[inline(always)]
+        #[cfg_attr(not(debug_assertions), inline(always))]
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
             match self.tag() {
                 Tag::Natural => self.locate(self.visit_natural(visitor)),
@@ -301,7 +303,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     }
 
     /// Reads a name. Refuses a number, which code derived by serde would accept.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
@@ -324,7 +326,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
         self.deserialize_bytes(visitor)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         if self.tag() == Tag::Scalar && self.first_byte() == b'n' {
             visitor.visit_none()
@@ -384,14 +386,14 @@ struct Elements<'de, 't, I> {
 impl<'de, 'e, I: Iterator<Item = Tree<'e>> + Clone> SeqAccess<'de> for &mut Elements<'de, '_, I> {
     type Error = Error;
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Error> {
         let Some(element) = self.unread.next() else { return Ok(None) };
         Reader::new(self.source, &element).read_part(seed).map(Some)
     }
 
     /// The default method is not inlined.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>, Error> {
         self.next_element_seed(PhantomData)
     }
@@ -412,12 +414,12 @@ struct Object<'de, 't> {
 }
 
 impl<'de, 't> Object<'de, 't> {
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     const fn new(reader: Reader<'de, 't>) -> Self {
         Self { source: reader.source, pairs: reader.tree.pairs(), value: Tree::EMPTY }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next(&mut self) -> Option<(Entry, Tree<'t>)> {
         loop {
             let (key, value) = self.pairs.next()?;
@@ -431,7 +433,7 @@ impl<'de, 't> Object<'de, 't> {
 impl<'de> MapAccess<'de> for &mut Object<'de, '_> {
     type Error = Error;
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Error> {
         let Some((key, value)) = self.next() else { return Ok(None) };
         self.value = value;
@@ -439,13 +441,13 @@ impl<'de> MapAccess<'de> for &mut Object<'de, '_> {
         key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
         Reader::new(self.source, &self.value).read_part(seed)
     }
 
     /// The default method is not inlined.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_value<V: Deserialize<'de>>(&mut self) -> Result<V, Error> {
         self.next_value_seed(PhantomData)
     }
@@ -469,7 +471,7 @@ impl<'de> EnumAccess<'de> for Variant<'de, '_> {
     type Error = Error;
     type Variant = Self;
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
         match (seed.deserialize(self.name), self.value) {
             (Ok(name), _) => Ok((name, self)),
@@ -482,7 +484,7 @@ impl<'de> EnumAccess<'de> for Variant<'de, '_> {
 impl<'de> VariantAccess<'de> for Variant<'de, '_> {
     type Error = Error;
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn unit_variant(self) -> Result<(), Error> {
         self.value.map_or(Ok(()), |value| Deserialize::deserialize(Reader::new(self.name.source, value)))
     }
