@@ -186,6 +186,12 @@ pub fn quoted(word: &OsStr) -> String {
     }
 }
 
+/// Quotes a program and its arguments for a shell.
+pub fn quoted_command(program: &Path, args: &[OsString]) -> String {
+    let words = [program.as_os_str()].into_iter().chain(args.iter().map(OsString::as_os_str));
+    words.map(quoted).collect::<Vec<_>>().join(" ")
+}
+
 /// Replaces the control characters in a node's text, because they would change the terminal.
 pub fn harmless(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")

@@ -1,6 +1,7 @@
 //! The command line of `messenger` (feature `cli`): one file per subcommand.
 
 mod args;
+mod bench;
 mod check;
 mod explore;
 mod grade;
@@ -50,6 +51,7 @@ const EXAMPLES: &str = "Examples:
   messenger new my-node --lang python
   messenger test -w echo --bin ./my-node/node.py --time-limit 5
   messenger explore -w broadcast --planted
+  messenger bench --bin ./my-node/node.py
   messenger grade gossip-glomers --bin './{name}'
 
 Without a subcommand, messenger is a node itself: `messenger node --help` has its options.";

@@ -79,16 +79,21 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
 /// Adapts the command line to the name of this program and to its single node.
 fn adapt_to_program(command: clap::Command) -> clap::Command {
     let name = program_name();
-    let command = ["test", "explore"].into_iter().fold(command, |command, subcommand| {
-        command.mut_subcommand(subcommand, |command| {
-            let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-            command
-                .after_help(text.replace("messenger ", &format!("{name} ")))
-                .mut_arg("planted", |arg| arg.hide(true))
-                .mut_arg("node", |arg| arg.hide(true))
-        })
-    });
-    command.bin_name(name)
+    let rename_examples = |command: clap::Command| {
+        let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+        command.after_help(text.replace("messenger ", &format!("{name} ")))
+    };
+    let adapt_test = |command| {
+        rename_examples(command)
+            .mut_arg("planted", |arg| arg.hide(true))
+            .mut_arg("node", |arg| arg.hide(true))
+    };
+
+    command
+        .mut_subcommand("test", adapt_test)
+        .mut_subcommand("explore", adapt_test)
+        .mut_subcommand("bench", rename_examples)
+        .bin_name(name)
 }
 
 /// A node for Maelstrom, with subcommands that test it.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 
-use super::args::{called, invalid, program_name, quoted};
+use super::args::{called, invalid, program_name, quoted, quoted_command};
 use crate::nodes::own::{self, OtherNode};
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;
@@ -37,8 +37,7 @@ impl OwnNode<'_> {
     ) -> String {
         let name = match (program, self.other) {
             (Some(program), _) => {
-                let words = [program.as_os_str()].into_iter().chain(args.iter().map(OsString::as_os_str));
-                let command = words.map(quoted).collect::<Vec<_>>().join(" ");
+                let command = quoted_command(program, args);
                 return if is_virtual { format!("{command}, {}", traced::NOTE) } else { command };
             }
             (None, _) if is_planted => format!("a node for {workload} with a planted bug"),

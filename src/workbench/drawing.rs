@@ -106,14 +106,14 @@ impl Scale {
     }
 
     /// The height of a value, from 0 to 1.
-    fn height(self, value: f64) -> f64 {
+    pub fn height(self, value: f64) -> f64 {
         match self {
             Self::Linear(most) => value / most,
             Self::Decades(low, high) => (value.log10() - f64::from(low)) / f64::from(high - low),
         }
     }
 
-    fn ticks(self) -> Vec<f64> {
+    pub fn ticks(self) -> Vec<f64> {
         match self {
             Self::Linear(most) => (0..=4).map(|step| most * f64::from(step) / 4.0).collect(),
             Self::Decades(low, high) => (low..=high).map(|power| 10_f64.powi(power)).collect(),

@@ -27,6 +27,8 @@
 //! # Ok::<(), messenger::workbench::settings::InvalidSetting>(())
 //! ```
 
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod bench;
 pub mod checker;
 mod clients;
 mod cluster;

@@ -117,6 +117,19 @@ impl Services {
         }
         true
     }
+
+    /// Returns the approximate memory of all keys and values. It visits each of them.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(super) fn stored_bytes(&self) -> usize {
+        /// Bytes for the allocation of a text, and for its entry in a map.
+        const OVERHEAD: usize = 64;
+
+        let keys = self.lin.values.keys().chain(self.seq.values.keys()).chain(self.lww.values.keys());
+        let lin = self.lin.values.values();
+        let seq = self.seq.values.values().flatten().map(|(_, value)| value);
+        let lww = self.lww.values.values().flatten().flatten().map(|(_, value)| value);
+        keys.chain(lin).chain(seq).chain(lww).map(|text| text.len() + OVERHEAD).sum()
+    }
 }
 
 impl<'a> Request<'a> {

@@ -31,7 +31,7 @@ pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
 }
 
 /// The group of a process: the third field after its name, which is in parentheses.
-fn group(process: &Path) -> Option<u32> {
+pub(super) fn group(process: &Path) -> Option<u32> {
     let stat = fs::read_to_string(process.join("stat")).ok()?;
     stat.rsplit_once(')')?.1.split_whitespace().nth(2)?.parse().ok()
 }

@@ -13,7 +13,7 @@ mod program;
 pub(in crate::workbench) mod running;
 pub mod simulation;
 #[cfg(unix)]
-mod stderr;
+pub(in crate::workbench) mod stderr;
 #[cfg(unix)]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "untraced.rs")]
 pub mod traced;

@@ -217,7 +217,7 @@ impl<'a> Processes<'a> {
 
     fn read(&mut self, world: &mut World, arrived: Instant) -> io::Result<()> {
         for process in self.of_nodes.iter_mut().flatten() {
-            process.read_stderr(world, self.program)?;
+            process.read_stderr(world)?;
             process.read_stdout(world, arrived)?;
         }
         Ok(())
@@ -250,7 +250,7 @@ impl<'a> Processes<'a> {
         let mut read = Ok(());
         for process in self.of_nodes.iter_mut().flatten() {
             process.stderr_ready = true;
-            read = read.and(process.read_stderr(world, self.program));
+            read = read.and(process.read_stderr(world));
         }
         read
     }
@@ -331,7 +331,7 @@ impl Process {
             match self.stdout.read(space) {
                 Ok(0) => {
                     self.stdout_ready = false;
-                    let status = self.status()?;
+                    let status = self.child.wait_briefly()?;
                     world.fail(self.node, ended(status), None);
                 }
                 Ok(count) => {
@@ -389,18 +389,7 @@ impl Process {
         rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0)
     }
 
-    /// Waits up to 100 ms for the process to exit. Returns its exit status.
-    fn status(&mut self) -> io::Result<Option<ExitStatus>> {
-        for _ in 0..20 {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(Some(status));
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
-        Ok(None)
-    }
-
-    fn read_stderr(&mut self, world: &mut World, program: &Program) -> io::Result<()> {
+    fn read_stderr(&mut self, world: &mut World) -> io::Result<()> {
         if !self.stderr_ready {
             return Ok(());
         }
@@ -412,7 +401,7 @@ impl Process {
                     self.stderr_ready = false;
                     break;
                 }
-                Ok(count) => self.log.take(&read[..count], world, program)?,
+                Ok(count) => self.log.take(&read[..count], world)?,
             }
         }
         Ok(())

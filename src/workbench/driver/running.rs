@@ -3,8 +3,11 @@
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
@@ -41,6 +44,25 @@ impl Running {
         self.child.try_wait()
     }
 
+    /// Waits up to 100 ms for the process to exit. Returns its exit status.
+    pub(in crate::workbench) fn wait_briefly(&mut self) -> io::Result<Option<ExitStatus>> {
+        for _ in 0..20 {
+            if let Some(status) = self.child.try_wait()? {
+                return Ok(Some(status));
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        Ok(None)
+    }
+
+    /// Returns the process and its children: all processes in its group or with its mark.
+    #[cfg(feature = "cli")]
+    pub(in crate::workbench) fn processes(&self) -> impl Iterator<Item = Pid> {
+        find_processes(|folder| {
+            super::load::group(folder) == Some(self.group()) || has_mark(folder, &self.mark)
+        })
+    }
+
     /// Kills the process and its children.
     pub(in crate::workbench) fn kill(&mut self) {
         // A process may start another process before it is killed.
@@ -60,7 +82,8 @@ impl Running {
             // The process may have exited.
             let _ = kill_process_group(pid, signal);
         }
-        let others: Vec<Pid> = marked(&self.mark).filter(|&other| Some(other) != pid).collect();
+        let marked = find_processes(|folder| has_mark(folder, &self.mark));
+        let others: Vec<Pid> = marked.filter(|&other| Some(other) != pid).collect();
         for &other in &others {
             let _ = kill_process(other, signal);
         }
@@ -74,13 +97,18 @@ impl Drop for Running {
     }
 }
 
-/// Processes with this mark in their environment. Systems without `/proc` return no processes.
-fn marked(mark: &str) -> impl Iterator<Item = Pid> {
-    let entry = format!("{WORKBENCH}={mark}").into_bytes();
+/// Returns the processes whose folder in `/proc` matches. Systems without `/proc` return no processes.
+fn find_processes(matches: impl Fn(&Path) -> bool) -> impl Iterator<Item = Pid> {
     fs::read_dir("/proc").into_iter().flatten().filter_map(move |process| {
         let process = process.ok()?;
         let pid = Pid::from_raw(process.file_name().to_str()?.parse().ok()?)?;
-        let environment = fs::read(process.path().join("environ")).ok()?;
-        environment.split(|&byte| byte == 0).any(|variable| variable == entry).then_some(pid)
+        matches(&process.path()).then_some(pid)
     })
+}
+
+/// Whether a process has this mark in its environment.
+fn has_mark(process: &Path, mark: &str) -> bool {
+    let entry = format!("{WORKBENCH}={mark}").into_bytes();
+    let environment = fs::read(process.join("environ")).unwrap_or_default();
+    environment.split(|&byte| byte == 0).any(|variable| variable == entry)
 }

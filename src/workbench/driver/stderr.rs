@@ -15,12 +15,13 @@ const LINE_MAX: usize = 64 * 1024;
 /// Number of last lines that are kept for an explanation.
 const LAST_WORDS: usize = 10;
 
-/// Maximum bytes of a node's log. If the output is longer, the log ends with a note.
+/// Maximum bytes of a node's log in a test. If the output is longer, the log ends with a note.
 const LOG_MAX: u64 = 64 * 1024 * 1024;
 
 /// The stderr of a node, over all its starts.
-pub(super) struct Stderr {
+pub(in crate::workbench) struct Stderr {
     node: usize,
+    is_shown: bool,
     begun: Begun,
     log: Log,
     last_words: VecDeque<String>,
@@ -28,12 +29,32 @@ pub(super) struct Stderr {
 
 impl Stderr {
     pub(super) fn new(program: &Program, node: usize) -> io::Result<Self> {
-        let log = Log::open(program.logs.join(format!("n{node}.log")))?;
-        Ok(Self { node, begun: Begun::default(), log, last_words: VecDeque::new() })
+        Self::with_limit(program, node, LOG_MAX)
+    }
+
+    /// Opens a log that ends after `limit` bytes.
+    pub(in crate::workbench) fn with_limit(program: &Program, node: usize, limit: u64) -> io::Result<Self> {
+        let log = Log::open(program.logs.join(format!("n{node}.log")), limit)?;
+        let is_shown = program.shows_stderr;
+        Ok(Self { node, is_shown, begun: Begun::default(), log, last_words: VecDeque::new() })
     }
 
     /// Appends output to the log, and reads assertions from it.
-    pub(super) fn take(&mut self, bytes: &[u8], world: &mut World, program: &Program) -> io::Result<()> {
+    pub(super) fn take(&mut self, bytes: &[u8], world: &mut World) -> io::Result<()> {
+        let node = self.node;
+        self.append(bytes, |line| match Told::parse(&line.text) {
+            Some(Told::Broken(text)) => world.fail_assertion(node, text),
+            Some(Told::Sometimes(text, occurred)) if !line.is_cut => world.note_sometimes(text, occurred),
+            _ => {}
+        })
+    }
+
+    /// Appends output to the log, and passes each line that it completes to `on_line`.
+    pub(in crate::workbench) fn append(
+        &mut self,
+        bytes: &[u8],
+        mut on_line: impl FnMut(&Line),
+    ) -> io::Result<()> {
         self.log.append(bytes)?;
         for part in bytes.split_inclusive(|&byte| byte == b'\n') {
             let ended = part.strip_suffix(b"\n");
@@ -41,23 +62,19 @@ impl Stderr {
             if ended.is_none() {
                 continue;
             }
-            let Line { text, is_cut } = self.begun.end();
-            match Told::parse(&text) {
-                Some(Told::Broken(text)) => world.fail_assertion(self.node, text),
-                Some(Told::Sometimes(text, occurred)) if !is_cut => world.note_sometimes(text, occurred),
-                _ => {}
-            }
-            if program.shows_stderr {
+            let line = self.begun.end();
+            on_line(&line);
+            if self.is_shown {
                 // The reader may have closed the pipe.
-                let _ = writeln!(io::stderr(), "n{}: {text}", self.node);
+                let _ = writeln!(io::stderr(), "n{}: {}", self.node, line.text);
             }
-            keep(&mut self.last_words, text);
+            keep(&mut self.last_words, line.text);
         }
         Ok(())
     }
 
     /// Takes the last lines, including a line without a newline.
-    pub(super) fn last_words(&mut self) -> Vec<String> {
+    pub(in crate::workbench) fn last_words(&mut self) -> Vec<String> {
         if self.begun.length > 0 {
             keep(&mut self.last_words, self.begun.end().text);
         }
@@ -73,7 +90,7 @@ fn keep(last_words: &mut VecDeque<String>, line: String) {
 }
 
 /// A line without its newline, at most [`LINE_MAX`] bytes long.
-struct Line {
+pub(in crate::workbench) struct Line {
     text: String,
     is_cut: bool,
 }
@@ -110,26 +127,27 @@ struct Log {
     file: File,
     path: PathBuf,
     length: u64,
+    limit: u64,
 }
 
 impl Log {
-    fn open(path: PathBuf) -> io::Result<Self> {
+    fn open(path: PathBuf, limit: u64) -> io::Result<Self> {
         let opened = File::options().create(true).append(true).open(&path);
         let opened = opened.and_then(|file| Ok((file.metadata()?.len(), file)));
         match opened {
-            Ok((length, file)) => Ok(Self { file, path, length }),
+            Ok((length, file)) => Ok(Self { file, path, length, limit }),
             Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", path.display()))),
         }
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let Some(room) = LOG_MAX.checked_sub(self.length) else { return Ok(()) };
+        let Some(room) = self.limit.checked_sub(self.length) else { return Ok(()) };
         let fitting = usize::try_from(room).map_or(bytes, |room| &bytes[..bytes.len().min(room)]);
         self.write(fitting)
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display())))?;
         if fitting.len() < bytes.len() {
             self.write(
-                format!("\n(the log ends here: it would be longer than {LOG_MAX} bytes)\n").as_bytes(),
+                format!("\n(the log ends here: it would be longer than {} bytes)\n", self.limit).as_bytes(),
             )?;
         }
         Ok(())

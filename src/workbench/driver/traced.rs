@@ -217,7 +217,7 @@ impl Test<'_> {
         let Some(node) = &mut self.tracer.nodes[place] else { return Ok(false) };
         let output = self.outputs.get_mut(&place).expect("each node has one");
         let Output { lines, written, stderr, .. } = output;
-        stderr.take(&node.err, world, self.program)?;
+        stderr.take(&node.err, world)?;
         written.count(&node.out);
         let mut rest = &*node.out;
         while !rest.is_empty() {

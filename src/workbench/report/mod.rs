@@ -7,7 +7,7 @@ mod finished;
 mod json;
 pub mod junit;
 mod over_time;
-mod page;
+pub(super) mod page;
 mod pictures;
 pub mod runs;
 mod timeline;
@@ -139,7 +139,10 @@ fn write_whole(path: &Path, write: impl FnOnce(&mut BufWriter<File>) -> io::Resu
 }
 
 /// Writes files with these names and texts. If a file fails, writes the others and returns the first error.
-fn write_texts<'a>(folder: &Path, files: impl IntoIterator<Item = (&'a str, &'a str)>) -> io::Result<()> {
+pub(super) fn write_texts<'a>(
+    folder: &Path,
+    files: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> io::Result<()> {
     let write = |(name, text): (&str, &str)| {
         let path = folder.join(name);
         fs::write(&path, text).map_err(with_path(&path))

@@ -30,7 +30,7 @@ const REQUEST: usize = 48;
 const LISTED: usize = 40;
 
 /// Returns the page with these pictures and links to these logs.
-pub fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) -> String {
+pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) -> String {
     let mut html = String::new();
     report.write_page(&mut html, pictures, logs).expect("writing to a string cannot fail");
     html

@@ -101,7 +101,8 @@ fn settings(results: &Value) -> String {
     let faults = results["nemesis"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let seed = results["seed"].as_u64().map(|seed| format!("seed {seed}"));
     let program = results["program"].as_str().map(|program| beginning(program, 80).into_owned());
-    let parts = numbers.chain(faults.map(str::to_owned)).chain(seed).chain(program);
+    let kind = results["kind"].as_str().map(str::to_owned);
+    let parts = kind.into_iter().chain(numbers).chain(faults.map(str::to_owned)).chain(seed).chain(program);
     parts.collect::<Vec<_>>().join(", ")
 }
 

@@ -1,0 +1,152 @@
+//! The options of `messenger bench`.
+
+use std::ffi::OsString;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, value_parser};
+
+use crate::cli::args::{invalid, seconds, size};
+use crate::cli::options::{OneOf, count_to, program, program_parser};
+use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
+
+/// Maximum uses of `--against`. The chart has a colour for each program.
+const AGAINST_MAX: usize = 9;
+
+/// Maximum number of loads. Each has a histogram for each program.
+const LOADS_MAX: usize = 32;
+
+#[derive(Args)]
+#[command(after_help = EXAMPLES, args_override_self = true)]
+pub struct BenchArgs {
+    /// Node to measure: a file, or a program on PATH [default: this program's own node]
+    #[arg(long, value_name = "FILE", value_parser = program_parser())]
+    pub bin: Option<PathBuf>,
+    /// Workload of the requests
+    #[arg(short, long, value_name = "NAME", default_value = "echo", value_parser = mixes())]
+    workload: Mix,
+    /// Another node to measure in turns: a program, or a command in quotes; repeatable
+    #[arg(long, value_name = "PROGRAM", value_parser = command_line)]
+    pub against: Vec<CommandLine>,
+    /// Send as many requests as the node can handle
+    #[arg(long, help_heading = "Loads")]
+    flood: bool,
+    /// Closed loop: keep this number of requests pending; can be a list, such as 1,8,64
+    #[arg(long, value_name = "COUNT", value_delimiter = ',', value_parser = concurrency, help_heading = "Loads")]
+    concurrency: Vec<Load>,
+    /// Open loop: send this number of requests per second, even if the node stalls; can be a list
+    #[arg(long, value_name = "RATE", value_delimiter = ',', value_parser = rate, help_heading = "Loads")]
+    rate: Vec<Load>,
+    /// Bytes of an echo request, from 100 to 1MiB [default: 100]
+    #[arg(long, value_name = "SIZE", value_parser = echo_size)]
+    size: Option<usize>,
+    /// Time for all loads and rounds of one program
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = positive_seconds)]
+    time_limit: Duration,
+    /// Number of turns of each program, each with a new process [default: 1, with --against 3]
+    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(1..=1000))]
+    rounds: Option<u32>,
+    /// Time after which the response to the oldest pending request is missing
+    #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = positive_seconds)]
+    timeout: Duration,
+    /// Show what the node writes to stderr
+    #[arg(long)]
+    pub log_stderr: bool,
+    /// Print the results as one line of JSON
+    #[arg(long)]
+    pub json: bool,
+    /// Folder of the reports
+    #[arg(long, value_name = "FOLDER", default_value = "store")]
+    pub store: PathBuf,
+    /// Arguments for the node; {data} is replaced by an empty folder
+    #[arg(last = true, value_name = "ARGS")]
+    pub args: Vec<OsString>,
+}
+
+const EXAMPLES: &str = "The default loads are a flood, one request at a time, and five rates below the flood's throughput.
+
+Examples:
+  messenger bench
+  messenger bench -w broadcast --bin ./node.py
+  messenger bench --bin ./node --against 'python3 node.py' --flood
+  messenger bench --bin ./node --rate 1000,10000 --json
+
+Exit status: 0 with figures, 1 after a wrong or missing response, 254 for invalid arguments, 255 for other errors.";
+
+#[derive(Clone)]
+pub struct CommandLine {
+    pub path: PathBuf,
+    pub args: Vec<OsString>,
+}
+
+impl BenchArgs {
+    pub fn settings(&self) -> io::Result<Settings> {
+        if self.size.is_some() && self.workload != Mix::Echo {
+            return Err(invalid("--size: only the workload echo supports it"));
+        }
+        let others = self.against.len();
+        if others > AGAINST_MAX {
+            return Err(invalid(format!(
+                "--against: found {others} programs, expected at most {AGAINST_MAX}"
+            )));
+        }
+
+        Ok(Settings {
+            mix: self.workload,
+            echo_size: self.size.unwrap_or(*ECHO_SIZES.start()),
+            loads: self.loads()?,
+            time_limit: self.time_limit,
+            rounds: self.rounds.unwrap_or(if others == 0 { 1 } else { 3 }),
+            timeout: self.timeout,
+        })
+    }
+
+    fn loads(&self) -> io::Result<Vec<Load>> {
+        let flood = self.flood.then_some(Load::Flood);
+        let loads = [flood.as_slice(), &self.concurrency, &self.rate].concat();
+        if loads.len() > LOADS_MAX {
+            return Err(invalid(format!(
+                "too many loads: found {}, expected at most {LOADS_MAX}",
+                loads.len()
+            )));
+        }
+        Ok(loads)
+    }
+}
+
+fn mixes() -> OneOf<Mix> {
+    OneOf(Mix::ALL.map(|mix| (mix.workload().name().into(), mix)).into())
+}
+
+/// Splits a command as a shell does, unless it is the path of a file.
+fn command_line(text: &str) -> Result<CommandLine, &'static str> {
+    if Path::new(text).is_file() {
+        return Ok(CommandLine { path: program(text.into()), args: Vec::new() });
+    }
+    let mut words = shlex::split(text).ok_or("expected a closing quote")?.into_iter();
+    let path = words.next().ok_or("expected a program, such as ./node.py")?;
+    Ok(CommandLine { path: program(path.into()), args: words.map(OsString::from).collect() })
+}
+
+fn concurrency(text: &str) -> Result<Load, String> {
+    count_to(100_000, text).map(|concurrency| Load::Closed { concurrency })
+}
+
+/// Parses a rate. `max`, which `messenger test` also accepts, is a flood.
+fn rate(text: &str) -> Result<Load, &'static str> {
+    match text.parse() {
+        Ok(rate @ 0.1..=1e8) => Ok(Load::Open { rate }),
+        _ if text == "max" => Ok(Load::Flood),
+        _ => Err("expected requests per second from 0.1 to 100000000, or max"),
+    }
+}
+
+fn echo_size(text: &str) -> Result<usize, &'static str> {
+    size(text).ok().filter(|size| ECHO_SIZES.contains(size)).ok_or("expected 100 bytes to 1MiB")
+}
+
+fn positive_seconds(text: &str) -> Result<Duration, &'static str> {
+    let duration = seconds(text).ok().map(Duration::from);
+    duration.filter(|duration| !duration.is_zero()).ok_or("expected more than 0 and at most 86400 seconds")
+}

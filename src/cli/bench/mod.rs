@@ -1,0 +1,84 @@
+//! `messenger bench`: measures one node over its pipes.
+
+mod args;
+mod progress;
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::{env, io};
+
+pub use self::args::BenchArgs;
+use self::args::CommandLine;
+use self::progress::Progress;
+use super::args::{note, print, program_name, quoted_command, show, status};
+use super::interrupt::Interrupts;
+use super::outcome::{create_folder, publish};
+use super::own_node::OwnNode;
+use crate::workbench::bench::{self, Candidate, Report, Settings};
+use crate::workbench::processes::Program;
+
+pub fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+    let settings = args.settings()?;
+    if cfg!(debug_assertions) {
+        note(&"this is a debug build, which is slow: build with --release to measure throughput");
+    }
+
+    let workload = settings.mix.workload();
+    let folder = create_folder(&args.store, workload)?;
+    let candidates = candidates(args, own, &settings, &folder)?;
+    let total_time = candidates.iter().map(|_| settings.time_limit).sum();
+
+    let interrupts = Interrupts::new()?;
+    let outcome = interrupts.held(|| bench::run(&candidates, &settings, &Progress::new(total_time)?))?;
+
+    let report = Report { settings: &settings, outcome };
+    report.write(&folder)?;
+    publish(&args.store, workload, &folder);
+    print_report(&report, &folder.join("index.html"), args.json)?;
+    Ok(status(report.verdict()).into())
+}
+
+/// Returns the node of `--bin` or this program's own node, and then the nodes of `--against`.
+fn candidates(
+    args: &BenchArgs,
+    own: OwnNode<'_>,
+    settings: &Settings,
+    folder: &Path,
+) -> io::Result<Vec<Candidate>> {
+    let program = |command: CommandLine, logs: &str| Program {
+        path: command.path,
+        args: command.args,
+        data: folder.join("data"),
+        logs: folder.join(logs),
+        shows_stderr: args.log_stderr,
+    };
+
+    let workload = settings.mix.workload().name();
+    let mut first = match &args.bin {
+        Some(path) => CommandLine { path: path.clone(), args: Vec::new() },
+        None => CommandLine { path: env::current_exe()?, args: own.arguments(workload) },
+    };
+    first.args.extend_from_slice(&args.args);
+    let name = match &args.bin {
+        Some(path) => quoted_command(path, &first.args),
+        None => format!("{}'s own node", program_name()),
+    };
+
+    let mut candidates = vec![Candidate { name, program: program(first, "node-logs") }];
+    for (number, other) in (1..).zip(&args.against) {
+        candidates.push(Candidate {
+            name: quoted_command(&other.path, &other.args),
+            program: program(other.clone(), &format!("node-logs/against-{number}")),
+        });
+    }
+    Ok(candidates)
+}
+
+fn print_report(report: &Report<'_>, page: &Path, as_json: bool) -> io::Result<()> {
+    if !as_json {
+        return show(&format!("{}report: {}\n", report.text(), page.display()));
+    }
+    let mut json = report.json();
+    json["report"] = page.to_string_lossy().into();
+    print(format!("{json}\n").as_bytes())
+}

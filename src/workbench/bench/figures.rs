@@ -1,0 +1,153 @@
+//! The figures of a benchmark. The names of the fields are those of `--json`.
+
+use hdrhistogram::Histogram;
+use serde::Serialize;
+
+use super::measurement::{Measurement, Round};
+use super::settings::Load;
+
+#[derive(Serialize)]
+pub struct ProgramFigures {
+    pub program: String,
+    pub peak_memory_bytes: Option<u64>,
+    pub loads: Vec<LoadFigures>,
+}
+
+#[derive(Serialize)]
+pub struct LoadFigures {
+    #[serde(flatten)]
+    pub load: Load,
+    pub responses: u64,
+    pub errors: u64,
+    pub unfinished: u64,
+    pub messages_per_second: Spread,
+    pub cpu_us_per_message: Option<Spread>,
+    pub driver_cpu_us_per_message: Spread,
+    pub latency_us: Percentiles,
+    /// Whether an open loop's throughput is below nine tenths of its rate.
+    pub below_rate: bool,
+    /// Whether the node could have better figures with a faster driver.
+    pub driver_limited: bool,
+}
+
+/// A figure over all rounds.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Spread {
+    pub min: f64,
+    pub median: f64,
+    pub max: f64,
+}
+
+#[derive(Clone, Copy, Serialize)]
+pub struct Percentiles {
+    pub p50: f64,
+    pub p90: f64,
+    pub p99: f64,
+    pub p999: f64,
+    pub max: f64,
+}
+
+impl ProgramFigures {
+    pub fn new(program: &str, measurements: &[Measurement]) -> Self {
+        Self {
+            program: program.to_owned(),
+            peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),
+            loads: measurements.iter().map(LoadFigures::new).collect(),
+        }
+    }
+}
+
+impl LoadFigures {
+    fn new(measurement: &Measurement) -> Self {
+        let Measurement { load, errors, unfinished, late, .. } = *measurement;
+        let rounds = || measurement.rounds.iter();
+        let responses = rounds().map(|round| round.responses).sum();
+        let throughput = Spread::new(rounds().map(Round::throughput).collect());
+        let node_cpu = rounds().map(|round| Some(round.micros_per_response(round.node_cpu?)));
+        let driver_cpu = rounds().map(|round| round.micros_per_response(round.driver_cpu));
+
+        let below_rate = load.rate().is_some_and(|rate| throughput.median < 0.9 * rate);
+        let is_busy = 2 * rounds().filter(|round| is_driver_busy(round)).count() >= rounds().len();
+        let driver_limited = match load {
+            Load::Flood | Load::Closed { .. } => is_busy,
+            // An open loop spins, so the driver is often busy. Late requests matter once they can change p99.
+            Load::Open { .. } => (below_rate && is_busy) || 100 * late > responses + unfinished,
+        };
+
+        Self {
+            load,
+            responses,
+            errors,
+            unfinished,
+            messages_per_second: throughput,
+            cpu_us_per_message: node_cpu.collect::<Option<_>>().map(Spread::new),
+            driver_cpu_us_per_message: Spread::new(driver_cpu.collect()),
+            latency_us: Percentiles::new(&measurement.latency_nanos),
+            below_rate,
+            driver_limited,
+        }
+    }
+}
+
+/// Whether the driver used a whole core, or a large part of a shared core and more than the node.
+fn is_driver_busy(round: &Round) -> bool {
+    let utilisation = round.driver_cpu.div_duration_f64(round.elapsed);
+    let is_slower = round.node_cpu.is_some_and(|node_cpu| round.driver_cpu > node_cpu);
+    utilisation > 0.9 || (is_slower && utilisation > 0.25)
+}
+
+impl Spread {
+    fn new(mut values: Vec<f64>) -> Self {
+        values.sort_by(f64::total_cmp);
+        let last = values.len() - 1;
+        let median = f64::midpoint(values[last / 2], values[last.div_ceil(2)]);
+        Self { min: values[0], median, max: values[last] }
+    }
+}
+
+impl Percentiles {
+    #[expect(clippy::cast_precision_loss, reason = "latencies are below 2^53 nanoseconds")]
+    fn new(nanos: &Histogram<u64>) -> Self {
+        let micros = |quantile| nanos.value_at_quantile(quantile) as f64 / 1e3;
+        Self { p50: micros(0.5), p90: micros(0.9), p99: micros(0.99), p999: micros(0.999), max: micros(1.0) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Judges one second with 1,000 responses.
+    fn is_limited(load: Load, node_millis: u64, driver_millis: u64, late: u64) -> bool {
+        let round = Round {
+            responses: 1000,
+            elapsed: Duration::from_secs(1),
+            node_cpu: Some(Duration::from_millis(node_millis)),
+            driver_cpu: Duration::from_millis(driver_millis),
+        };
+        LoadFigures::new(&Measurement { rounds: vec![round], late, ..Measurement::new(load) }).driver_limited
+    }
+
+    #[test]
+    fn a_busy_driver_limits_a_flood() {
+        assert!(is_limited(Load::Flood, 2000, 950, 0));
+        assert!(is_limited(Load::Flood, 400, 600, 0));
+        assert!(!is_limited(Load::Flood, 1000, 600, 0));
+        assert!(!is_limited(Load::Flood, 1, 2, 0));
+    }
+
+    #[test]
+    fn a_driver_limits_an_open_loop_only_if_it_misses_the_schedule() {
+        assert!(!is_limited(Load::Open { rate: 1000.0 }, 100, 1000, 10));
+        assert!(is_limited(Load::Open { rate: 1000.0 }, 100, 100, 11));
+        assert!(is_limited(Load::Open { rate: 2000.0 }, 100, 1000, 0));
+        assert!(!is_limited(Load::Open { rate: 2000.0 }, 1000, 100, 0));
+    }
+
+    #[test]
+    fn the_median_of_an_even_count_is_between_the_middle_values() {
+        assert_eq!(Spread::new(vec![9.0, 1.0, 4.0, 2.0]), Spread { min: 1.0, median: 3.0, max: 9.0 });
+    }
+}

@@ -1,0 +1,26 @@
+//! Measures the throughput, processor time, memory and latency of one node over its pipes.
+//!
+//! `rounds` gives each program its turns. In a turn, a `session` connects one `process` to the `network`, which has the
+//! `clients` and the services. The `pacer` decides when a request is due, and `traffic` decides what it contains.
+//!
+//! Each response is checked when it arrives, and only its latency is kept. So memory does not grow with time.
+
+mod clients;
+mod error;
+mod figures;
+mod measurement;
+mod network;
+mod pacer;
+mod pending;
+mod process;
+mod report;
+mod rounds;
+mod session;
+mod settings;
+mod traffic;
+mod usage;
+
+pub use self::report::Report;
+pub use self::rounds::run;
+pub use self::settings::{Candidate, Load, Observer, Settings};
+pub use self::traffic::{ECHO_SIZES, Mix};

@@ -1,0 +1,189 @@
+//! Delivers the messages of a node to the clients, to the services and to the node itself.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::clients::{Clients, Response};
+use super::error::{MessageError, NodeError};
+use super::pending::Pending;
+use super::traffic::Traffic;
+use crate::json::text::beginning;
+use crate::json::value::Integer;
+use crate::wire::envelope::Envelope;
+use crate::wire::out::OutBuffer;
+use crate::workbench::services::{Service, Services};
+
+const NODE: &str = "n0";
+
+/// Bytes in the inbox at which the clients stop sending.
+const INBOX_HIGH_WATER: usize = 128 << 10;
+
+/// Maximum bytes in the inbox. Only messages that the node causes can reach it.
+const INBOX_MAX: usize = 64 << 20;
+
+/// Maximum bytes that the services store.
+const STORED_MAX: usize = 256 << 20;
+
+/// Bytes of calls between two checks of [`STORED_MAX`]. A check visits every key.
+const STORED_CHECK_INTERVAL: usize = 16 << 20;
+
+/// Maximum characters of a message in an error.
+const EXCERPT_MAX: usize = 300;
+
+/// The peers of one node, without clock and pipes.
+pub struct Network {
+    clients: Clients,
+    services: Services,
+    rng: Rng,
+    unchecked_call_bytes: usize,
+    /// Messages to the node that are not in its pipe yet.
+    inbox: OutBuffer,
+}
+
+impl Network {
+    pub fn new(traffic: Traffic) -> Self {
+        Self {
+            clients: Clients::new(traffic),
+            services: Services::default(),
+            rng: Rng::with_seed(0),
+            unchecked_call_bytes: 0,
+            inbox: OutBuffer::new(),
+        }
+    }
+
+    pub const fn pending(&self) -> &Pending {
+        self.clients.pending()
+    }
+
+    pub const fn inbox(&mut self) -> &mut OutBuffer {
+        &mut self.inbox
+    }
+
+    pub fn has_room(&self) -> bool {
+        self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full()
+    }
+
+    /// Puts the next request into the inbox. Its latency starts at `due`.
+    pub fn send_request(&mut self, due: Duration, now: Duration) {
+        self.clients.write_request(due, now, self.inbox.start_line());
+        self.inbox.end_line();
+    }
+
+    /// Delivers a message of the node. Returns `None` if it is not for a client.
+    pub fn deliver(&mut self, message: &Envelope<'_>, now: Duration) -> Result<Option<Response>, NodeError> {
+        self.route(message, now).map_err(|error| {
+            let line = beginning(message.line(), EXCERPT_MAX).into_owned();
+            NodeError::Message { error, line }
+        })
+    }
+
+    fn route(&mut self, message: &Envelope<'_>, now: Duration) -> Result<Option<Response>, MessageError> {
+        if message.src != NODE {
+            return Err(MessageError::WrongSource);
+        }
+        if message.dest.starts_with('c') {
+            return self.clients.handle_response(message, now).map(Some);
+        }
+
+        if message.dest == NODE {
+            self.inbox.start_line().extend_from_slice(message.line().as_bytes());
+            self.inbox.end_line();
+        } else {
+            self.call_service(message)?;
+            self.check_stored(message.line().len())?;
+        }
+
+        if self.inbox.len() > INBOX_MAX {
+            return Err(MessageError::InboxFull { limit: INBOX_MAX });
+        }
+        Ok(None)
+    }
+
+    fn call_service(&mut self, call: &Envelope<'_>) -> Result<(), MessageError> {
+        let service = Service::ALL.into_iter().find(|service| call.dest == service.name());
+        let service = service.ok_or(MessageError::UnknownDestination)?;
+        let msg_id = call.body.msg_id.map_or("null", Integer::as_str);
+
+        let out = self.inbox.start_line();
+        out.extend_from_slice(br#"{"src":""#);
+        out.extend_from_slice(service.name().as_bytes());
+        out.extend_from_slice(br#"","dest":"n0","body":{"#);
+        if !self.services.respond(service, NODE, &call.body, &mut self.rng, out) {
+            return Err(MessageError::UnsupportedCall);
+        }
+        out.extend_from_slice(br#","in_reply_to":"#);
+        out.extend_from_slice(msg_id.as_bytes());
+        out.extend_from_slice(b"}}");
+        self.inbox.end_line();
+        Ok(())
+    }
+
+    fn check_stored(&mut self, call_bytes: usize) -> Result<(), MessageError> {
+        self.unchecked_call_bytes += call_bytes;
+        if self.unchecked_call_bytes < STORED_CHECK_INTERVAL {
+            return Ok(());
+        }
+
+        self.unchecked_call_bytes = 0;
+        if self.services.stored_bytes() > STORED_MAX {
+            return Err(MessageError::ServicesFull { limit: STORED_MAX });
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::parser::Parser;
+    use crate::wire::envelope::UncheckedEnvelope;
+    use crate::wire::lines::Line;
+    use crate::workbench::bench::Mix;
+
+    const MIB: usize = 1 << 20;
+
+    fn network() -> Network {
+        Network::new(Traffic::new(Mix::Echo, 128))
+    }
+
+    /// Routes a `write` of one MiB, with its newline.
+    fn write(network: &mut Network, dest: &str, key: usize) -> Result<(), MessageError> {
+        let start = format!(r#"{{"src":"n0","dest":"{dest}","body":{{"type":"write","key":{key},"value":""#);
+        let end = r#""}}"#;
+        let line = [&start, &"x".repeat(MIB - start.len() - end.len() - 1), end].concat();
+
+        let mut parser = Parser::new();
+        let message = UncheckedEnvelope::parse(&mut parser, Line::new(line.as_bytes())).unwrap();
+        network.route(&message.check().unwrap(), Duration::ZERO).map(drop)
+    }
+
+    #[test]
+    fn clients_stop_at_the_high_water_mark() {
+        let mut network = network();
+        while network.has_room() {
+            network.send_request(Duration::ZERO, Duration::ZERO);
+        }
+        assert!((INBOX_HIGH_WATER..INBOX_HIGH_WATER + 128).contains(&network.inbox.len()));
+    }
+
+    #[test]
+    fn unread_input_has_a_limit() {
+        let mut network = network();
+        for _ in 0..INBOX_MAX / MIB {
+            write(&mut network, NODE, 0).unwrap();
+        }
+        assert_eq!(write(&mut network, NODE, 0), Err(MessageError::InboxFull { limit: INBOX_MAX }));
+    }
+
+    #[test]
+    fn the_services_share_a_limit() {
+        let mut network = network();
+        let mut store = |key: usize| write(&mut network, ["lin-kv", "seq-kv"][key % 2], key);
+        let limit = STORED_MAX / MIB;
+        assert_eq!((1..limit).try_for_each(&mut store), Ok(()));
+
+        let beyond = (limit..=limit + STORED_CHECK_INTERVAL / MIB).try_for_each(store);
+        assert_eq!(beyond, Err(MessageError::ServicesFull { limit: STORED_MAX }));
+    }
+}

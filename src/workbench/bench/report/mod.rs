@@ -1,0 +1,85 @@
+//! The result of a benchmark as text, as JSON and as a page.
+
+mod chart;
+mod page;
+mod table;
+mod text;
+
+use std::io;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::error::Failure;
+use super::figures::ProgramFigures;
+use super::settings::Settings;
+use super::traffic::Mix;
+use crate::workbench::checker::Verdict;
+use crate::workbench::format::{printable, thousands};
+use crate::workbench::report::write_texts;
+
+pub struct Report<'a> {
+    pub settings: &'a Settings,
+    pub outcome: Result<Vec<ProgramFigures>, Failure>,
+}
+
+impl Report<'_> {
+    pub const fn verdict(&self) -> Verdict {
+        if self.outcome.is_ok() { Verdict::Valid } else { Verdict::Invalid }
+    }
+
+    /// Returns the report for a terminal.
+    pub fn text(&self) -> String {
+        let lines = match &self.outcome {
+            Ok(programs) => text::figures(&self.title(), programs),
+            Err(failure) => text::failure(&self.title(), failure),
+        };
+        lines.iter().map(|line| printable(line) + "\n").collect()
+    }
+
+    /// Returns the contents of `results.json`. It shares the keys that the store's index reads with a test.
+    pub fn json(&self) -> Value {
+        let mut json = json!({
+            "kind": "bench",
+            "workload": { "name": self.settings.mix.workload().name() },
+            "echo_bytes": self.echo_size(),
+            "rounds": self.settings.rounds,
+            "time_limit_ms": self.settings.time_limit.as_millis(),
+            "valid": self.outcome.is_ok(),
+        });
+        match &self.outcome {
+            Ok(programs) => {
+                json["verdict"] = json!("valid");
+                json["program"] = json!(programs[0].program);
+                json["programs"] = json!(programs);
+            }
+            Err(failure) => {
+                json["verdict"] = json!("invalid");
+                json["program"] = json!(failure.program);
+                json["explanations"] = json!([failure.error.to_string()]);
+                json["stderr"] = json!(failure.stderr);
+            }
+        }
+        json
+    }
+
+    /// Writes `index.html` and `results.json` into an existing folder.
+    pub fn write(&self, folder: &Path) -> io::Result<()> {
+        let mut page = String::new();
+        page::write(&mut page, &self.title(), self.outcome.as_deref()).map_err(io::Error::other)?;
+        let json = format!("{:#}\n", self.json());
+        write_texts(folder, [("index.html", &*page), ("results.json", &*json)])
+    }
+
+    fn title(&self) -> String {
+        let workload = self.settings.mix.workload().name();
+        match self.echo_size() {
+            Some(size) => format!("{workload} of {} bytes", thousands(size)),
+            None => workload.to_owned(),
+        }
+    }
+
+    fn echo_size(&self) -> Option<usize> {
+        (self.settings.mix == Mix::Echo).then_some(self.settings.echo_size)
+    }
+}

@@ -1,0 +1,108 @@
+//! The cells and sentences that the terminal and the page share.
+
+#![expect(clippy::cast_precision_loss, reason = "counts and bytes are below 2^53")]
+
+use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
+use crate::workbench::bench::settings::Load;
+use crate::workbench::format::{brief, list, thousands};
+
+pub const HEADINGS: [&str; 8] =
+    ["load", "messages/s", "CPU/message", "latency p50", "p90", "p99", "p99.9", "max"];
+
+pub type Row = [String; HEADINGS.len()];
+
+pub fn row(figures: &LoadFigures) -> Row {
+    [
+        figures.load.to_string(),
+        brief(figures.messages_per_second.median),
+        figures.cpu_us_per_message.map_or_else(|| "-".to_owned(), |cpu| time(cpu.median)),
+        time(figures.latency_us.p50),
+        time(figures.latency_us.p90),
+        time(figures.latency_us.p99),
+        time(figures.latency_us.p999),
+        time(figures.latency_us.max),
+    ]
+}
+
+/// Formats microseconds in a suitable unit.
+pub fn time(micros: f64) -> String {
+    match micros {
+        1e6.. => format!("{} s", brief(micros / 1e6)),
+        1e3.. => format!("{} ms", brief(micros / 1e3)),
+        _ => format!("{} µs", brief(micros)),
+    }
+}
+
+/// Returns the lines below the table of a program.
+pub fn notes(program: &ProgramFigures) -> Vec<String> {
+    let mut notes = vec![memory(program), responses(program)];
+    let mut note = |applies: fn(&LoadFigures) -> bool, text: &str| {
+        let loads = list(program.loads.iter().filter(|figures| applies(figures)).map(|figures| figures.load));
+        if !loads.is_empty() {
+            notes.push(format!("{loads}: {text}"));
+        }
+    };
+
+    note(|figures| figures.below_rate, "the throughput stayed below the rate");
+    note(
+        |figures| figures.unfinished > 0,
+        "the node was stopped with requests in its queue, so the latencies are lower bounds",
+    );
+    note(
+        |figures| figures.driver_limited && figures.load.rate().is_none(),
+        "the driver was the limit, so the node may be faster; compare CPU/message",
+    );
+    note(
+        |figures| figures.driver_limited && figures.load.rate().is_some(),
+        "the driver was the limit: it sent requests late, which adds to the latencies",
+    );
+    notes
+}
+
+/// Compares each further program with the first one, under each load that both had.
+pub fn comparisons(programs: &[ProgramFigures]) -> Vec<String> {
+    let Some((first, others)) = programs.split_first() else { return Vec::new() };
+    let mut sentences = Vec::new();
+    for other in others {
+        for (figures, base) in other.loads.iter().zip(&first.loads) {
+            if figures.load == base.load {
+                sentences.push(format!("{}: {} has {}", figures.load, other.program, ratios(figures, base)));
+            }
+        }
+    }
+    sentences
+}
+
+fn ratios(figures: &LoadFigures, base: &LoadFigures) -> String {
+    let mut ratios = Vec::new();
+    let mut push = |ratio: f64, name: &str| ratios.push(format!("{} × the {name}", brief(ratio)));
+
+    push(figures.messages_per_second.median / base.messages_per_second.median, "messages/s");
+    if let Some((cpu, base_cpu)) = figures.cpu_us_per_message.zip(base.cpu_us_per_message) {
+        push(cpu.median / base_cpu.median, "CPU/message");
+    }
+    // The latency of a flood depends on the length of the driver's queue.
+    if figures.load != Load::Flood {
+        push(figures.latency_us.p50 / base.latency_us.p50, "median latency");
+    }
+    list(ratios)
+}
+
+fn memory(program: &ProgramFigures) -> String {
+    match program.peak_memory_bytes {
+        Some(bytes) => format!("peak memory: {} MiB", brief(bytes as f64 / f64::from(1 << 20))),
+        None => "CPU and memory are not measured: this needs Linux's /proc".to_owned(),
+    }
+}
+
+fn responses(program: &ProgramFigures) -> String {
+    let responses: u64 = program.loads.iter().map(|figures| figures.responses).sum();
+    let errors: u64 = program.loads.iter().map(|figures| figures.errors).sum();
+
+    let checked = format!("checked responses: {}", thousands(responses.try_into().unwrap_or(usize::MAX)));
+    if errors == 0 {
+        return checked;
+    }
+    let percent = brief(100.0 * errors as f64 / responses as f64);
+    format!("{checked}, of which {percent} % are errors that the workload allows")
+}

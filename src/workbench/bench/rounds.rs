@@ -1,0 +1,181 @@
+//! Divides the time of a benchmark among programs, rounds and loads.
+
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use super::error::{Error, Failure, NodeError};
+use super::figures::ProgramFigures;
+use super::measurement::Measurement;
+use super::process::Process;
+use super::session::Session;
+use super::settings::{Candidate, Load, Observer, Settings};
+use crate::workbench::driver::stderr::Stderr;
+use crate::workbench::format::with_path;
+
+/// Maximum bytes of a program's log. Many nodes log each message.
+const LOG_MAX: u64 = 1 << 20;
+
+/// Time after the last response of a turn in which a duplicate is still detected.
+const LINGER_TIME: Duration = Duration::from_millis(50);
+
+/// The default rates, as fractions of the flood's throughput.
+const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
+
+/// Measures the candidates in turns. Returns the figures of all, or the first failure of a node.
+///
+/// # Errors
+/// If a program cannot be started, its log cannot be written, or the observer ends the benchmark.
+pub fn run(
+    candidates: &[Candidate],
+    settings: &Settings,
+    observer: &dyn Observer,
+) -> io::Result<Result<Vec<ProgramFigures>, Failure>> {
+    let runners = candidates.iter().map(|candidate| Runner::new(candidate, settings, observer));
+    let mut runners = runners.collect::<io::Result<Vec<_>>>()?;
+
+    let mut order: Vec<_> = runners.iter_mut().collect();
+    for _ in 0..settings.rounds {
+        for runner in &mut order {
+            match runner.take_turn() {
+                Ok(()) => {}
+                Err(Error::Node(error)) => return Ok(Err(runner.failure(error))),
+                Err(Error::Io(error)) => return Err(error),
+            }
+        }
+        // If the speed of the machine drifts, a fixed order would favour one program.
+        order.reverse();
+    }
+    Ok(Ok(runners.iter().map(Runner::figures).collect()))
+}
+
+/// Measures one candidate.
+struct Runner<'a> {
+    candidate: &'a Candidate,
+    settings: &'a Settings,
+    observer: &'a dyn Observer,
+    log: Stderr,
+    /// One for each stage that has started.
+    measurements: Vec<Measurement>,
+}
+
+impl<'a> Runner<'a> {
+    fn new(candidate: &'a Candidate, settings: &'a Settings, observer: &'a dyn Observer) -> io::Result<Self> {
+        let logs = &candidate.program.logs;
+        fs::create_dir_all(logs).map_err(with_path(logs))?;
+        let log = Stderr::with_limit(&candidate.program, 0, LOG_MAX)?;
+        Ok(Self { candidate, settings, observer, log, measurements: Vec::new() })
+    }
+
+    /// Runs all stages once. If a stage takes too long, the later ones are shorter.
+    fn take_turn(&mut self) -> Result<(), Error> {
+        let Self { candidate, settings, observer, .. } = *self;
+        let stages = stages(settings);
+        let mut session = start_session(candidate, settings, observer, &mut self.log)?;
+        let mut time_left = settings.time_limit / settings.rounds;
+        let end_of_turn = Instant::now() + time_left;
+
+        for (index, stage) in stages.iter().enumerate() {
+            if index == self.measurements.len() {
+                self.measurements.push(Measurement::new(stage.load(&self.measurements)));
+            }
+            let measurement = &mut self.measurements[index];
+            observer.on_load(candidate, measurement.load);
+
+            let shares_left: u32 = stages[index..].iter().map(Stage::shares).sum();
+            let mut duration = time_left * stage.shares() / shares_left;
+            let end_of_stage = Instant::now() + duration;
+            loop {
+                if session.is_exhausted() {
+                    drop(session);
+                    session = start_session(candidate, settings, observer, &mut self.log)?;
+                }
+                session.measure(duration, measurement)?;
+
+                duration = time_until(end_of_stage);
+                if duration.is_zero() || !session.is_exhausted() {
+                    break;
+                }
+            }
+
+            measurement.finish_round();
+            time_left = time_until(end_of_turn);
+        }
+        session.idle(LINGER_TIME)
+    }
+
+    fn figures(&self) -> ProgramFigures {
+        ProgramFigures::new(&self.candidate.name, &self.measurements)
+    }
+
+    fn failure(&mut self, error: NodeError) -> Failure {
+        Failure { program: self.candidate.name.clone(), error, stderr: self.log.last_words() }
+    }
+}
+
+impl Drop for Runner<'_> {
+    fn drop(&mut self) {
+        remove_data(self.candidate);
+    }
+}
+
+/// A part of a turn with one load.
+enum Stage {
+    Fixed(Load),
+    /// An open loop at this fraction of the throughput that the first stage had in the first round.
+    Relative(f64),
+}
+
+impl Stage {
+    fn load(&self, earlier: &[Measurement]) -> Load {
+        match *self {
+            Self::Fixed(load) => load,
+            Self::Relative(fraction) => {
+                let throughput = earlier[0].rounds[0].throughput();
+                Load::Open { rate: round_to_two_digits(fraction * throughput) }
+            }
+        }
+    }
+
+    /// Returns the stage's weight in the time of a turn.
+    const fn shares(&self) -> u32 {
+        match self {
+            Self::Fixed(_) => 5,
+            Self::Relative(_) => 2,
+        }
+    }
+}
+
+fn stages(settings: &Settings) -> Vec<Stage> {
+    if !settings.loads.is_empty() {
+        return settings.loads.iter().copied().map(Stage::Fixed).collect();
+    }
+    let mut stages = vec![Stage::Fixed(Load::Flood), Stage::Fixed(Load::Closed { concurrency: 1 })];
+    stages.extend(RATE_FRACTIONS.map(Stage::Relative));
+    stages
+}
+
+/// Starts a node without state.
+fn start_session<'a>(
+    candidate: &Candidate,
+    settings: &Settings,
+    observer: &'a dyn Observer,
+    log: &'a mut Stderr,
+) -> Result<Session<'a>, Error> {
+    remove_data(candidate);
+    let process = Process::start(&candidate.program, log)?;
+    Session::start(process, settings, observer)
+}
+
+fn remove_data(candidate: &Candidate) {
+    // The folder does not exist before the first start.
+    let _ = fs::remove_dir_all(&candidate.program.data);
+}
+
+fn time_until(deadline: Instant) -> Duration {
+    deadline.saturating_duration_since(Instant::now())
+}
+
+fn round_to_two_digits(value: f64) -> f64 {
+    let unit = 10_f64.powf(value.log10().floor() - 1.0);
+    (value / unit).round() * unit
+}

@@ -1,0 +1,70 @@
+//! The inputs of a benchmark.
+
+use std::time::Duration;
+use std::{fmt, io};
+
+use serde::Serialize;
+
+use super::traffic::Mix;
+use crate::workbench::format::{brief, thousands};
+use crate::workbench::processes::Program;
+
+/// The settings that all programs of a benchmark share.
+pub struct Settings {
+    pub mix: Mix,
+    /// Bytes of an echo request, with its newline.
+    pub echo_size: usize,
+    /// If this is empty, the loads are a flood, a closed loop, and rates below the flood's throughput.
+    pub loads: Vec<Load>,
+    /// Time for all loads and rounds of one program.
+    pub time_limit: Duration,
+    pub rounds: u32,
+    /// Maximum time for which a request can be the oldest one without a response.
+    pub timeout: Duration,
+}
+
+/// A program to measure.
+pub struct Candidate {
+    pub name: String,
+    pub program: Program,
+}
+
+/// The rule for when requests are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[serde(tag = "mode", rename_all = "lowercase")]
+pub enum Load {
+    /// As many requests as the node can handle.
+    Flood,
+    /// A constant number of pending requests.
+    Closed { concurrency: usize },
+    /// A constant number of requests per second, independent of the responses.
+    Open { rate: f64 },
+}
+
+impl Load {
+    pub const fn rate(self) -> Option<f64> {
+        match self {
+            Self::Open { rate } => Some(rate),
+            Self::Flood | Self::Closed { .. } => None,
+        }
+    }
+}
+
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Flood => f.write_str("flood"),
+            Self::Closed { concurrency } => write!(f, "{} at a time", thousands(concurrency)),
+            Self::Open { rate } => write!(f, "rate {}", brief(rate)),
+        }
+    }
+}
+
+/// Receives the progress of a benchmark.
+pub trait Observer {
+    /// Called at the start of each load.
+    fn on_load(&self, candidate: &Candidate, load: Load);
+
+    /// Called several times a second. An error ends the benchmark.
+    fn on_tick(&self) -> io::Result<()>;
+}

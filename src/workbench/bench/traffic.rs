@@ -1,0 +1,290 @@
+//! The contents of requests.
+//!
+//! The generators of tests allocate each operation, and their responses grow with the length of the test. Here, the mean
+//! work for a request is constant, so that a fast node and a slow node can be compared.
+
+use std::io::Write as _;
+use std::ops::RangeInclusive;
+
+use fastrand::Rng;
+
+use super::error::MessageError;
+use crate::json::text::excerpt;
+use crate::json::value::Value;
+use crate::workbench::workload::{self, Reply, Rpc, Workload};
+
+/// The allowed bytes of an echo request.
+pub const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
+
+/// Bytes of an echo request without its values, with its newline.
+const ECHO_FRAME: usize =
+    r#"{"id":,"src":"c1","dest":"n0","body":{"echo":"","type":"echo","msg_id":}}"#.len() + 1;
+
+/// Number of keys in `lin-kv` and `txn-rw-register`.
+const REGISTERS: u64 = 100;
+
+/// Number of different values in `lin-kv`.
+const REGISTER_VALUES: u64 = 5;
+
+/// Mean number of values that the reads of `broadcast` return for each request.
+const VALUES_READ_PER_REQUEST: u64 = 16;
+
+/// Number of consecutive `kafka` requests that use the same log.
+const REQUESTS_PER_LOG: u64 = 32;
+
+/// Appends formatted text to a `Vec<u8>`.
+macro_rules! append {
+    ($($argument:tt)+) => {
+        write!($($argument)+).expect("writing to a vector cannot fail")
+    };
+}
+
+/// The mix of requests for a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mix {
+    Echo,
+    UniqueIds,
+    Broadcast,
+    LinKv,
+    Kafka,
+    TxnRwRegister,
+}
+
+impl Mix {
+    pub const ALL: [Self; 6] =
+        [Self::Echo, Self::UniqueIds, Self::Broadcast, Self::LinKv, Self::Kafka, Self::TxnRwRegister];
+
+    pub fn workload(self) -> &'static dyn Workload {
+        match self {
+            Self::Echo => &workload::echo::Echo,
+            Self::UniqueIds => &workload::unique_ids::UniqueIds,
+            Self::Broadcast => &workload::broadcast::Broadcast,
+            Self::LinKv => &workload::lin_kv::LinKv,
+            Self::Kafka => &workload::kafka::Kafka,
+            Self::TxnRwRegister => &workload::rw_register::RwRegister,
+        }
+    }
+
+    /// Maximum measured requests to one process. It bounds the memory of nodes that have to keep every value.
+    pub const fn requests_per_process(self) -> u64 {
+        match self {
+            Self::Broadcast => 100_000,
+            Self::Kafka => 500_000,
+            Self::Echo | Self::UniqueIds | Self::LinKv | Self::TxnRwRegister => u64::MAX,
+        }
+    }
+}
+
+/// A `msg_id` with its text, which is formatted only once.
+#[derive(Clone, Copy)]
+pub struct MsgId<'a> {
+    pub number: u64,
+    pub digits: &'a str,
+}
+
+/// The requests to one process.
+pub struct Traffic {
+    mix: Mix,
+    rpcs: Vec<&'static Rpc>,
+    rng: Rng,
+    /// Letters that fill an echo request to its size.
+    padding: String,
+    /// The `msg_id` of the next read in `broadcast`. `None` before `topology`.
+    next_read: Option<u64>,
+    /// The last acknowledged message in `kafka`.
+    acknowledged: Option<LogEntry>,
+}
+
+#[derive(Clone, Copy)]
+struct LogEntry {
+    key: u64,
+    offset: i64,
+}
+
+impl Traffic {
+    pub fn new(mix: Mix, echo_size: usize) -> Self {
+        Self {
+            mix,
+            rpcs: mix.workload().rpcs(),
+            rng: Rng::with_seed(0),
+            padding: ('a'..='z').cycle().take(echo_size - ECHO_FRAME).collect(),
+            next_read: None,
+            acknowledged: None,
+        }
+    }
+
+    /// Appends the fields of the next request, each with a comma after it. Returns the request's type.
+    pub fn write_fields(&mut self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
+        match self.mix {
+            Mix::Echo => self.echo(msg_id, out),
+            Mix::UniqueIds => self.rpc("generate"),
+            Mix::Broadcast => self.broadcast(msg_id.number, out),
+            Mix::LinKv => self.lin_kv(out),
+            Mix::Kafka => self.kafka(msg_id.number, out),
+            Mix::TxnRwRegister => self.transaction(msg_id.number, out),
+        }
+    }
+
+    /// Handles a reply whose type and fields are correct.
+    pub fn handle_reply(&mut self, msg_id: MsgId<'_>, reply: Reply<'_>) -> Result<(), MessageError> {
+        if self.mix == Mix::Echo
+            && let Some(echo) = reply.get("echo")
+        {
+            return self.check_echo(msg_id, echo);
+        }
+        if self.mix == Mix::Kafka
+            && let Some(offset) = reply.get("offset").and_then(Value::as_i64)
+        {
+            self.acknowledged = Some(LogEntry { key: msg_id.number / REQUESTS_PER_LOG, offset });
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn rpc(&self, kind: &str) -> &'static Rpc {
+        self.rpcs.iter().find(|rpc| rpc.request == kind).expect("the workload has this request")
+    }
+
+    /// Each value ends with the `msg_id`, so the value of another request is never correct.
+    fn echo(&self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
+        out.extend_from_slice(br#""echo":""#);
+        out.extend_from_slice(self.padding(msg_id).as_bytes());
+        out.extend_from_slice(msg_id.digits.as_bytes());
+        out.extend_from_slice(br#"","#);
+        self.rpc("echo")
+    }
+
+    fn check_echo(&self, msg_id: MsgId<'_>, echo: Value<'_>) -> Result<(), MessageError> {
+        let padding = self.padding(msg_id);
+        if echo.as_str().is_some_and(|text| text.strip_prefix(padding) == Some(msg_id.digits)) {
+            return Ok(());
+        }
+
+        let expected = [&excerpt(padding), msg_id.digits].concat();
+        Err(MessageError::WrongEcho { expected })
+    }
+
+    fn padding(&self, msg_id: MsgId<'_>) -> &str {
+        // The digits are in `id`, `echo` and `msg_id`.
+        let length = self.padding.len().saturating_sub(3 * msg_id.digits.len());
+        &self.padding[..length]
+    }
+
+    /// A read returns all values, so the distance between reads grows with the number of values.
+    fn broadcast(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
+        if self.next_read.is_some_and(|next_read| msg_id < next_read) {
+            append!(out, r#""message":{msg_id},"#);
+            return self.rpc("broadcast");
+        }
+
+        let is_first = self.next_read.is_none();
+        let broadcasts = msg_id.div_ceil(VALUES_READ_PER_REQUEST);
+        self.next_read = Some(msg_id + broadcasts + 1);
+        if is_first {
+            out.extend_from_slice(br#""topology":{"n0":[]},"#);
+            return self.rpc("topology");
+        }
+        self.rpc("read")
+    }
+
+    fn lin_kv(&mut self, out: &mut Vec<u8>) -> &'static Rpc {
+        let key = self.rng.u64(..REGISTERS);
+        let value = self.rng.u64(..REGISTER_VALUES);
+        append!(out, r#""key":{key},"#);
+
+        match self.rng.u8(..4) {
+            0 => {
+                append!(out, r#""value":{value},"#);
+                self.rpc("write")
+            }
+            1 => {
+                let from = self.rng.u64(..REGISTER_VALUES);
+                append!(out, r#""from":{from},"to":{value},"#);
+                self.rpc("cas")
+            }
+            _ => self.rpc("read"),
+        }
+    }
+
+    /// Logs are short, which bounds the response to a poll.
+    fn kafka(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
+        let key = msg_id / REQUESTS_PER_LOG;
+        match (msg_id % 8, self.acknowledged) {
+            (3 | 7, _) => {
+                append!(out, r#""offsets":{{"{key}":0}},"#);
+                self.rpc("poll")
+            }
+            (1, Some(LogEntry { key, offset })) => {
+                append!(out, r#""offsets":{{"{key}":{offset}}},"#);
+                self.rpc("commit_offsets")
+            }
+            (5, Some(LogEntry { key, .. })) => {
+                append!(out, r#""keys":["{key}"],"#);
+                self.rpc("list_committed_offsets")
+            }
+            _ => {
+                append!(out, r#""key":"{key}","msg":{msg_id},"#);
+                self.rpc("send")
+            }
+        }
+    }
+
+    fn transaction(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
+        const LENGTH_MAX: u64 = 4;
+
+        out.extend_from_slice(br#""txn":["#);
+        for index in 0..self.rng.u64(1..=LENGTH_MAX) {
+            if index > 0 {
+                out.push(b',');
+            }
+            let key = self.rng.u64(..REGISTERS);
+            if self.rng.bool() {
+                append!(out, r#"["r",{key},null]"#);
+            } else {
+                let unique_value = msg_id * LENGTH_MAX + index;
+                append!(out, r#"["w",{key},{unique_value}]"#);
+            }
+        }
+        out.extend_from_slice(b"],");
+        self.rpc("txn")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn kinds(mix: Mix, count: u64) -> impl Iterator<Item = &'static str> {
+        let mut traffic = Traffic::new(mix, 100);
+        traffic.acknowledged = Some(LogEntry { key: 0, offset: 0 });
+        (1..=count).map(move |number| {
+            let msg_id = MsgId { number, digits: &number.to_string() };
+            traffic.write_fields(msg_id, &mut Vec::new()).request
+        })
+    }
+
+    #[test]
+    fn each_mix_has_all_requests_of_its_workload() {
+        for mix in Mix::ALL {
+            let expected: BTreeSet<_> = mix.workload().rpcs().iter().map(|rpc| rpc.request).collect();
+            assert_eq!(kinds(mix, 20).collect::<BTreeSet<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn broadcast_reads_equally_many_values_per_request_in_short_and_long_runs() {
+        for count in [2_000, Mix::Broadcast.requests_per_process()] {
+            let mut stored = 0;
+            let mut read = 0;
+            for kind in kinds(Mix::Broadcast, count) {
+                match kind {
+                    "broadcast" => stored += 1,
+                    _ => read += stored,
+                }
+            }
+            assert!((read / count).abs_diff(VALUES_READ_PER_REQUEST) <= 2, "{read} values for {count}");
+        }
+    }
+}

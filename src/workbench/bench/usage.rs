@@ -1,0 +1,88 @@
+//! Processor time and memory of a node and of the driver.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::process::Pid;
+
+/// The unit of times in `/proc/PID/stat` (`USER_HZ`).
+const TICK: Duration = Duration::from_millis(10);
+
+/// The resources that processes have used since their start.
+#[derive(Clone, Copy)]
+pub struct Usage {
+    /// User and system time, including that of threads and children that have exited.
+    pub cpu: Duration,
+    /// The sum of each process's peak resident memory.
+    pub peak_bytes: u64,
+}
+
+impl Usage {
+    /// Returns `None` on systems without Linux's `/proc`.
+    pub fn of_processes(pids: impl IntoIterator<Item = Pid>) -> Option<Self> {
+        pids.into_iter().filter_map(Self::of_process).reduce(|sum, usage| Self {
+            cpu: sum.cpu + usage.cpu,
+            peak_bytes: sum.peak_bytes + usage.peak_bytes,
+        })
+    }
+
+    fn of_process(pid: Pid) -> Option<Self> {
+        let folder = PathBuf::from(format!("/proc/{pid}"));
+        let stat = fs::read_to_string(folder.join("stat")).ok()?;
+        let [user, system, children_user, children_system] = parse_times(&stat)?;
+
+        // Both are lower bounds: `stat` rounds down to ticks, and `schedstat` lacks threads that have exited.
+        let own = (user + system).max(cpu_of_threads(&folder));
+        Some(Self {
+            cpu: own + children_user + children_system,
+            peak_bytes: peak_bytes(&folder).unwrap_or(0),
+        })
+    }
+}
+
+/// Returns the processor time of this process, or zero if the system has no such clock.
+pub fn driver_cpu() -> Duration {
+    #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd"))]
+    if let Ok(time) = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime).try_into() {
+        return time;
+    }
+    Duration::ZERO
+}
+
+/// Returns the fields 14 to 17 of `stat`. Field 2 is a name in parentheses, with any characters.
+fn parse_times(stat: &str) -> Option<[Duration; 4]> {
+    let (_, after_name) = stat.rsplit_once(')')?;
+    let mut fields = after_name.split_whitespace().skip(11);
+    let mut next = || Some(TICK * fields.next()?.parse::<u32>().ok()?);
+    Some([next()?, next()?, next()?, next()?])
+}
+
+fn cpu_of_threads(process: &Path) -> Duration {
+    let Ok(threads) = fs::read_dir(process.join("task")) else { return Duration::ZERO };
+    threads.flatten().filter_map(|thread| cpu_of_thread(&thread.path())).sum()
+}
+
+fn cpu_of_thread(thread: &Path) -> Option<Duration> {
+    let schedstat = fs::read_to_string(thread.join("schedstat")).ok()?;
+    let (nanos, _) = schedstat.split_once(' ')?;
+    nanos.parse().ok().map(Duration::from_nanos)
+}
+
+fn peak_bytes(process: &Path) -> Option<u64> {
+    let status = fs::read_to_string(process.join("status")).ok()?;
+    let value = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    let kib: u64 = value.trim().strip_suffix(" kB")?.parse().ok()?;
+    Some(kib * 1024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_follow_a_name_with_any_characters() {
+        let stat = "1 (a) b) S 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18";
+        assert_eq!(parse_times(stat), Some([140, 150, 160, 170].map(Duration::from_millis)));
+    }
+}
