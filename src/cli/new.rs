@@ -48,6 +48,8 @@ struct Template {
     /// The command that builds the program, if it needs one.
     build: Option<&'static str>,
     program: &'static str,
+    /// The command that measures the throughput of an optimised build.
+    bench: &'static str,
     /// The sentence in the README that describes how to switch on retries.
     retry: &'static str,
     ignored: &'static str,
@@ -63,6 +65,7 @@ impl Language {
                 ],
                 build: Some("cargo build"),
                 program: "target/debug/{name}",
+                bench: "cargo build --release && messenger bench --bin target/release/{name}",
                 retry: "Set `ATTEMPTS` in `src/main.rs` to 100.",
                 ignored: "/target\n/store\n",
             },
@@ -70,6 +73,7 @@ impl Language {
                 files: &[("node.py", "the node", include_str!("new/python/node.py"))],
                 build: None,
                 program: "./node.py",
+                bench: "messenger bench --bin ./node.py",
                 retry: "Set `RETRY_EVERY` in `node.py` to 0.5.",
                 ignored: "/store\n",
             },
@@ -80,6 +84,7 @@ impl Language {
                 ],
                 build: Some("go build"),
                 program: "./{name}",
+                bench: "messenger bench --bin ./{name}",
                 retry: "Set `retryEvery` in `main.go` to `500 * time.Millisecond`, and build it.",
                 ignored: "/{name}\n/store\n",
             },
@@ -87,6 +92,7 @@ impl Language {
                 files: &[("node.js", "the node", include_str!("new/js/node.js"))],
                 build: None,
                 program: "./node.js",
+                bench: "messenger bench --bin ./node.js",
                 retry: "Set `RETRY_EVERY` in `node.js` to 500.",
                 ignored: "/store\n",
             },
@@ -102,7 +108,7 @@ pub fn run(args: &NewArgs) -> io::Result<()> {
     if fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some()) || folder.is_file() {
         return Err(invalid(format!("{} exists: expected a new or an empty folder", folder.display())));
     }
-    let Template { files, build, program, retry, ignored } = lang.template();
+    let Template { files, build, program, bench, retry, ignored } = lang.template();
     let write = |path: &str, text: &str| {
         write(&folder.join(path), &text.replace("{name}", name).replace("{source}", &source))
     };
@@ -117,6 +123,7 @@ pub fn run(args: &NewArgs) -> io::Result<()> {
     let readme = include_str!("new/README.md.txt")
         .replace("{files}", &(list + "- `store/`: reports of tests; `store/latest` is the newest."))
         .replace("{build}", &build.map_or_else(String::new, |build| format!("Build it: `{build}`.\n\n")))
+        .replace("{bench}", bench)
         .replace("{retry}", retry)
         .replace("{bin}", program);
     write("README.md", &readme)?;
@@ -126,6 +133,7 @@ pub fn run(args: &NewArgs) -> io::Result<()> {
     for command in [Some(&*cd), build, Some(&test)].into_iter().flatten() {
         let _ = writeln!(made, "  {command}");
     }
+    let _ = writeln!(made, "\nTo measure its throughput:\n  {bench}");
     print(made.replace("{name}", name).as_bytes())
 }
 
