@@ -1,22 +1,14 @@
 //! The least that an echo node has to do: it finds newlines, and cuts its replies out of the requests by position.
-//! It validates nothing and works only for the lines that `perf/load.rs` writes. A node that reads JSON cannot be
-//! faster, through the same pipes: with the argument `wide` it makes its own as wide as this crate's node does.
+//! It validates nothing and works only for the lines that `messenger bench` writes. A node that reads JSON cannot be
+//! faster through the same pipes, and `messenger bench` gives all nodes pipes of the same size.
 
 mod batch;
 
 use std::io;
-#[cfg(target_os = "linux")]
-use std::os::fd::AsFd;
 
 use memchr::{memchr, memmem, memrchr};
 
 fn main() -> io::Result<()> {
-    #[cfg(target_os = "linux")]
-    if std::env::args().nth(1).as_deref() == Some("wide") {
-        for pipe in [io::stdin().as_fd(), io::stdout().as_fd()] {
-            rustix::pipe::fcntl_setpipe_size(pipe, 1 << 18)?;
-        }
-    }
     let (mut next_msg_id, mut digits) = (0_u64, itoa::Buffer::new());
     batch::run(|line, out| {
         if next_msg_id == 0 {
