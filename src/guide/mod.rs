@@ -4,9 +4,11 @@
 //! | --- | --- |
 //! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
 //! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
+//! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
 //! | [protocol] | requests, responses and errors of each workload |
 //! | [test](mod@test) | flags, faults, plans, exit status, recorded histories |
 //! | [explore] | many seeds, smaller failing tests, assertions |
+//! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |
 //! | [report] | the page, files for programs, traces |
 //! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
 //! | [maelstrom] | differences from Maelstrom |
@@ -32,9 +34,11 @@ pages! {
     kafka: "exercises/kafka.md",
     transactions: "exercises/transactions.md",
     raft: "exercises/raft.md",
+    course: "course.md",
     protocol: "protocol.md",
     test: "test.md",
     explore: "explore.md",
+    bench: "bench.md",
     report: "report.md",
     verdicts: "verdicts.md",
     maelstrom: "maelstrom.md",
