@@ -6,10 +6,12 @@
 mod support;
 
 mod bad_input;
+mod bench;
 mod cases;
 mod check;
 mod command_line;
 mod command_lines;
+mod course_page;
 mod data;
 mod formats;
 mod grade;
