@@ -215,7 +215,8 @@ fn only_the_shells_need_unix() {
     };
     let driver = ["processes", "program", "running", "stderr", "traced", "tracer"];
     let driver = driver.map(|file| format!("workbench::driver::{file}"));
-    let shells = [&["cli".to_owned(), "reactor".to_owned()], &driver[..]].concat();
+    let bench = ["process", "usage"].map(|file| format!("workbench::bench::{file}"));
+    let shells = [&["cli".to_owned(), "reactor".to_owned()], &driver[..], &bench[..]].concat();
     let found: Vec<_> =
         files.iter().filter(|(_, text)| needs_unix(text)).map(|(module, _)| &**module).collect();
     assert!(found.len() > 3, "too few files were found");

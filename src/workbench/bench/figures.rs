@@ -89,11 +89,11 @@ impl LoadFigures {
     }
 }
 
-/// Whether the driver used a whole core, or a large part of a shared core and more than the node.
+/// Whether the driver used a whole core, or a part of a shared core and more than the node.
 fn is_driver_busy(round: &Round) -> bool {
     let utilisation = round.driver_cpu.div_duration_f64(round.elapsed);
     let is_slower = round.node_cpu.is_some_and(|node_cpu| round.driver_cpu > node_cpu);
-    utilisation > 0.9 || (is_slower && utilisation > 0.25)
+    utilisation > 0.9 || (is_slower && utilisation > 0.1)
 }
 
 impl Spread {

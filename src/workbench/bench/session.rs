@@ -192,7 +192,7 @@ impl<'a> Session<'a> {
 
         let is_blocked = !self.network.has_room();
         let wait = match next {
-            Due::At(due) if !is_blocked => due.saturating_sub(self.now() + SPIN_TIME).min(TICK),
+            Due::At(due) if !is_blocked => self.wait_before(due).min(TICK),
             _ => TICK,
         };
         let bytes_read = self.process.read(wait, !self.network.inbox().is_empty())?;
@@ -208,21 +208,27 @@ impl<'a> Session<'a> {
             Ok(())
         })?;
 
-        self.yield_to_node(bytes_read);
+        self.batch_output(bytes_read);
         self.tick(now)
     }
 
-    /// Pauses where a busy driver would make the node's figures worse.
-    fn yield_to_node(&self, bytes_read: usize) {
+    /// Returns how long the driver can sleep before a request is due.
+    fn wait_before(&self, due: Duration) -> Duration {
+        let time_left = due.saturating_sub(self.now());
+        if self.network.pending().len() == 0 {
+            return time_left.saturating_sub(SPIN_TIME);
+        }
+        // Never spin while the node has work, because it may need this core. Its response ends the sleep.
+        time_left.max(Duration::from_micros(1))
+    }
+
+    /// Lets the output of a busy node accumulate.
+    fn batch_output(&self, bytes_read: usize) {
         const SHORT_READ: usize = 4096;
         const LONG_QUEUE: usize = 1024;
         const PAUSE: Duration = Duration::from_micros(100);
 
-        let pending = self.network.pending().len();
-        if bytes_read == 0 && pending > 0 {
-            // The node may be waiting for the core on which the driver spins.
-            thread::yield_now();
-        } else if bytes_read < SHORT_READ && pending >= LONG_QUEUE {
+        if (1..SHORT_READ).contains(&bytes_read) && self.network.pending().len() >= LONG_QUEUE {
             // A node that writes single lines would spend processor time on waking the driver for each one.
             thread::sleep(PAUSE);
         }
