@@ -218,7 +218,7 @@ fn a_hash_table_allocates_nothing_for_each_element() {
         });
         allocations_per_request(handler, false)
     }
-    for (count, expected) in [(32, 0), (200, 2)] {
+    for (count, expected) in [(12, 0), (200, 2)] {
         assert_eq!(allocations((0..count).collect::<HashSet<_>>()), expected);
         assert_eq!(
             allocations((0..count).map(|n| (format!("n{n}"), n)).collect::<HashMap<_, _>>()),

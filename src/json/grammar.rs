@@ -6,7 +6,7 @@ use std::slice;
 use super::error::SyntaxError;
 use super::index::{PADDING, Tokens};
 use super::lanes::WIDTH;
-use super::scalar::{find_invalid_escape, leading_digits, literal_len, scalar_len};
+use super::scalar::{find_invalid_escape, leading_digits, literal_len, negative_len, scalar_len};
 use super::tape::{Entry, Tag, Tape, narrow};
 use super::text::{MAX_DEPTH, excerpt};
 
@@ -207,9 +207,10 @@ impl<'a> Checker<'a> {
         } else if literal_len(block) == Some(length) {
             Entry::new(Tag::Scalar, self.in_line(start..self.at))
         } else {
-            let end = scalar_end(self.text, start..self.at)
-                .map_err(|end| Violation::Scalar(self.in_line(start..end)))?;
-            Entry::new(Tag::Scalar, self.in_line(start..end))
+            let (tag, end) = other_scalar(self.text, start..self.at);
+            let range = self.in_line(start..end);
+            let Some(tag) = tag else { return Err(Violation::Scalar(range)) };
+            Entry::new(tag, range)
         };
         self.push(entry);
         Ok(())
@@ -232,13 +233,18 @@ const fn end_of(text: &[u8]) -> u32 {
     narrow(text.len() - PADDING)
 }
 
-/// The end of the scalar in a range, before white space. It is an error if the scalar is invalid.
+/// The tag of the scalar in a range, or `None` if it is invalid, and its end before white space.
 #[cold]
 #[inline(never)]
-fn scalar_end(text: &[u8], range: Range<usize>) -> Result<usize, usize> {
-    let valid_end = scalar_len(&text[range.start..]).map(|length| range.start + length);
+fn other_scalar(text: &[u8], range: Range<usize>) -> (Option<Tag>, usize) {
+    let rest = &text[range.start..];
+    if rest.first_chunk().and_then(negative_len) == Some(range.end - range.start) {
+        return (Some(Tag::Negative), range.end);
+    }
+
+    let valid_end = scalar_len(rest).map(|length| range.start + length);
     let end = if valid_end == Some(range.end) { range.end } else { trimmed_end(text, range) };
-    if valid_end == Some(end) { Ok(end) } else { Err(end) }
+    ((valid_end == Some(end)).then_some(Tag::Scalar), end)
 }
 
 /// The end of a range without its trailing white space.

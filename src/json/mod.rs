@@ -6,6 +6,7 @@
 
 pub(crate) mod append;
 pub mod error;
+pub(crate) mod flat;
 pub(crate) mod grammar;
 pub(crate) mod index;
 pub(crate) mod lanes;

@@ -34,19 +34,15 @@ pub(crate) fn natural(text: &[u8], digits: Range<usize>) -> u64 {
 
 #[inline(never)]
 fn long_natural(text: &[u8], digits: Range<usize>) -> u64 {
-    if let Some(&bytes) = text[digits.start..].first_chunk()
-        && digits.len() <= GROUP
-    {
-        return eight_digits(u64::from_le_bytes(bytes) << (8 * (GROUP - digits.len())));
-    }
+    let Some(&first) = text[digits.start..].first_chunk() else {
+        return text[digits].iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0'));
+    };
 
-    let (groups, rest) = text[digits].as_chunks::<GROUP>();
-    let mut number = 0;
-    for &bytes in groups {
-        number = POWERS_OF_TEN[GROUP] * number + eight_digits(u64::from_le_bytes(bytes));
-    }
-    for digit in rest {
-        number = 10 * number + u64::from(digit - b'0');
+    // The first group has one to eight digits, and all others have eight.
+    let first_length = (digits.len() - 1) % GROUP + 1;
+    let mut number = eight_digits(u64::from_le_bytes(first) << (8 * (GROUP - first_length)));
+    for &group in text[digits.start + first_length..digits.end].as_chunks().0 {
+        number = POWERS_OF_TEN[GROUP] * number + eight_digits(u64::from_le_bytes(group));
     }
     number
 }
@@ -76,10 +72,10 @@ pub(crate) enum Number {
 impl Number {
     /// Decodes the number in a range of a text. Returns `None` beyond the range of a double.
     pub(crate) fn decode(text: &str, range: Range<usize>) -> Option<Self> {
-        Self::integer(text, range.clone()).or_else(|| double(&text[range]).map(Self::Float))
+        Self::integer(text, range.clone()).or_else(|| double(text, range).map(Self::Float))
     }
 
-    #[inline]
+    #[inline(always)]
     fn integer(text: &str, range: Range<usize>) -> Option<Self> {
         let bytes = text.as_bytes();
         let is_negative = bytes[range.start] == b'-';
@@ -98,34 +94,50 @@ impl Number {
     }
 }
 
-/// The nearest double, or `None` beyond its range. `-0` keeps its sign.
-pub(crate) fn double(number: &str) -> Option<f64> {
-    short_decimal(number.as_bytes()).or_else(|| number.parse().ok().filter(|number: &f64| number.is_finite()))
+/// The double that is nearest to the scalar in a range. `None` for other scalars than numbers, and beyond the range of a
+/// double. `-0` keeps its sign.
+pub(crate) fn double(text: &str, range: Range<usize>) -> Option<f64> {
+    let is_negative = text.as_bytes()[range.start] == b'-';
+    match decimal(text.as_bytes(), range.start + usize::from(is_negative)..range.end) {
+        Some(magnitude) => Some(if is_negative { -magnitude } else { magnitude }),
+        None => text[range].parse().ok().filter(|number: &f64| number.is_finite()),
+    }
 }
 
-/// Decodes a short number without an exponent. Its digits and the power of ten are exact as doubles, so their quotient is
-/// the nearest double.
+/// Decodes a number that has no sign, no exponent and at most 19 digits.
 #[inline]
-#[allow(clippy::cast_precision_loss, reason = "15 digits fit")]
-fn short_decimal(number: &[u8]) -> Option<f64> {
-    let (sign, unsigned) = match number {
-        [b'-', unsigned @ ..] => (-1.0, unsigned),
-        unsigned => (1.0, unsigned),
-    };
-    if unsigned.len() > f64::DIGITS as usize {
-        return None;
+fn decimal(text: &[u8], range: Range<usize>) -> Option<f64> {
+    let whole = range.start..range.start + digits_len(&text[range.start..]);
+    if whole.end == range.end {
+        return (whole.len() <= DIGITS_MAX).then(|| quotient(natural(text, whole), 1));
     }
 
-    let mut digits = 0;
-    let mut decimals = 0;
-    for (index, byte) in unsigned.iter().enumerate() {
-        match byte {
-            b'0'..=b'9' => digits = 10 * digits + i64::from(byte - b'0'),
-            b'.' => decimals = unsigned.len() - 1 - index,
-            _ => return None,
-        }
+    let fraction = whole.end + 1..range.end;
+    let is_plain = text[whole.end] == b'.' && digits_len(&text[fraction.start..]) == fraction.len();
+    if !is_plain || whole.len() + fraction.len() > DIGITS_MAX {
+        return None;
     }
-    Some(sign * digits as f64 / POWERS_OF_TEN[decimals].cast_signed() as f64)
+    let scale = POWERS_OF_TEN[fraction.len()];
+    Some(quotient(natural(text, whole) * scale + natural(text, fraction), scale))
+}
+
+/// The double that is nearest to `dividend / scale`, where `scale` is a power of ten.
+#[inline]
+#[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "see the comments")]
+fn quotient(dividend: u64, scale: u64) -> f64 {
+    const EXPONENT_BIAS: u32 = 1023;
+    // Both are exact as doubles, so only the division rounds.
+    if dividend < 1 << f64::MANTISSA_DIGITS {
+        return dividend as f64 / scale as f64;
+    }
+
+    // The shift gives the integer quotient 63 or 64 bits. Its lowest bit records a remainder, which decides a tie.
+    let shift = 63 + dividend.leading_zeros() - scale.leading_zeros();
+    let shifted = u128::from(dividend) << shift;
+    let quotient = (shifted / u128::from(scale)) as u64;
+    let has_remainder = u128::from(quotient) * u128::from(scale) != shifted;
+    let undo_shift = f64::from_bits(u64::from(EXPONENT_BIAS - shift) << (f64::MANTISSA_DIGITS - 1));
+    (quotient | u64::from(has_remainder)) as f64 * undo_shift
 }
 
 #[cfg(test)]
@@ -149,8 +161,23 @@ mod tests {
         let mut rng = fastrand::Rng::with_seed(1);
         let random = (0..50_000)
             .map(|_| format!("{}.{:03}", rng.i32(..) >> rng.u8(..32), rng.u64(..) >> rng.u8(..64)));
-        for text in random.chain(["-0", "-0.0", "999999999999999", "1e2"].map(String::from)) {
-            assert_eq!(double(&text).map(f64::to_bits), text.parse().ok().map(f64::to_bits), "{text}");
+        for text in random.chain(
+            [
+                "-0",
+                "-0.0",
+                "999999999999999",
+                "1e2",
+                "9007199254740993",
+                "9007199254740993.001",
+                "4503599627370497.5",
+            ]
+            .map(String::from),
+        ) {
+            assert_eq!(
+                double(&text, 0..text.len()).map(f64::to_bits),
+                text.parse().ok().map(f64::to_bits),
+                "{text}"
+            );
         }
     }
 

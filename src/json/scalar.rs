@@ -5,7 +5,7 @@ use memchr::memchr;
 use super::lanes::{WIDTH, others_than_digits};
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
-#[inline]
+#[inline(always)]
 pub(crate) fn scalar_len(text: &[u8]) -> Option<usize> {
     match text.first()? {
         ..=b'9' => Some(text.len() - skip_number(text)?.len()),
@@ -52,21 +52,32 @@ fn skip_digits(text: &[u8]) -> Option<&[u8]> {
 #[inline(always)]
 pub(crate) fn digits_len(text: &[u8]) -> usize {
     match text.first_chunk().map(others_than_digits) {
-        Some(0) => WIDTH + digits_len_bytewise(&text[WIDTH..]),
+        Some(0) => WIDTH + more_digits_len(&text[WIDTH..]),
         Some(others) => others.trailing_zeros() as usize,
-        None => digits_len_bytewise(text),
+        None => more_digits_len(text),
     }
 }
 
 #[cold]
-fn digits_len_bytewise(text: &[u8]) -> usize {
-    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
+#[inline(never)]
+fn more_digits_len(text: &[u8]) -> usize {
+    match text.first_chunk().map(leading_digits) {
+        Some(length @ ..WIDTH) => length,
+        _ => text.iter().take_while(|byte| byte.is_ascii_digit()).count(),
+    }
 }
 
 /// The number of digits at the start of a block.
 #[inline(always)]
 pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
     (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize
+}
+
+/// The length of the sign and the digits at the start of a block, unless they begin with a zero.
+#[inline(always)]
+pub(crate) fn negative_len(block: &[u8; WIDTH]) -> Option<usize> {
+    let length = (others_than_digits(block) & !1 | 1 << WIDTH).trailing_zeros() as usize;
+    matches!(block, [b'-', b'1'..=b'9', ..]).then_some(length)
 }
 
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.

@@ -26,6 +26,8 @@ pub(crate) enum Tag {
     Naturals,
     Array,
     Object,
+    /// A minus sign, and an integer of at most 15 digits.
+    Negative,
     /// Any number, `true`, `false` or `null`.
     Scalar,
 }

@@ -132,7 +132,7 @@ impl<'a> Value<'a> {
     /// Returns the nearest double of a number, or `None` for other types and beyond the range of a double.
     pub fn as_f64(self) -> Option<f64> {
         match self.kind() {
-            Kind::Integer | Kind::Float => double(self.raw),
+            Kind::Integer | Kind::Float => double(self.raw, 0..self.raw.len()),
             _ => None,
         }
     }

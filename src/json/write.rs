@@ -92,7 +92,7 @@ fn write_halves<const N: usize>(text: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Appends a name as a string between two texts. If they are constants, the compiler joins them.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn write_name(before: &str, name: &str, after: &str, out: &mut Vec<u8>) {
     let length = before.len() + name.len() + 2 + after.len();
     let mut joined = [b'"'; 32];

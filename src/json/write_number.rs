@@ -90,13 +90,44 @@ fn write_groups(number: u64, out: &mut Vec<u8>) {
     append_first(out, &(eight_digits(number % GROUP) | ZEROS).to_le_bytes(), 8);
 }
 
+/// Number of bytes after a text that [`write_with_comma`] can overwrite.
+pub(crate) const PADDING: usize = 8;
+
+/// Writes a number of `length` digits and a comma. Returns the room after them.
+#[inline(always)]
+pub(crate) fn write_with_comma(number: u64, length: usize, room: &mut [u8]) -> &mut [u8] {
+    if length >= PADDING {
+        return write_long_with_comma(number, room);
+    }
+    let block = &mut room[..PADDING];
+    if let Some(Short { digits, .. }) = short(number) {
+        block[..4].copy_from_slice(digits);
+    } else {
+        let text = (eight_digits(number) | ZEROS) >> (8 * (8 - length));
+        block.copy_from_slice(&text.to_le_bytes());
+    }
+    block[length] = b',';
+    &mut room[length + 1..]
+}
+
+#[cold]
+#[inline(never)]
+fn write_long_with_comma(number: u64, room: &mut [u8]) -> &mut [u8] {
+    let mut buffer = itoa::Buffer::new();
+    let digits = buffer.format(number).as_bytes();
+    room[..digits.len()].copy_from_slice(digits);
+    room[digits.len()] = b',';
+    &mut room[digits.len() + 1..]
+}
+
 /// The values of the digits of a number below [`GROUP`], the first one in the lowest byte.
 ///
 /// The digits stay in a register: copying them from a buffer would have to wait for the stores into that buffer.
 #[inline(always)]
 const fn eight_digits(number: u64) -> u64 {
-    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 100 or 10.
-    let fours = (number / 10_000) | ((number % 10_000) << 32);
+    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 10,000, 100 or 10.
+    let high = (number * 109_951_163) >> 40;
+    let fours = high | ((number - 10_000 * high) << 32);
     let high = ((fours * 10_486) >> 20) & 0x7f_0000_007f;
     let twos = high | ((fours - 100 * high) << 16);
     let high = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;

@@ -180,7 +180,12 @@ impl<'a> Draft<'a> {
                 name: self.text.line[key.range()].into(),
                 key: self.place(key.range())?,
                 value: self.place(value.range())?,
-                tag: (!matches!(value.tag, Tag::Array | Tag::Object)).then_some(value.tag),
+                tag: match value.tag {
+                    Tag::Array | Tag::Object => None,
+                    // The slot takes any scalar.
+                    Tag::Negative => Some(Tag::Scalar),
+                    tag => Some(tag),
+                },
             };
             if name == Name::Other {
                 unreserved.push(field.clone());
@@ -199,7 +204,7 @@ impl<'a> Draft<'a> {
         let (expect, slot) = match value.tag {
             Tag::Key | Tag::String => (Expect::String, value.inside()),
             Tag::Natural => (Expect::Digits, value.range()),
-            Tag::Scalar => (Expect::Scalar, value.range()),
+            Tag::Negative | Tag::Scalar => (Expect::Scalar, value.range()),
             Tag::Naturals | Tag::Array | Tag::Object => (Expect::Nested, value.range()),
         };
         let is_first = self.parts[name as usize].replace(slot.clone()).is_none();

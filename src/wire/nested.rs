@@ -4,16 +4,16 @@ use std::num::NonZeroUsize;
 
 use memchr::memchr;
 
+use crate::json::flat::check_flat;
 use crate::json::grammar::check_nested;
 use crate::json::index::Index;
-use crate::json::naturals::naturals_len;
 use crate::json::scan::find_line;
-use crate::json::tape::{Entry, Tag, Tape};
+use crate::json::tape::Tape;
 
 /// Number of objects around the value of a field: the envelope and the body.
 const FIELD_DEPTH: usize = 2;
 
-/// Checks nested values. simd-json indexes a line once, from its first such value on.
+/// Checks nested values. simd-json indexes a line once, from the first value on that needs an index.
 #[derive(Debug)]
 pub(super) struct NestedReader {
     pub(super) index: Index,
@@ -41,16 +41,12 @@ impl NestedReader {
         if tape.len() == 0 {
             self.is_indexed = false;
         }
-        let rest = match length {
-            Some(length) => bytes.get(start..length.get())?,
-            None => &bytes[start..],
-        };
-
-        if let Some(length) = naturals_len(rest) {
-            tape.push(Entry::new(Tag::Naturals, start..start + length));
-            return Some(start + length);
+        let bytes = length.map_or(bytes, |length| &bytes[..length.get()]);
+        if let Some(end) = check_flat(bytes, start, tape) {
+            return Some(end);
         }
 
+        let rest = bytes.get(start..)?;
         let tokens = if self.is_indexed {
             self.index.tokens_from(start)
         } else {

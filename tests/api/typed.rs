@@ -583,7 +583,7 @@ fn hash_tables_are_written_in_order() {
 #[test]
 fn hash_sets_of_each_size_and_type_have_the_order_of_their_texts() {
     fn check<T: Serialize + std::hash::Hash + Eq + 'static>(element: fn(i64) -> T) {
-        for count in [0, 1, 11, 32, 33, 300, 1200] {
+        for count in [0, 1, 12, 13, 33, 300, 1200] {
             let set: HashSet<_> = (0..count).map(element).collect();
             let mut texts: Vec<_> = set.iter().map(|element| json!(element).to_string()).collect();
             texts.sort();

@@ -14,6 +14,7 @@ mod name;
 mod probe;
 mod read;
 mod read_body;
+mod sort_integers;
 mod sort_naturals;
 mod sort_text;
 mod write;

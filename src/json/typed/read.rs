@@ -99,7 +99,7 @@ impl<'de, 't> Reader<'de, 't> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn scalar(self) -> Option<Range<usize>> {
         match self.tag() {
-            Tag::Natural | Tag::Scalar => Some(self.tree.root.range()),
+            Tag::Natural | Tag::Negative | Tag::Scalar => Some(self.tree.root.range()),
             Tag::Key => {
                 let inside = self.tree.root.inside();
                 (scalar_len(&self.source.bytes()[inside.start..]) == Some(inside.len())).then_some(inside)
@@ -137,6 +137,11 @@ impl<'de, 't> Reader<'de, 't> {
 
     #[inline(never)]
     fn deserialize_scalar<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.tag() == Tag::Negative {
+            let Range { start, end } = self.tree.root.range();
+            let magnitude = natural(self.source.bytes(), start + 1..end);
+            return self.locate(visitor.visit_i64(-magnitude.cast_signed()));
+        }
         match self.scalar() {
             Some(range) => self.locate(self.visit_scalar(range, visitor)),
             None => self.deserialize_any(visitor),
@@ -249,7 +254,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
         self.locate(match self.tag() {
             Tag::Key | Tag::String => self.visit_string(visitor),
             Tag::Natural => self.visit_natural(visitor),
-            Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
+            Tag::Negative | Tag::Scalar => self.visit_scalar(self.tree.root.range(), visitor),
             Tag::Naturals => self.visit_naturals(visitor),
             Tag::Array => self.visit_array(visitor),
             Tag::Object => self.visit_object(visitor),
@@ -297,9 +302,10 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
 
     #[inline]
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.deserialize_number(visitor, |visitor, text| {
-            visitor.visit_f64(double(text).ok_or_else(|| Error::expected("a number"))?)
-        })
+        match self.scalar().and_then(|range| double(self.source.text.line, range)) {
+            Some(number) => self.locate(visitor.visit_f64(number)),
+            None => self.deserialize_scalar(visitor),
+        }
     }
 
     /// Reads a name. Refuses a number, which code derived by serde would accept.
@@ -444,6 +450,11 @@ impl<'de> MapAccess<'de> for &mut Object<'de, '_> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
         Reader::new(self.source, &self.value).read_part(seed)
+    }
+
+    #[inline]
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.pairs.clone().count())
     }
 
     /// The default method is not inlined.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use smallvec::SmallVec;
 
 /// Maximum number of parts that are sorted without an allocation.
-pub(super) const INLINE: usize = 32;
+const INLINE: usize = 32;
 
 /// Number of bytes that are copied at once.
 const BLOCK: usize = 32;
@@ -62,7 +62,7 @@ fn reorder(parts: &[Part], out: &mut Vec<u8>) {
     let index_bytes = parts.len().ilog2() as usize / 8 + 1;
     let sorter = Sorter { parts, text, index_bytes };
     let mut ranks: SmallVec<[u64; INLINE]> = (0..parts.len() as u64).collect();
-    sorter.sort(&mut ranks, 0);
+    sorter.sort(&mut ranks, sorter.common_prefix());
 
     let mut at = start;
     for &rank in &ranks {
@@ -87,6 +87,17 @@ struct Sorter<'a> {
 }
 
 impl Sorter<'_> {
+    /// The length of the prefix that all keys share, as in `"key-1"` and `"key-2"`. At most eight bytes count.
+    fn common_prefix(&self) -> usize {
+        // Such keys fit into a rank with their prefix.
+        if self.parts[0].key_length + self.index_bytes < 7 {
+            return 0;
+        }
+        let first = self.bytes_at(self.parts[0].start);
+        let differing = self.parts.iter().fold(0, |bits, part| bits | (self.bytes_at(part.start) ^ first));
+        differing.leading_zeros() as usize / 8
+    }
+
     /// Sorts the ranks of parts whose keys have an equal prefix of `prefix` bytes.
     fn sort(&self, ranks: &mut [u64], prefix: usize) {
         if prefix >= PREFIX_MAX {
@@ -116,9 +127,13 @@ impl Sorter<'_> {
         if offset >= part.key_length {
             return 0;
         }
-        let bytes = self.text[part.start + offset..].first_chunk().expect("padding follows the text");
         let length = (part.key_length - offset).min(8);
-        u64::from_be_bytes(*bytes) & u64::MAX << (8 * (8 - length))
+        self.bytes_at(part.start + offset) & u64::MAX << (8 * (8 - length))
+    }
+
+    #[inline(always)]
+    fn bytes_at(&self, start: usize) -> u64 {
+        u64::from_be_bytes(*self.text[start..].first_chunk().expect("padding follows the text"))
     }
 }
 

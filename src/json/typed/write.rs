@@ -1,17 +1,20 @@
 //! A serde serializer that appends to the output.
+//!
+//! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
 use std::any::type_name;
 use std::fmt;
 use std::mem;
 use std::ops::Range;
 
-use serde_core::ser::{self, Error as _, Serialize};
+use serde_core::ser::{self, Serialize};
 
-use super::name::{is_exact, is_json_text};
-use super::sort_naturals::take_naturals;
-use super::sort_text::{INLINE, Unsorted};
-use crate::json::value::OwnedValue;
-use crate::json::write::{Raw, WriteJson as _, write_name, write_next_key};
+use super::name::{RAW_VALUE, is_exact, is_json_text};
+use super::probe::as_natural;
+use super::sort_naturals::{take_naturals, write_sorted};
+use super::sort_text::Unsorted;
+use crate::json::scalar::scalar_len;
+use crate::json::write::{Raw, WriteJson as _, write_name};
 
 /// Appends a value.
 ///
@@ -23,8 +26,15 @@ pub(crate) fn write_value<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -
 }
 
 /// Appends the key of an object. Numbers and booleans get quotes.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
+    if let Some(number) = as_natural(key) {
+        out.push(b'"');
+        number.write_json(out);
+        out.push(b'"');
+        return Ok(());
+    }
+
     let start = out.len();
     write_value(key, out)?;
     match out.get(start) {
@@ -37,6 +47,9 @@ fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
     }
     Ok(())
 }
+
+/// Up to this many elements, a set of numbers is sorted as text, which allocates nothing.
+const SMALL_SET: usize = 12;
 
 /// What a [`Writer`] writes.
 pub(super) type Form = u8;
@@ -57,7 +70,7 @@ pub(super) struct Writer<'o, const FORM: Form> {
 
 impl<'o, const FORM: Form> Writer<'o, FORM> {
     /// Starts an object, or the members of a body.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn object(self) -> Result<Parts<'o, FORM>, Unwritable> {
         match FORM {
             VALUE => {
@@ -70,7 +83,7 @@ impl<'o, const FORM: Form> Writer<'o, FORM> {
     }
 
     /// Starts the fields of a variant. The name of the variant is the type of the message.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn fields(self) -> Result<Writer<'o, FIELDS>, Unwritable> {
         match FORM {
             VARIANT => Ok(Writer { out: self.out }),
@@ -79,7 +92,7 @@ impl<'o, const FORM: Form> Writer<'o, FORM> {
     }
 
     /// Writes `{"variant":`.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn open_variant(&mut self, variant: &str) {
         write_name("{", variant, ":", self.out);
     }
@@ -143,18 +156,18 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         self.collect_seq(value)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_none(self) -> Written {
         if FORM == VALUE { self.serialize_unit() } else { Err(no_object()) }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Written {
         value.serialize(self)
     }
 
     /// Writes `null` for a value, and no members for a body.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_unit(self) -> Written {
         if FORM == VALUE {
             self.out.extend_from_slice(b"null");
@@ -166,7 +179,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         self.serialize_unit()
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Written {
         if FORM != VALUE {
             return self.fields().map(drop);
@@ -183,7 +196,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         value.serialize(self)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         mut self,
         _: &'static str,
@@ -200,7 +213,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(())
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_seq(self, _: Option<usize>) -> Result<Parts<'o, FORM>, Unwritable> {
         if FORM != VALUE {
             return Err(no_object());
@@ -209,17 +222,17 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(Parts::new(self.out, "]"))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_tuple(self, length: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_tuple_struct(self, _: &'static str, length: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         self.serialize_seq(Some(length))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_tuple_variant(
         mut self,
         _: &'static str,
@@ -231,12 +244,12 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(Parts { end: "]}", ..self.serialize_seq(Some(length))? })
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_map(self, _: Option<usize>) -> Result<Map<'o, FORM>, Unwritable> {
-        Ok(Map { object: self.object()?, unsorted: Unsorted::default() })
+        Ok(Map { object: self.object()?, unsorted: None })
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Parts<'o, FORM>, Unwritable> {
         match FORM {
             VALUE if is_json_text(name) => Ok(Parts::new(self.out, "")),
@@ -245,7 +258,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_struct_variant(
         mut self,
         _: &'static str,
@@ -294,7 +307,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
 
 /// Whether `I` is a reference to a hash table. Hash tables are sorted: their order can differ in each run, but the same seed
 /// has to give the same bytes.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn is_table<I>() -> bool {
     const TABLES: [&str; 4] = [
         "&std::collections::hash::map::HashMap<",
@@ -316,40 +329,40 @@ pub(super) struct Parts<'o, const FORM: Form> {
 }
 
 impl<'o, const FORM: Form> Parts<'o, FORM> {
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     const fn new(out: &'o mut Vec<u8>, end: &'static str) -> Self {
         Self { out, is_first: !matches!(FORM, FIELDS | VARIANT), has_type: FORM != WHOLE, end }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn separate(&mut self) {
         if !mem::replace(&mut self.is_first, false) {
             self.out.push(b',');
         }
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Written {
         self.separate();
         write_value(value, self.out)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Written {
         if FORM == VALUE && self.end.is_empty() {
-            return write_json_text(value, self.out);
+            return write_json_text(key, value, self.out);
         }
         check_key::<FORM>(key.as_bytes(), &mut self.has_type)?;
         if mem::replace(&mut self.is_first, false) {
             write_name("", key, ":", self.out);
         } else {
-            write_next_key(key, self.out);
+            write_name(",", key, ":", self.out);
         }
         write_value(value, self.out)
     }
 
     /// Writes a key of a map. Returns its range without the closing quote, with which `"a b"` would come before `"a"`.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<Range<usize>, Unwritable> {
         self.separate();
         let start = self.out.len();
@@ -363,7 +376,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     }
 
     /// Writes a member of a map. Returns the range of its [key](Self::key).
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn member(
         &mut self,
         key: &(impl Serialize + ?Sized),
@@ -375,7 +388,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     }
 
     /// Writes all members of a map in the order of the texts of their keys.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn sorted_members(&mut self, members: impl Iterator<Item = (impl Serialize, impl Serialize)>) -> Written {
         let mut unsorted = Unsorted::default();
         unsorted.reserve(members.size_hint().0);
@@ -388,18 +401,18 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
     }
 
     /// Writes all elements of an array in the order of their texts.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn sorted_elements(&mut self, mut elements: impl Iterator<Item: Serialize>) -> Written {
         let count = elements.size_hint().0;
         let mut unsorted = Unsorted::default();
-        if count > INLINE {
+        if count > SMALL_SET {
             let (naturals, first_other) = take_naturals(&mut elements);
             if first_other.is_none() {
-                naturals.write_sorted(self.out);
+                write_sorted(naturals, self.out);
                 return Ok(());
             }
             unsorted.reserve(count);
-            self.unsorted_elements(naturals.numbers, &mut unsorted)?;
+            self.unsorted_elements(naturals, &mut unsorted)?;
             self.unsorted_elements(first_other, &mut unsorted)?;
         }
         self.unsorted_elements(elements, &mut unsorted)?;
@@ -407,7 +420,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         Ok(())
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn unsorted_elements(
         &mut self,
         elements: impl IntoIterator<Item: Serialize>,
@@ -422,23 +435,26 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         Ok(())
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn close(self) {
         self.out.extend_from_slice(self.end.as_bytes());
     }
 }
 
-/// Checks and appends a string that is JSON text.
-fn write_json_text<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Written {
-    let mut text = Vec::new();
-    value.serialize(Writer::<TEXT> { out: &mut text })?;
-    let text = str::from_utf8(&text).map_err(Unwritable::custom)?;
-    OwnedValue::parse(text).map_err(Unwritable::custom)?.write_json(out);
-    Ok(())
+/// Appends the field of a `RawValue`, whose text `serde_json` has checked, or of a `Number`.
+fn write_json_text<T: Serialize + ?Sized>(key: &str, value: &T, out: &mut Vec<u8>) -> Written {
+    let start = out.len();
+    value.serialize(Writer::<TEXT> { out })?;
+    let text = &out[start..];
+    if key == RAW_VALUE || scalar_len(text) == Some(text.len()) {
+        Ok(())
+    } else {
+        Err(Unwritable::new("expected a number"))
+    }
 }
 
 /// Refuses fields that the node sets, and a second `type`.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn check_key<const FORM: Form>(key: &[u8], has_type: &mut bool) -> Written {
     match key {
         _ if FORM == VALUE => {}
@@ -455,12 +471,12 @@ macro_rules! parts {
             type Ok = ();
             type Error = Unwritable;
 
-            #[inline(always)]
+            #[cfg_attr(not(debug_assertions), inline(always))]
             fn $method<T: Serialize + ?Sized>(&mut self, $($key: &'static str,)? value: &T) -> Written {
                 self.$write($($key,)? value)
             }
 
-            #[inline(always)]
+            #[cfg_attr(not(debug_assertions), inline(always))]
             fn end(self) -> Written {
                 self.close();
                 Ok(())
@@ -482,7 +498,16 @@ parts! {
 pub(super) struct Map<'o, const FORM: Form> {
     object: Parts<'o, FORM>,
     /// The latest members, if they can come from a hash table.
-    unsorted: Unsorted,
+    unsorted: Option<Box<Unsorted>>,
+}
+
+impl<const FORM: Form> Map<'_, FORM> {
+    #[inline]
+    fn sort(&mut self) {
+        if let Some(unsorted) = &mut self.unsorted {
+            unsorted.sort(self.object.out);
+        }
+    }
 }
 
 impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
@@ -490,7 +515,7 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     type Error = Unwritable;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Written {
-        self.unsorted.sort(self.object.out);
+        self.sort();
         self.object.key(key).map(drop)
     }
 
@@ -507,16 +532,16 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
     {
         if type_name::<K>().starts_with('&') {
             let key = self.object.member(key, value)?;
-            self.unsorted.push(key, self.object.out.len());
+            self.unsorted.get_or_insert_default().push(key, self.object.out.len());
             return Ok(());
         }
         self.serialize_key(key)?;
         self.serialize_value(value)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn end(mut self) -> Written {
-        self.unsorted.sort(self.object.out);
+        self.sort();
         self.object.close();
         Ok(())
     }
