@@ -106,7 +106,7 @@ impl<S: Service, W: 'static> Kv<S, W> {
     /// # Errors
     /// Code 20 if there is no such key. Other codes if the call fails, for instance after a timeout.
     pub async fn read<T: FromJson>(&self, key: impl ToJson) -> Result<T, CallError> {
-        Ok(self.read_reply(key).await?.body.fields().field("value")?)
+        Ok(self.read_reply(key).await.map_err(CallError::of_read)?.body.fields().field("value")?)
     }
 
     fn read_reply(&self, key: impl ToJson) -> PendingCall<W> {
@@ -198,7 +198,7 @@ impl<S: Creates, W: 'static> Kv<S, W> {
     ) -> Result<T, CallError> {
         for _ in 0..UPDATES {
             // The stored value can have fields that `T` lacks, so `from` is the original JSON value, not `T`.
-            let (outcome, after) = match self.read_reply(&key).await {
+            let (outcome, after) = match self.read_reply(&key).await.map_err(CallError::of_read) {
                 Ok(reply) => {
                     let after = change(&reply.body.fields().field("value")?);
                     let before = reply.body.fields().required("value")?.detach();

@@ -63,15 +63,15 @@ impl<H> Context<'_, H> {
         let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
         let found = msg_id.and_then(|msg_id| calls.find(msg_id));
         let found = found.filter(|(_, call, _)| core.peers[call.peer.0].name.is(&*envelope.src));
-        let Some((key, call, sent)) = found else {
+        let (Some(msg_id), Some((key, call, sent))) = (msg_id, found) else {
             core.ignore_reply(envelope);
             return None;
         };
         core.writer.metrics.round_trip(call.peer.0, core.now - sent);
         let (attempts, waits) = (call.attempts(), call.waits);
         let outcome = if envelope.body.kind == "error" {
-            let error = core.handle_error(call.peer, call.retries.as_deref_mut(), &envelope.body)?;
-            Err(CallError::Remote { error, attempts })
+            let error = core.handle_error(call.peer, msg_id, call.retries.as_deref_mut(), &envelope.body)?;
+            Err(final_error(call, error))
         } else {
             core.record_outcome(call.peer, true);
             Ok(Reply { body: &envelope.body, attempts, waits })
@@ -94,8 +94,10 @@ impl<H> Context<'_, H> {
         }
         let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
             core.writer.counters.reaped += 1;
-            let timeout = CallError::Timeout { attempts };
-            let error = refusal.map_or(timeout, |error| CallError::Remote { error, attempts });
+            let error = match refusal {
+                Some(error) => final_error(call, error),
+                None => CallError::Timeout { attempts },
+            };
             return Some((self.end_call(key)?, error));
         };
 
@@ -132,26 +134,37 @@ impl Core {
         log::debug!("line {}: ignored: a reply from {:?} to no pending call", counters.lines, envelope.src);
     }
 
-    /// Handles a reply of type `error`. Returns the error, unless the call is retried.
+    /// Handles a reply of type `error` to the attempt `msg_id`. Returns the error if it ends the call.
     fn handle_error(
         &mut self,
         peer: PeerId,
+        msg_id: u64,
         retries: Option<&mut Retries>,
         body: &Body<'_>,
     ) -> Option<RpcError> {
         let error = remote_error(body);
         let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
-        if !is_refusal || retries.as_ref().is_none_or(|retries| retries.refusal.is_none()) {
+        let Some(retries) = retries else {
+            self.record_outcome(peer, !is_refusal);
+            return Some(error);
+        };
+
+        retries.record_error(msg_id, error.code);
+        let allows_retry = retries.policy.may_retry(error.code);
+        if allows_retry && !retries.is_current(msg_id) {
+            // That attempt was retried already. The current attempt can still succeed.
+            return None;
+        }
+
+        if !is_refusal || retries.refusal.is_none() {
             self.record_outcome(peer, !is_refusal);
         }
-        match retries {
+        if allows_retry && retries.may_try_again(self.now) {
             // The next attempt starts when this attempt times out.
-            Some(retries) if retries.policy.may_retry(error.code) && retries.may_try_again(self.now) => {
-                retries.refusal = Some(error);
-                None
-            }
-            _ => Some(error),
+            retries.refusal = Some(error);
+            return None;
         }
+        Some(error)
     }
 
     fn breaker_allows(&mut self, peer: PeerId) -> bool {
@@ -167,6 +180,16 @@ impl Core {
             Some(breaker) => breaker.failed(self.now, &mut self.rng),
             None => {}
         }
+    }
+}
+
+/// The result of a call that ends with an error of the peer. A definite error applies only to its own attempt.
+fn final_error<C>(call: &pending::Call<C>, error: RpcError) -> CallError {
+    let attempts = call.attempts();
+    if error.code.is_definite() && call.retries.as_deref().is_some_and(Retries::may_take_effect) {
+        CallError::Indeterminate { error, attempts }
+    } else {
+        CallError::Remote { error, attempts }
     }
 }
 

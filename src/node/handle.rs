@@ -137,7 +137,7 @@ impl<H: 'static> Handle<H> {
     /// attempt of 1 s.
     ///
     /// The result is an [`OwnedReply`] or a [`CallError`]. With `?`, the error becomes the response to the client: code 0
-    /// for a timeout, or the unchanged error of the peer.
+    /// for a timeout or another indeterminate result, or the unchanged error of the peer.
     ///
     /// ```
     /// # use messenger::{Answer, kv::{Kv, Lin}};

@@ -15,7 +15,7 @@ pub enum CallError {
         /// Number of attempts.
         attempts: u32,
     },
-    /// The peer replied with an error.
+    /// The peer replied with an error. If its code is definite, no attempt took effect.
     Remote {
         /// The error.
         error: RpcError,
@@ -30,6 +30,15 @@ pub enum CallError {
     /// The old name of `BadReply`. No call returns it.
     #[doc(hidden)]
     Strange(SchemaError),
+    /// The peer replied to one attempt with a definite error, but another attempt may have taken effect.
+    ///
+    /// That attempt got no reply or an indefinite error. The [code](Self::code) is 0, as for a timeout.
+    Indeterminate {
+        /// The last error of the peer.
+        error: RpcError,
+        /// Number of attempts.
+        attempts: u32,
+    },
 }
 
 impl fmt::Display for CallError {
@@ -37,6 +46,9 @@ impl fmt::Display for CallError {
         match self {
             Self::Timeout { attempts } => write!(f, "no reply after {attempts} attempts"),
             Self::Remote { error, .. } => error.fmt(f),
+            Self::Indeterminate { error, attempts } => {
+                write!(f, "one of {attempts} attempts may have taken effect; another one failed: {error}")
+            }
             Self::Unsent(error) => write!(f, "not sent: {error}"),
             Self::BadReply(error) | Self::Strange(error) => write!(f, "invalid reply: {error}"),
         }
@@ -55,14 +67,24 @@ impl CallError {
     /// The error code for a client whose request depends on the call.
     pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::Timeout { .. } => ErrorCode::TIMEOUT,
+            Self::Timeout { .. } | Self::Indeterminate { .. } => ErrorCode::TIMEOUT,
             Self::Remote { error, .. } | Self::Unsent(error) => error.code,
             Self::BadReply(_) | Self::Strange(_) => ErrorCode::CRASH,
         }
     }
+
+    /// Returns the error of a request without any effect, such as a read. Only the last error of the peer counts then.
+    #[must_use]
+    pub fn of_read(self) -> Self {
+        match self {
+            Self::Indeterminate { error, attempts } => Self::Remote { error, attempts },
+            other => other,
+        }
+    }
 }
 
-/// The error of the peer, or the reason why the call was not sent. A timeout has code 0, an invalid reply code 13.
+/// The error of the peer, or the reason why the call was not sent. An indeterminate result has code 0, an invalid reply
+/// code 13.
 impl From<CallError> for RpcError {
     fn from(error: CallError) -> Self {
         match error {

@@ -7,7 +7,7 @@ use super::attempts::{Attempt, Attempts};
 use super::retry::Policy;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
-use crate::wire::error::RpcError;
+use crate::wire::error::{ErrorCode, RpcError};
 
 /// The index of a peer in the node's list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,8 +49,12 @@ pub struct Retries {
     msg_ids: SmallVec<[u64; 2]>,
     /// The members of the body.
     pub(crate) body: Vec<u8>,
-    /// The last error of the peer, if it allows a retry.
+    /// The peer's error for the current attempt, if it allows a retry.
     pub(crate) refusal: Option<RpcError>,
+    /// The `msg_id` of each attempt that got a definite error.
+    failed: Vec<u64>,
+    /// Whether an attempt got an indefinite error.
+    has_indefinite_error: bool,
 }
 
 impl<C> Call<C> {
@@ -61,10 +65,32 @@ impl<C> Call<C> {
 }
 
 impl Retries {
-    /// Removes the body, the retries and the refusal. Keeps the memory of the body.
+    /// Removes the body, the retries and their errors. Keeps the memory of the body.
     pub(crate) fn clear(&mut self) {
         self.body.clear();
-        (self.msg_ids, self.refusal) = Default::default();
+        self.msg_ids = SmallVec::new();
+        self.refusal = None;
+        self.failed = Vec::new();
+        self.has_indefinite_error = false;
+    }
+
+    /// Whether the attempt with this `msg_id` is the newest one.
+    pub(crate) fn is_current(&self, msg_id: u64) -> bool {
+        self.msg_ids.last().is_none_or(|&last| last == msg_id)
+    }
+
+    /// Records the error of an attempt. The network can deliver an error twice.
+    pub(crate) fn record_error(&mut self, msg_id: u64, code: ErrorCode) {
+        if !code.is_definite() {
+            self.has_indefinite_error = true;
+        } else if !self.failed.contains(&msg_id) {
+            self.failed.push(msg_id);
+        }
+    }
+
+    /// Whether any attempt can have taken effect, or can still take effect.
+    pub(crate) fn may_take_effect(&self) -> bool {
+        self.has_indefinite_error || self.failed.len() <= self.msg_ids.len()
     }
 
     fn attempts(&self) -> u32 {

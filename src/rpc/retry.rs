@@ -58,6 +58,9 @@ impl Backoff {
 /// Each attempt has its own `msg_id`, and a reply to any attempt ends the call. The next attempt starts when the previous
 /// attempt times out. An error that allows a retry does not shorten the timeout, to protect an overloaded peer.
 ///
+/// A call has a definite error only if each of its attempts got one: see
+/// [`CallError::Indeterminate`](crate::CallError::Indeterminate).
+///
 /// Later versions can add fields, so end a literal with `..Policy::once(wait)` or another constructor.
 ///
 /// ```

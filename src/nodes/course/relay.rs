@@ -58,7 +58,11 @@ fn relay_by<H: 'static>(
         async move {
             call.await.map(|reply| answer(&reply)).map_err(|error| match error {
                 CallError::Timeout { attempts } => all_failed(attempts),
-                CallError::Remote { error, attempts } if policy.may_retry(error.code) => all_failed(attempts),
+                CallError::Remote { error, attempts } | CallError::Indeterminate { error, attempts }
+                    if policy.may_retry(error.code) =>
+                {
+                    all_failed(attempts)
+                }
                 // Forward other errors of the target to the client.
                 error => error.into(),
             })
