@@ -78,8 +78,7 @@ impl Number {
     #[inline(always)]
     fn integer(text: &str, range: Range<usize>) -> Option<Self> {
         let bytes = text.as_bytes();
-        let is_negative = bytes[range.start] == b'-';
-        let digits = range.start + usize::from(is_negative)..range.end;
+        let (is_negative, digits) = split_sign(bytes, range);
         if digits_len(&bytes[digits.start..]) != digits.len() {
             return None;
         }
@@ -97,11 +96,19 @@ impl Number {
 /// The double that is nearest to the scalar in a range. `None` for other scalars than numbers, and beyond the range of a
 /// double. `-0` keeps its sign.
 pub(crate) fn double(text: &str, range: Range<usize>) -> Option<f64> {
-    let is_negative = text.as_bytes()[range.start] == b'-';
-    match decimal(text.as_bytes(), range.start + usize::from(is_negative)..range.end) {
+    let (is_negative, unsigned) = split_sign(text.as_bytes(), range.clone());
+    match decimal(text.as_bytes(), unsigned) {
         Some(magnitude) => Some(if is_negative { -magnitude } else { magnitude }),
         None => text[range].parse().ok().filter(|number: &f64| number.is_finite()),
     }
+}
+
+/// Returns whether a number is negative, and its range without the sign.
+#[inline(always)]
+fn split_sign(text: &[u8], range: Range<usize>) -> (bool, Range<usize>) {
+    // Keep the branch. rustc 1.95 can miscompile `start + usize::from(is_negative)` if the code also branches on
+    // `is_negative`: see rust-lang/rust#158206.
+    if text[range.start] == b'-' { (true, range.start + 1..range.end) } else { (false, range) }
 }
 
 /// Decodes a number that has no sign, no exponent and at most 19 digits.

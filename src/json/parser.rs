@@ -1,5 +1,6 @@
 //! Reads whole lines: simd-json indexes a line, and its tokens become a tape.
 
+use std::cell::Cell;
 use std::fmt;
 
 use super::error::SyntaxError;
@@ -8,6 +9,22 @@ use super::index::Index;
 use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::Text;
 use super::value::Value;
+
+/// Runs `read` with the parser of this thread, for a text outside a line.
+#[inline]
+pub(crate) fn with_parser<T>(read: impl FnOnce(&mut Parser) -> T) -> T {
+    thread_local! {
+        /// `None` while the parser is in use.
+        static PARSER: Cell<Option<Box<Parser>>> = const { Cell::new(None) };
+    }
+
+    // The access fails while the thread ends.
+    let mut parser = PARSER.try_with(Cell::take).ok().flatten().unwrap_or_default();
+    let result = read(&mut parser);
+    parser.give_back();
+    let _ = PARSER.try_with(|spare| spare.set(Some(parser)));
+    result
+}
 
 /// Reads one text at a time and reuses its memory.
 pub struct Parser {

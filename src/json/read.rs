@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use super::error::{SchemaError, SyntaxError};
-use super::parser::Parser;
+use super::parser::with_parser;
 use super::text::excerpt;
 use super::typed::Parsed;
 use super::value::{OwnedValue, Value};
@@ -40,17 +40,26 @@ impl OwnedValue {
     /// # Errors
     /// If the text is not one JSON value, or is nested beyond [`MAX_DEPTH`](super::text::MAX_DEPTH).
     pub fn parse(text: &str) -> Result<Self, SyntaxError> {
-        let mut parser = Parser::new();
-        if let Some(b'{' | b'[') = text.trim_ascii_start().bytes().next() {
-            return parser.value(text.as_bytes()).map(Value::detach).map_err(|error| *error);
+        Value::from_bytes(text.as_bytes()).map(Value::detach)
+    }
+}
+
+impl<'a> Value<'a> {
+    /// Checks that a text is one JSON value, and returns it without the white space around it.
+    pub(crate) fn from_bytes(bytes: &'a [u8]) -> Result<Self, SyntaxError> {
+        if let Some(b'{' | b'[') = bytes.trim_ascii_start().first() {
+            return with_parser(|parser| parser.value(bytes)).map_err(|error| *error);
         }
+
+        let text =
+            str::from_utf8(bytes).map_err(|error| SyntaxError::NotUtf8 { at: error.valid_up_to() + 1 })?;
         // The parser reads arrays and objects only.
         let array = format!("[{text}]");
-        let only = parser.value(array.as_bytes()).ok().and_then(|array| {
-            let mut elements = array.as_array()?;
-            elements.next().filter(|_| elements.next().is_none()).map(Value::detach)
-        });
-        only.ok_or_else(|| SyntaxError::Unexpected {
+        let elements = with_parser(|parser| parser.value(array.as_bytes())).ok().and_then(Value::as_array);
+        if elements.is_some_and(|elements| elements.count() == 1) {
+            return Ok(Self::of_checked(text.trim_ascii()));
+        }
+        Err(SyntaxError::Unexpected {
             expected: "one JSON value",
             at: 1,
             found: format!("`{}`", excerpt(text)),

@@ -189,6 +189,8 @@ impl<'a> Body<'a> {
     /// - An enum is a whole protocol: the `type` selects its variant. `#[serde(tag = "type")]` works too, but then serde
     ///   buffers the body. This allocates, loses the places of wrong values, and allows no [`Value`] in the enum. Without
     ///   the tag, a `Value` (with `#[serde(borrow)]`) stays as it arrived.
+    /// - An enum with `#[serde(untagged)]` can contain several such enums, with the same limits as for `tag`. An unknown
+    ///   `type` is a malformed body then. [`Request::try_parse`](crate::Request::try_parse) has none of these limits.
     /// - A `&str` cannot have escapes. A `Cow<'_, str>` with `#[serde(borrow)]` and a `String` can have them.
     ///
     /// # Errors

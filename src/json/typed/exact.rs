@@ -9,6 +9,7 @@ use serde_core::ser::{Serialize, SerializeMap as _, SerializeSeq as _};
 use super::name::EXACT;
 use super::read::Reader;
 use super::read_body::BodyReader;
+use super::transcode::transcode;
 use super::write::{VALUE, Writer};
 use crate::json::value::{Integer, Kind, OwnedValue, Value};
 
@@ -78,21 +79,34 @@ impl Serialize for Integer<'_> {
 /// serde, which does not keep the text.
 impl<'de: 'a, 'a> Deserialize<'de> for Value<'a> {
     fn deserialize<D: serde_core::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        if !(is::<D, Reader<'_, '_>>() || is::<D, BodyReader<'_, '_>>()) {
+        if !is_our_reader::<D>() {
             return Err(de::Error::custom(BUFFERED));
         }
         deserializer.deserialize_newtype_struct(EXACT, ExactVisitor)
     }
 }
 
+/// This crate's deserializer copies the value byte for byte. Other deserializers, and serde's buffer for `tag`, `untagged`
+/// and `flatten`, pass the value by its type: `1e2` becomes `100.0`, and an integer beyond 64 bits becomes a float. Their
+/// format has to describe its types, as JSON does.
 impl<'de> Deserialize<'de> for OwnedValue {
     fn deserialize<D: serde_core::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Value::deserialize(deserializer).map(Value::detach)
+        if is_our_reader::<D>() {
+            Value::deserialize(deserializer).map(Value::detach)
+        } else {
+            transcode(deserializer)
+        }
     }
 }
 
-const BUFFERED: &str = "a value that is kept byte for byte cannot be read from what serde buffers for `tag`, `untagged` \
-                        and `flatten`; an enum that is the whole body of a message needs no `tag`";
+#[inline(always)]
+fn is_our_reader<D>() -> bool {
+    is::<D, Reader<'_, '_>>() || is::<D, BodyReader<'_, '_>>()
+}
+
+const BUFFERED: &str = "a `Value` cannot borrow from another library's reader, or from serde's buffer for `tag`, \
+                        `untagged` and `flatten`: use `OwnedValue`; an enum that is the whole body of a message needs \
+                        no `tag`";
 
 struct ExactVisitor;
 

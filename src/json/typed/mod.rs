@@ -5,7 +5,8 @@
 //! the same rules.
 //!
 //! [`Value`] and [`OwnedValue`](super::value::OwnedValue) read and write themselves byte for byte. This works only with
-//! this module's serializer and deserializer, which they recognize by the names of their types.
+//! this module's serializer and deserializer, which they recognize by the names of their types. With others, they pass
+//! through serde's data model.
 
 mod error;
 mod exact;
@@ -17,10 +18,11 @@ mod read_body;
 mod sort_integers;
 mod sort_naturals;
 mod sort_text;
+mod transcode;
+mod untagged;
+mod variants;
 mod write;
 mod write_body;
-
-use std::cell::Cell;
 
 use serde_core::de::Deserialize;
 
@@ -29,19 +31,16 @@ use self::locate::{explain, superseded};
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;
+use self::untagged::read_untagged;
+pub(crate) use self::variants::lacks_variant;
 pub(crate) use self::write::{Unwritable, write_value};
 pub(crate) use self::write_body::{write_body, write_fields, write_variant};
 use super::error::SchemaError;
 use super::members::Members;
-use super::parser::Parser;
+use super::parser::with_parser;
 use super::tape::{Entry, Tag, Tree};
 use super::text::Text;
 use super::value::Value;
-
-thread_local! {
-    /// Makes the tape of a [`Value`], which has only its text. `None` while it is in use.
-    static PARSER: Cell<Option<Box<Parser>>> = const { Cell::new(None) };
-}
 
 impl<'a> Value<'a> {
     /// Reads the value as a type, which can borrow from the line.
@@ -55,15 +54,10 @@ impl<'a> Value<'a> {
             return Parsed { text, tree }.read(name);
         }
 
-        // The access fails while the thread ends.
-        let mut parser = PARSER.try_with(Cell::take).ok().flatten().unwrap_or_default();
-        let result = match parser.tree(text) {
+        with_parser(|parser| match parser.tree(text) {
             Ok(tree) => Parsed { text, tree }.read(name),
             Err(_) => Err(SchemaError::new(name.to_owned(), "valid JSON", Some(text.line))),
-        };
-        parser.give_back();
-        let _ = PARSER.try_with(|spare| spare.set(Some(parser)));
-        result
+        })
     }
 
     /// The tag of a value that has no entries inside it.
@@ -117,10 +111,15 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
         let source = Source { text: *line, superseded: &superseded };
-        match T::deserialize(BodyReader { source: &source, members, kind }) {
+        let body = BodyReader { source: &source, members, kind };
+        let error = match T::deserialize(body) {
             Ok(value) => return Ok(value),
-            Err(error) => superseded = keys_to_skip(&source, members.body(), "body", Some(kind), error)?,
+            Err(error) => error,
+        };
+        if let Some(value) = read_untagged(body) {
+            return Ok(value);
         }
+        superseded = keys_to_skip(&source, members.body(), "body", Some(kind), error)?;
     }
 }
 

@@ -11,9 +11,11 @@ pub(super) fn is_exact(name: &'static str) -> bool {
 /// The name of the structs in which a `RawValue` of `serde_json` passes through serde.
 pub(super) const RAW_VALUE: &str = "$serde_json::private::RawValue";
 
-/// Whether a struct of this name has JSON text as its only field: a `RawValue`, or a `Number` of `serde_json`
-/// with `arbitrary_precision`.
+/// The same for a `Number` of `serde_json` with `arbitrary_precision`.
+pub(super) const NUMBER: &str = "$serde_json::private::Number";
+
+/// Whether a struct of this name has JSON text as its only field.
 #[inline(always)]
 pub(super) fn is_json_text(name: &str) -> bool {
-    name == RAW_VALUE || name == "$serde_json::private::Number"
+    name == RAW_VALUE || name == NUMBER
 }

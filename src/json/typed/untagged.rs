@@ -1,0 +1,89 @@
+//! Reads a body as an enum with `#[serde(untagged)]` whose variants contain other enums.
+//!
+//! serde buffers the body and tries each variant on the buffer. There, an inner enum cannot find the `type` among the fields.
+//! It needs serde's own notation: `{"add":{"delta":1}}`, or `"read"` for a variant without fields.
+
+use std::any::type_name;
+use std::iter;
+
+use serde_core::de::value::MapDeserializer;
+use serde_core::de::{self, Deserialize, IntoDeserializer, Visitor};
+
+use super::error::Error;
+use super::read_body::BodyReader;
+
+/// Reads a body that did not fit `T` as it is. Returns `None` if `T` is no untagged enum, or if no variant fits.
+#[cold]
+#[inline(never)]
+pub(super) fn read_untagged<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>) -> Option<T> {
+    let read = |notation| T::deserialize(Rewritten { body, notation }).ok();
+    // A struct with only optional fields fits any object, so a wrong field would go unnoticed.
+    if read(Notation::Empty).is_some() {
+        return None;
+    }
+    read(Notation::NameWithFields).or_else(|| read(Notation::Name))
+}
+
+#[derive(Clone, Copy)]
+enum Notation {
+    Empty,
+    NameWithFields,
+    Name,
+}
+
+/// A body in another notation.
+struct Rewritten<'de, 't> {
+    body: BodyReader<'de, 't>,
+    notation: Notation,
+}
+
+impl<'de> de::Deserializer<'de> for Rewritten<'de, '_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if !is_buffer::<V::Value>() {
+            return Err(Error::expected("an untagged enum"));
+        }
+        let member = iter::once((self.body.kind, Fields(self.body)));
+        match self.notation {
+            Notation::Empty => visitor.visit_map(MapDeserializer::new(member.take(0))),
+            Notation::NameWithFields => visitor.visit_map(MapDeserializer::new(member.take(1))),
+            Notation::Name => visitor.visit_str(self.body.kind),
+        }
+    }
+
+    serde_core::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
+    }
+}
+
+/// Whether `T` is serde's buffer. That type is private, so only its name identifies it.
+fn is_buffer<T>() -> bool {
+    let name = type_name::<T>().trim_end_matches("<'_>");
+    name.starts_with("serde") && name.ends_with("::content::Content")
+}
+
+/// The members of a body without `type`, `msg_id` and `in_reply_to`.
+struct Fields<'de, 't>(BodyReader<'de, 't>);
+
+impl<'de> de::Deserializer<'de> for Fields<'de, '_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.0.deserialize_struct("", &[], visitor)
+    }
+
+    serde_core::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
+    }
+}
+
+impl<'de> IntoDeserializer<'de, Error> for Fields<'de, '_> {
+    type Deserializer = Self;
+
+    fn into_deserializer(self) -> Self {
+        self
+    }
+}
