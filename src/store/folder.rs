@@ -1,7 +1,8 @@
 //! A log in a folder, stored in an embedded database.
 //!
-//! The database is redb: one file, one crate, durable transactions, and a lock on the file. Its table has numbered records
-//! with checksums. The numbers have no gaps, so a missing record is detected.
+//! The database is redb: one file, one crate, durable transactions, and a lock on the file.
+//!
+//! After a kill, redb cannot distinguish a damaged last commit from an unfinished one, and drops it without an error.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -9,10 +10,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use redb::{Database, DatabaseError, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError};
+use log::warn;
+use redb::{Database, DatabaseError};
 
 use super::backend::{Store, StoreError, TakeRecord};
-use super::record::Records;
+use super::record::{BadRecord, Records};
+use super::tables::{self, ReadError, VERSION};
 
 /// The log's file in the folder.
 const FILE: &str = "log.redb";
@@ -24,15 +27,13 @@ const ORIGINAL: &str = "log.redb.created";
 /// no acknowledged records.
 const BEGUN: &str = "log.redb.begun";
 
-/// Records by number. Each value has the four bytes of the checksum, and then the record.
-const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
+/// The file is compacted if it exceeds the log's length times this factor, plus [`SPARE_BYTES`]. redb doubles a full file.
+const GROWTH_MAX: u64 = 3;
 
-const CHECKSUM_LEN: usize = 4;
+const SPARE_BYTES: u64 = 4 << 20;
 
-/// The version of the log's format. A log without this table has version 1.
-const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
-
-const VERSION: u64 = 1;
+/// A log is read only once, so redb's default cache of 1 GiB would waste memory.
+const CACHE_BYTES: usize = 16 << 20;
 
 /// A log in a folder.
 #[derive(Debug)]
@@ -40,6 +41,8 @@ pub struct Folder {
     path: PathBuf,
     /// `None` until the first commit creates the database.
     database: Option<Database>,
+    /// Whether the database certainly has the current format.
+    is_migrated: bool,
 }
 
 impl Folder {
@@ -48,13 +51,14 @@ impl Folder {
     /// # Errors
     /// If the folder cannot be created, or the log is damaged or open in another process.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
-        let mut folder = Self { path: path.to_owned(), database: None };
+        let mut folder = Self { path: path.to_owned(), database: None, is_migrated: false };
         create_folder(path, |parent| File::open(parent)?.sync_all()).map_err(|error| folder.io(error))?;
         // `exists` returns `false` after an error, and the node would start without its data.
         if path.join(FILE).try_exists().map_err(|error| folder.io(error))? {
             let file = path.join(FILE);
             folder.database = folder.reading(|| {
-                let mut database = Database::open(file).map_err(|error| folder.refusal(error))?;
+                let database = Database::builder().set_cache_size(CACHE_BYTES).open(file);
+                let mut database = database.map_err(|error| folder.refusal(error))?;
                 match database.check_integrity() {
                     Ok(true) => Ok(Some(database)),
                     Ok(false) => Err(folder.damaged("its checksums are wrong".to_owned())),
@@ -77,6 +81,29 @@ impl Folder {
 
     fn damaged(&self, what: String) -> StoreError {
         StoreError::Damaged { folder: self.path.clone(), what }
+    }
+
+    pub(crate) fn bad_record(&self, number: u64, error: BadRecord) -> StoreError {
+        StoreError::Record { folder: self.path.clone(), number, error }
+    }
+
+    fn unreadable(&self, error: ReadError) -> StoreError {
+        match error {
+            ReadError::Database(error) => self.database_error(error),
+            ReadError::UnknownVersion(version) => {
+                self.io(format!("unknown format: found version {version}, expected 1 or {VERSION}"))
+            }
+            ReadError::Damaged(what) => self.damaged(what),
+            ReadError::Record(number, error) => self.bad_record(number, error),
+        }
+    }
+
+    fn database_error(&self, error: redb::Error) -> StoreError {
+        match error {
+            // Show the system's error, such as a full disk, without redb's prefix.
+            redb::Error::Io(error) => self.io(error),
+            error => self.io(error),
+        }
     }
 
     /// Converts an error from opening the database.
@@ -116,42 +143,24 @@ impl Folder {
         fs::write(mark, format!("{created}\n")).map_err(|error| self.io(error))
     }
 
-    fn read(&self, take: TakeRecord<'_>) -> Result<(), StoreError> {
-        let Some(database) = &self.database else { return Ok(()) };
-        let transaction = database.begin_read().map_err(|error| self.io(error))?;
-        if let Ok(format) = transaction.open_table(FORMAT)
-            && let Some(version) = format.get(()).map_err(|error| self.io(error))?
-            && version.value() != VERSION
-        {
-            return Err(
-                self.io(format!("unknown format: found version {}, expected {VERSION}", version.value()))
-            );
-        }
-        let table = match transaction.open_table(RECORDS) {
-            Ok(table) => table,
-            // The process was killed before the first commit.
-            Err(TableError::TableDoesNotExist(_)) => return Ok(()),
-            Err(error) => return Err(self.io(error)),
-        };
-        let mut next = 0;
-        for entry in table.iter().map_err(|error| self.io(error))? {
-            let (number, sealed) = entry.map_err(|error| self.io(error))?;
-            if number.value() != next {
-                return Err(self.damaged(format!("record {} is missing", next + 1)));
-            }
-            next += 1;
-            let record = sealed.value().split_first_chunk::<CHECKSUM_LEN>();
-            let record = record.filter(|(sum, record)| crc32fast::hash(record).to_le_bytes() == **sum);
-            let Some((_, record)) = record else {
-                return Err(self.damaged(format!("record {next} has a wrong checksum")));
-            };
-            take(record).map_err(|error| StoreError::Record {
-                folder: self.path.clone(),
-                number: next,
-                error,
-            })?;
-        }
+    /// Rewrites a log of an earlier version, and shrinks its file.
+    fn migrate(&mut self) -> Result<(), StoreError> {
+        let Some(database) = self.database.as_ref().filter(|_| !self.is_migrated) else { return Ok(()) };
+        let length = self.reading(|| tables::migrate(database).map_err(|error| self.unreadable(error)))?;
+        self.is_migrated = true;
+        self.shrink(length);
         Ok(())
+    }
+
+    /// Compacts the file if it is much longer than the log. The records are durable already, so an error is only logged.
+    fn shrink(&mut self, log_length: u64) {
+        let limit = GROWTH_MAX * log_length + SPARE_BYTES;
+        if fs::metadata(self.path.join(FILE)).is_ok_and(|file| file.len() > limit)
+            && let Some(database) = &mut self.database
+            && let Err(error) = database.compact()
+        {
+            warn!("data folder {}: {FILE} cannot be compacted: {error}", self.path.display());
+        }
     }
 
     /// Creates the database under another name, and renames the complete file. So a kill leaves no damaged log.
@@ -163,40 +172,22 @@ impl Folder {
             return Err(redb::Error::DatabaseAlreadyOpen);
         }
         file.set_len(0)?;
-        let database = Database::builder().create_file(file)?;
+        let database = Database::builder().set_cache_size(CACHE_BYTES).create_file(file)?;
         fs::rename(begun, log)?;
         File::open(&self.path)?.sync_all()?;
         Ok(database)
     }
 
-    fn append(&mut self, records: &Records) -> Result<(), redb::Error> {
-        let is_new = self.database.is_none();
-        if is_new {
-            self.database = Some(self.create()?);
-            // The log works without the mark, and the next start writes it, so an error is ignored.
-            let _ = self.claim(true);
+    /// Commits records, and returns the length of the log in bytes.
+    fn append(&mut self, records: &Records) -> Result<u64, redb::Error> {
+        if let Some(database) = &self.database {
+            return tables::write(database, records, records.replaces());
         }
-        let Some(database) = &self.database else { return Ok(()) };
-        let transaction = database.begin_write()?;
-        if is_new {
-            transaction.open_table(FORMAT)?.insert((), VERSION)?;
-        }
-        {
-            let mut table = transaction.open_table(RECORDS)?;
-            if records.replaces() {
-                table.retain(|_, _| false)?;
-            }
-            let first = table.last()?.map_or(0, |(number, _)| number.value() + 1);
-            let mut sealed = Vec::new();
-            for (number, record) in (first..).zip(records.iter()) {
-                sealed.clear();
-                sealed.extend_from_slice(&crc32fast::hash(record).to_le_bytes());
-                sealed.extend_from_slice(record);
-                table.insert(number, &*sealed)?;
-            }
-        }
-        transaction.commit()?;
-        Ok(())
+
+        let database = self.create()?;
+        // The log works without the mark, and the next start writes it, so an error is ignored.
+        let _ = self.claim(true);
+        tables::write(self.database.insert(database), records, true)
     }
 }
 
@@ -213,15 +204,16 @@ fn create_folder(path: &Path, sync: impl Fn(&Path) -> io::Result<()>) -> io::Res
 
 impl Store for Folder {
     fn recover(&mut self, take: TakeRecord<'_>) -> Result<(), StoreError> {
-        self.reading(|| self.read(take))
+        let Some(database) = &self.database else { return Ok(()) };
+        self.reading(|| tables::read(database, take).map_err(|error| self.unreadable(error)))?;
+        self.migrate()
     }
 
     fn commit(&mut self, records: &Records) -> Result<(), StoreError> {
-        self.append(records).map_err(|error| match error {
-            // Show the system's error, such as a full disk, without redb's prefix.
-            redb::Error::Io(error) => self.io(error),
-            error => self.io(error),
-        })
+        self.migrate()?;
+        let length = self.append(records).map_err(|error| self.database_error(error))?;
+        self.shrink(length);
+        Ok(())
     }
 }
 
@@ -243,10 +235,10 @@ mod tests {
         let mut store = Folder::open(&path).unwrap();
         store.commit(&Records::default()).unwrap();
         let transaction = store.database.as_ref().unwrap().begin_write().unwrap();
-        transaction.open_table(FORMAT).unwrap().insert((), 2).unwrap();
+        transaction.open_table(tables::FORMAT).unwrap().insert((), 3).unwrap();
         transaction.commit().unwrap();
         let error = store.recover(&mut |_| Ok(())).unwrap_err().to_string();
-        assert!(error.ends_with("unknown format: found version 2, expected 1"), "{error}");
+        assert!(error.ends_with("unknown format: found version 3, expected 1 or 2"), "{error}");
         fs::remove_dir_all(&path).unwrap();
     }
 

@@ -4,11 +4,13 @@
 //! The reactor commits them together with [`Store::commit`], and then sends the messages of the turn.
 
 mod backend;
+mod blocks;
 mod folder;
 mod memory;
 mod record;
+mod tables;
 
 pub use self::backend::{Store, StoreError, TakeRecord};
 pub use self::folder::Folder;
 pub use self::memory::Memory;
-pub use self::record::{BadRecord, Records};
+pub use self::record::{BadRecord, Records, parse_record};

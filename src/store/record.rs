@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use serde_core::Deserialize;
+
+use crate::json::value::Value;
+
 /// Records that are committed in one atomic step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Records {
@@ -66,3 +70,18 @@ impl fmt::Display for BadRecord {
 }
 
 impl std::error::Error for BadRecord {}
+
+/// Reads a record that [`persist_with`](crate::Context::persist_with) or `snapshot_with` wrote. `T` can borrow from it.
+///
+/// ```
+/// let (key, value): (&str, i64) = messenger::store::parse_record(br#"["x",7]"#)?;
+/// assert_eq!((key, value), ("x", 7));
+/// # Ok::<(), messenger::store::BadRecord>(())
+/// ```
+///
+/// # Errors
+/// If the record is not JSON or does not fit `T`: `record[1]: expected an integer of 64 bits, found "7"`.
+pub fn parse_record<'a, T: Deserialize<'a>>(record: &'a [u8]) -> Result<T, BadRecord> {
+    let value = Value::from_bytes(record).map_err(|error| BadRecord(format!("not JSON: {error}")))?;
+    value.parse("record").map_err(|error| BadRecord(error.to_string()))
+}

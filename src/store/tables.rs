@@ -1,0 +1,152 @@
+//! The tables of a log in its database.
+//!
+//! | version | table `records` |
+//! | --- | --- |
+//! | 1 | each record by its number, after a checksum of four bytes |
+//! | 2 | each [block](super::blocks) by its number, with a checksum |
+//!
+//! Numbers start at 0 and have no gaps, so a missing part is detected. Both versions use one name with other types, so a
+//! program for version 1 refuses a newer log and does not take it for an empty one.
+
+use redb::{
+    Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError,
+};
+
+use super::backend::TakeRecord;
+use super::blocks::{BLOCK_LEN, Decoder, encode};
+use super::record::{BadRecord, Records};
+
+/// The version that this program writes.
+pub(super) const VERSION: u64 = 2;
+
+/// The version of the log's format. A log without this table has version 1.
+pub(super) const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
+
+const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
+
+const BLOCKS: TableDefinition<'_, u64, (u32, &[u8])> = TableDefinition::new("records");
+
+/// Why the tables cannot be read.
+#[derive(Debug)]
+pub(super) enum ReadError {
+    Database(redb::Error),
+    UnknownVersion(u64),
+    Damaged(String),
+    /// The number of a record, from 1, and the handler's error.
+    Record(u64, BadRecord),
+}
+
+impl<E: Into<redb::Error>> From<E> for ReadError {
+    fn from(error: E) -> Self {
+        Self::Database(error.into())
+    }
+}
+
+/// Passes all records to `take`, the oldest first.
+pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), ReadError> {
+    let transaction = database.begin_read()?;
+    match version(&transaction)? {
+        1 => read_version_1(&transaction, take),
+        VERSION => read_blocks(&transaction, take),
+        other => Err(ReadError::UnknownVersion(other)),
+    }
+}
+
+/// Rewrites a log of an earlier version, in one transaction. Returns the length of the log in bytes.
+pub(super) fn migrate(database: &Database) -> Result<u64, ReadError> {
+    let transaction = database.begin_read()?;
+    if version(&transaction)? == VERSION {
+        let blocks = transaction.open_table(BLOCKS)?;
+        let last = blocks.last()?;
+        return Ok(last.map_or(0, |(number, block)| length(number.value(), block.value().1)));
+    }
+    drop(transaction);
+
+    let mut records = Records::default();
+    read(database, &mut |record| {
+        records.push(record);
+        Ok(())
+    })?;
+    Ok(write(database, &records, true)?)
+}
+
+/// Commits records. If `replaces` is `true`, they start a new log. Returns the length of the log in bytes.
+pub(super) fn write(database: &Database, records: &Records, replaces: bool) -> Result<u64, redb::Error> {
+    let transaction = database.begin_write()?;
+    if replaces {
+        // `Table::retain` would copy pages for each entry that it removes.
+        transaction.delete_table(BLOCKS)?;
+        transaction.open_table(FORMAT)?.insert((), VERSION)?;
+    }
+
+    let mut blocks = transaction.open_table(BLOCKS)?;
+    let (first, mut stream) = match blocks.last()? {
+        Some((number, block)) => (number.value(), block.value().1.to_vec()),
+        None => (0, Vec::new()),
+    };
+    for record in records.iter() {
+        encode(record, &mut stream);
+    }
+    for (number, block) in (first..).zip(stream.chunks(BLOCK_LEN)) {
+        blocks.insert(number, (crc32fast::hash(block), block))?;
+    }
+    drop(blocks);
+
+    transaction.commit()?;
+    Ok(length(first, &stream))
+}
+
+/// The length of a log that has `rest` after a number of whole blocks.
+const fn length(whole_blocks: u64, rest: &[u8]) -> u64 {
+    whole_blocks * BLOCK_LEN as u64 + rest.len() as u64
+}
+
+fn version(transaction: &ReadTransaction) -> Result<u64, ReadError> {
+    match transaction.open_table(FORMAT) {
+        Ok(format) => Ok(format.get(())?.map_or(1, |version| version.value())),
+        Err(TableError::TableDoesNotExist(_)) => Ok(1),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), ReadError> {
+    let mut decoder = Decoder::default();
+    let mut next = 1;
+    for (entry, expected) in transaction.open_table(BLOCKS)?.iter()?.zip(0..) {
+        let (number, sealed) = entry?;
+        let (checksum, block) = sealed.value();
+        check(next, number.value() == expected, crc32fast::hash(block) == checksum)?;
+
+        decoder.push(block);
+        while let Some(record) = decoder.next_record() {
+            take(record).map_err(|error| ReadError::Record(next, error))?;
+            next += 1;
+        }
+    }
+    check(next, decoder.is_complete(), true)
+}
+
+fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), ReadError> {
+    let records = match transaction.open_table(RECORDS_1) {
+        Ok(records) => records,
+        // The process was killed before the first commit.
+        Err(TableError::TableDoesNotExist(_)) => return Ok(()),
+        Err(error) => return Err(error.into()),
+    };
+    for (entry, next) in records.iter()?.zip(1..) {
+        let (number, sealed) = entry?;
+        let (checksum, record) = sealed.value().split_at_checked(4).unwrap_or_default();
+        check(next, number.value() == next - 1, crc32fast::hash(record).to_le_bytes() == checksum)?;
+        take(record).map_err(|error| ReadError::Record(next, error))?;
+    }
+    Ok(())
+}
+
+/// Returns an error for the record with this number unless it is present and intact.
+fn check(number: u64, is_present: bool, is_intact: bool) -> Result<(), ReadError> {
+    match (is_present, is_intact) {
+        (false, _) => Err(ReadError::Damaged(format!("record {number} is missing"))),
+        (_, false) => Err(ReadError::Damaged(format!("record {number} has a wrong checksum"))),
+        _ => Ok(()),
+    }
+}
