@@ -30,14 +30,14 @@
 //!
 //! #[derive(Deserialize)]
 //! #[serde(rename_all = "snake_case")]
-//! enum Ask<'a> {
+//! enum StoreRequest<'a> {
 //!     Write { key: &'a str, value: i64 },
 //!     Read { key: &'a str },
 //! }
 //!
 //! #[derive(Serialize)]
 //! #[serde(rename_all = "snake_case")]
-//! enum Tell {
+//! enum StoreResponse {
 //!     WriteOk,
 //!     ReadOk { value: i64 },
 //! }
@@ -49,17 +49,17 @@
 //!
 //! impl Handler for Store {
 //!     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-//!         let answer = match request.parse()? {
-//!             Ask::Write { key, value } => {
+//!         let response = match request.parse()? {
+//!             StoreRequest::Write { key, value } => {
 //!                 self.values.insert(key.to_owned(), value);
-//!                 Tell::WriteOk
+//!                 StoreResponse::WriteOk
 //!             }
-//!             Ask::Read { key } => {
+//!             StoreRequest::Read { key } => {
 //!                 let missing = || RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "no such key");
-//!                 Tell::ReadOk { value: *self.values.get(key).ok_or_else(missing)? }
+//!                 StoreResponse::ReadOk { value: *self.values.get(key).ok_or_else(missing)? }
 //!             }
 //!         };
-//!         cx.reply_with(request, &answer)
+//!         cx.reply_with(request, &response)
 //!     }
 //! }
 //! ```
@@ -78,6 +78,9 @@
 //! | respond later | [`Context::defer`] and [`Context::answer`] |
 //! | run something later, or repeatedly | [`Context::after`], [`Context::every`] |
 //! | retry | a [`Policy`] |
+//! | create the state with the node's id and peers | [`at_init`] |
+//! | survive a kill | [`Context::persist_with`] and [`Handler::recover`] |
+//! | batch the work of many requests | [`Handler::on_turn_end`] |
 //! | run something from another thread | [`Context::remote`] |
 //! | use Maelstrom's services | [`kv`] |
 //! | respond with another library's error | [`OrCode`] |
@@ -148,7 +151,8 @@ pub mod workbench;
 
 pub use crate::json::value::{OwnedValue, Value};
 pub use crate::node::{
-    Answer, CallError, Config, Context, Handle, Handler, HandlerFn, Remote, Request, handler_fn,
+    Answer, AtInit, CallError, Cluster, Config, Context, Handle, Handler, HandlerFn, Remote, Request,
+    at_init, handler_fn,
 };
 #[cfg(unix)]
 pub use crate::reactor::Options;

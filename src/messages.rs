@@ -3,7 +3,7 @@
 //! [`Context::reply_with`](crate::Context::reply_with) sends.
 //!
 //! `messenger help WORKLOAD` prints the same messages as a table. For messages between your nodes write an enum of your
-//! own.
+//! own, and read it with [`Request::try_parse`](crate::Request::try_parse).
 //!
 //! ```no_run
 //! use messenger::messages::echo::{Reply, Request};

@@ -45,6 +45,17 @@ pub(super) struct Continuations<H> {
     pub(super) inbox: Inbox<RemoteCommand<H>>,
 }
 
+/// A summary of a node's [`Continuations`].
+#[derive(Clone, Copy, Debug)]
+pub struct Backlog {
+    /// Whether a task or a remote command can run now.
+    pub(super) is_ready: bool,
+    /// Whether the node waits for a call or a timer before it exits.
+    pub(super) has_foreground: bool,
+    /// Number of pending calls.
+    pub(super) calls: usize,
+}
+
 pub(super) type Callback<H> = Box<dyn CallbackSlot<H>>;
 
 /// The memory of a callback. After the callback has run, it can take another callback of the same type.
@@ -82,6 +93,15 @@ impl<H> Continuations<H> {
             timers: Timers::new(),
             tasks,
             inbox: Inbox { queue: None, wake: None },
+        }
+    }
+
+    #[inline]
+    pub(super) fn backlog(&self) -> Backlog {
+        Backlog {
+            is_ready: self.tasks.is_ready() || self.inbox.is_ready(),
+            has_foreground: self.calls.has_foreground() || self.timers.has_foreground(),
+            calls: self.calls.len(),
         }
     }
 

@@ -14,6 +14,7 @@ use super::timers::TimerEvent;
 use crate::boundary::Boundary;
 use crate::rpc::breaker::Breaker;
 use crate::rpc::pending::{PeerId, Retries};
+use crate::store::BadRecord;
 use crate::telemetry::label::{Label, WHOLE};
 use crate::time::Instant;
 use crate::timer::Wheel;
@@ -41,6 +42,10 @@ pub(super) struct Core {
     /// Deferred requests that were dropped without a response. Each [`Deferred`](super::Deferred) refers to this list.
     pub(super) abandoned: Abandoned,
     pub(super) is_shut_down: bool,
+    /// Whether code of the handler has run in this turn.
+    pub(super) has_run_handler: bool,
+    /// A record that a handler of [`at_init`](super::at_init) cannot read, and its number.
+    pub(super) bad_record: Option<(u64, BadRecord)>,
     buffers: Spare<Vec<u8>>,
     pub(super) retries: Spare<Box<Retries>>,
 }
@@ -65,6 +70,8 @@ impl Core {
             wheel: Wheel::new(),
             abandoned: Abandoned::default(),
             is_shut_down: false,
+            has_run_handler: false,
+            bad_record: None,
             buffers: Spare::new(),
             retries: Spare::new(),
             config,

@@ -1,21 +1,37 @@
 //! Passes each input (a message, timeout or remote command) to the code that handles it.
 //!
-//! This code is compiled for each type of handler. So steps that need no handler are methods of [`Core`].
+//! This code is compiled for each type of handler. So steps that need no handler are methods of
+//! [`Core`](super::core::Core).
 
-use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::admission::Admitted;
 use super::context::{Callback, Context};
-use super::core::Core;
-use super::handler::Handler;
+use super::failures::panic_text;
+use super::handler::{Handler, Input};
 use super::outcome::CallOutcome;
 use super::request::Request;
 use super::timers::TimerEvent;
+use crate::store::BadRecord;
 use crate::wire::envelope::Envelope;
 use crate::wire::error::RpcError;
 use crate::wire::out::HIGH_WATER;
 use crate::wire::reader::Read;
+
+/// Passes an input to the handler. Returns whether the input is a request that the handler has deferred.
+#[inline(always)]
+pub(super) fn dispatch<H: Handler>(handler: &mut H, input: Input<'_>, cx: &mut Context<'_, H>) -> bool {
+    if let Some(is_deferred) = handler.__delegate(input, cx) {
+        return is_deferred;
+    }
+    match input {
+        Input::Message(envelope) => return handle_message(handler, envelope, cx),
+        Input::Due => handle_due(handler, cx),
+        Input::TurnEnd => end_turn(handler, cx),
+        Input::Shutdown => shut_down(handler, cx),
+    }
+    false
+}
 
 /// Handles a line of input, and returns whether the output has room for more.
 ///
@@ -33,7 +49,7 @@ pub(super) fn take_line<H: Handler>(
             Read::Message(envelope) => {
                 let admitted = cx.core.admit(envelope, cx.out);
                 let is_deferred = !matches!(admitted, Some(Admitted::Duplicate(_)))
-                    && handle_message(handler, envelope, cx);
+                    && dispatch(handler, Input::Message(envelope), cx);
                 if let Some(admitted) = admitted {
                     cx.core.pass_responses(admitted, envelope, is_deferred, cx.out);
                 }
@@ -100,7 +116,7 @@ fn handle_init<H: Handler>(
 }
 
 /// Handles the timeouts and remote commands that are due, until the output reaches its high-water mark.
-pub(super) fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
     let now = cx.core.now;
     settle(handler, cx);
@@ -134,12 +150,28 @@ pub(super) fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     cx.core.pass_output(start, true, cx.out);
 }
 
+/// Runs [`Handler::on_turn_end`]. Tasks that it wakes run in the next turn, because that turn ends with another call.
+fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+    let start = cx.core.watch_output(cx.out);
+    let _ = guard(cx, |cx| handler.on_turn_end(cx));
+    if !cx.core.abandoned.borrow().is_empty() {
+        cx.core.answer_abandoned(cx.out);
+    }
+    cx.core.pass_output(start, true, cx.out);
+}
+
 /// Runs [`Handler::on_shutdown`].
-pub(super) fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
     let _ = guard(cx, |cx| handler.on_shutdown(cx));
     settle(handler, cx);
     cx.core.pass_output(start, true, cx.out);
+}
+
+/// Runs [`Handler::recover`]. A panic becomes an error.
+pub(super) fn recover<H: Handler>(handler: &mut H, record: &[u8]) -> Result<(), BadRecord> {
+    catch_unwind(AssertUnwindSafe(|| handler.recover(record)))
+        .unwrap_or_else(|panic| Err(BadRecord(format!("the handler panicked: {}", panic_text(&*panic)))))
 }
 
 /// Runs code of the handler. If the code panics, counts the panic and returns its text. The panic hook logs the panic.
@@ -148,18 +180,13 @@ pub(super) fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 /// and an unfinished message is never sent.
 #[inline(always)]
 fn guard<H, T>(cx: &mut Context<'_, H>, act: impl FnOnce(&mut Context<'_, H>) -> T) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(|| act(cx))).map_err(|panic| count_panic(cx.core, &*panic))
-}
-
-#[cold]
-fn count_panic(core: &mut Core, panic: &(dyn Any + Send)) -> String {
-    core.writer.counters.panics += 1;
-    panic_text(panic)
+    cx.core.has_run_handler = true;
+    catch_unwind(AssertUnwindSafe(|| act(cx))).map_err(|panic| cx.core.note_panic(&*panic))
 }
 
 /// Runs the tasks that can continue, and answers abandoned requests with an error.
 #[inline]
-fn settle<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+pub(super) fn settle<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     if cx.continuations.tasks.is_ready() || !cx.core.abandoned.borrow().is_empty() {
         settle_tasks(handler, cx);
     }
@@ -187,10 +214,4 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     if !cx.core.abandoned.borrow().is_empty() {
         cx.core.answer_abandoned(cx.out);
     }
-}
-
-/// Returns the text of a panic.
-pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned()
 }

@@ -1,5 +1,6 @@
 //! Error responses and log entries for bad lines, failed handlers and abandoned requests.
 
+use std::any::Any;
 use std::rc::Rc;
 
 use log::{error, warn};
@@ -9,6 +10,7 @@ use super::core::Core;
 use super::deferred::{Deferred, ReturnAddress};
 use super::message::Message;
 use super::request::Request;
+use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
 use crate::json::text::excerpt;
 use crate::json::value::Integer;
@@ -64,6 +66,15 @@ impl Core {
         let (line, dest) = (self.writer.counters.lines, excerpt(&envelope.dest));
         let id = self.cluster.as_ref().map_or("", Cluster::id);
         warn!("line {line}: ignored: dest is {dest:?}, but this node is {id:?}");
+    }
+
+    /// Counts a panic, and fails the node's test if there is one. Returns the text of the panic.
+    #[cold]
+    pub(super) fn note_panic(&mut self, panic: &(dyn Any + Send)) -> String {
+        let text = panic_text(panic);
+        self.writer.counters.panics += 1;
+        record_panic(&text);
+        text
     }
 
     /// Sends the client the text of a handler's panic.
@@ -131,4 +142,10 @@ impl Core {
         let address = Some(abandoned.swap_remove(place));
         Some(Deferred { address, abandoned: Rc::clone(&self.abandoned) })
     }
+}
+
+/// Returns the text of a panic.
+pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned()
 }

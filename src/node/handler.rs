@@ -2,26 +2,36 @@
 
 use std::fmt;
 
-use super::context::Context;
+use super::context::{Backlog, Context};
 use super::request::Request;
 use crate::store::BadRecord;
+use crate::wire::envelope::Envelope;
 use crate::wire::error::RpcError;
 
 /// The behaviour of a node. All methods run on one thread, with exclusive access to the state in `self`.
 pub trait Handler: Sized + 'static {
-    /// Called once, after the node has sent `init_ok`.
+    /// Called once, after the node has sent `init_ok`. To create the state with the node's id, use
+    /// [`at_init`](super::at_init).
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         let _ = cx;
     }
 
     /// Handles a request from a client or another node.
     ///
-    /// Respond with [`Context::reply`]. A panic becomes error 13, if the program unwinds. A request without `msg_id` gets
-    /// no response.
+    /// Respond with [`Context::reply`]. A panic becomes error 13 if the program unwinds, and fails a test of a
+    /// workload. A request without `msg_id` gets no response.
     ///
     /// # Errors
     /// The error is sent as the response.
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError>;
+
+    /// Called at the end of each turn in which other code of the handler has run. Use it to batch messages or records.
+    ///
+    /// A turn handles all lines of one read of stdin, or all timers that are due. The records that this method persists
+    /// are part of the turn's commit, so all messages of the turn are held until they are durable.
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        let _ = cx;
+    }
 
     /// Whether the node may start with a copy of a data folder, such as a restored backup or the folder of another node. By
     /// default, it does not start.
@@ -42,7 +52,8 @@ pub trait Handler: Sized + 'static {
     }
 
     /// Restores the state from a record that was [persisted](Context::persist). At each start this is called for all
-    /// records, the oldest first, before [`on_init`](Self::on_init).
+    /// records, the oldest first, before [`on_init`](Self::on_init). [`parse_record`](crate::store::parse_record) reads a
+    /// record of [`persist_with`](Context::persist_with).
     ///
     /// # Errors
     /// If the handler cannot read the record. The node does not start then. The default is for handlers that persist no
@@ -50,6 +61,30 @@ pub trait Handler: Sized + 'static {
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         Err(BadRecord(format!("this node persists nothing; found a record of {} bytes", record.len())))
     }
+
+    /// Passes an input to another handler, or returns `None`. Only [`AtInit`](super::AtInit) has another handler.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn __delegate(&mut self, _: Input<'_>, _: &mut Context<'_, Self>) -> Option<bool> {
+        None
+    }
+
+    /// The backlog of the other handler.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn __backlog(&self) -> Option<Backlog> {
+        None
+    }
+}
+
+/// A reason to run code of a handler.
+#[derive(Clone, Copy, Debug)]
+pub enum Input<'a> {
+    Message(&'a Envelope<'a>),
+    /// Timeouts and remote commands can be due.
+    Due,
+    TurnEnd,
+    Shutdown,
 }
 
 /// A handler made of a closure: see [`handler_fn`].

@@ -6,6 +6,7 @@
 //! | file | contents |
 //! | --- | --- |
 //! | `handler`, `context`, `request` | the interface of a handler |
+//! | `at_init` | a handler that is created when the node has its id |
 //! | `dispatch`, `admission` | from an input to the code that handles it |
 //! | `failures` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
@@ -16,6 +17,7 @@
 
 mod admission;
 mod answer;
+mod at_init;
 mod call;
 mod calls;
 mod cluster;
@@ -42,22 +44,23 @@ mod tasks;
 mod timers;
 mod typed;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
 
 pub use self::answer::Answer;
+pub use self::at_init::{AtInit, at_init};
 pub use self::call::{Call, CallId};
 pub use self::cluster::Cluster;
 pub use self::config::Config;
 pub use self::context::Context;
-use self::context::Continuations;
+use self::context::{Backlog, Continuations};
 use self::core::Core;
 pub use self::deferred::Deferred;
-pub(crate) use self::dispatch::panic_text;
-use self::dispatch::{TakeLine, handle_due, shut_down, take_line};
+use self::dispatch::{TakeLine, dispatch, recover, take_line};
+pub(crate) use self::failures::panic_text;
 pub(crate) use self::handle::PendingCall;
 pub use self::handle::{Handle, OwnedReply, WaitingCall};
+use self::handler::Input;
 pub use self::handler::{Handler, HandlerFn, handler_fn};
 pub use self::message::Message;
 pub use self::outcome::{CallError, CallOutcome, Reply};
@@ -117,7 +120,14 @@ impl<H: Handler> Node<H> {
         core.writer.now = now;
         core.writer.metrics.start_turn(core.arrived());
         let start = out.end();
-        let outcome = act(reader, handler, &mut Context { core, continuations, out });
+
+        let mut cx = Context { core, continuations, out };
+        let outcome = act(reader, handler, &mut cx);
+        if cx.core.has_run_handler && cx.core.cluster.is_some() {
+            dispatch(handler, Input::TurnEnd, &mut cx);
+        }
+        core.has_run_handler = false;
+
         if core.log.is_busy() && !core.config.loses_acknowledged_writes {
             core.log.hold(start, out);
         }
@@ -148,9 +158,13 @@ impl<H: Handler> Node<H> {
     /// # Errors
     /// If the handler cannot read the record.
     pub fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
-        let handler = &mut self.handler;
-        catch_unwind(AssertUnwindSafe(|| handler.recover(record)))
-            .unwrap_or_else(|panic| Err(BadRecord(format!("the handler panicked: {}", panic_text(&*panic)))))
+        recover(&mut self.handler, record)
+    }
+
+    /// Returns the record that the handler could not read at `init`, and its number: see [`at_init`].
+    #[cfg(unix)]
+    pub(crate) const fn take_bad_record(&mut self) -> Option<(u64, BadRecord)> {
+        self.core.bad_record.take()
     }
 
     /// Returns the records to commit, or `None` if there are no records or a commit is in progress. Call this after each
@@ -178,7 +192,7 @@ impl<H: Handler> Node<H> {
     pub fn handle_timeout(&mut self, now: Instant, out: &mut OutBuffer) {
         self.turn(now, out, |_, handler, cx| {
             cx.core.boundary.chaos.release(now, cx.out);
-            handle_due(handler, cx);
+            dispatch(handler, Input::Due, cx);
         });
     }
 
@@ -204,7 +218,7 @@ impl<H: Handler> Node<H> {
 
     /// The time of the next [`handle_timeout`](Self::handle_timeout), unless a line arrives earlier.
     pub fn poll_timeout(&mut self) -> Option<Instant> {
-        if self.continuations.tasks.is_ready() || self.continuations.inbox.is_ready() {
+        if self.backlog().is_ready {
             return Some(self.core.now);
         }
         match (self.core.wheel.next_deadline(), self.core.boundary.chaos.poll_timeout()) {
@@ -217,10 +231,15 @@ impl<H: Handler> Node<H> {
     ///
     /// Calls that are [forgotten](Call::forget) and tasks that are [spawned](Context::spawn) do not count.
     pub fn is_idle(&self) -> bool {
-        let Self { core, continuations: Continuations { calls, timers, .. }, .. } = self;
+        let core = &self.core;
         let has_deferred = Rc::strong_count(&core.abandoned) > 1;
-        let waits = has_deferred || calls.has_foreground() || timers.has_foreground();
+        let waits = has_deferred || self.backlog().has_foreground;
         !waits && core.boundary.chaos.poll_timeout().is_none() && !core.log.is_busy()
+    }
+
+    #[inline]
+    fn backlog(&self) -> Backlog {
+        self.handler.__backlog().unwrap_or_else(|| self.continuations.backlog())
     }
 
     /// Calls [`Handler::on_shutdown`], unless it was already called or there was no `init`. Returns whether it was called.
@@ -228,7 +247,7 @@ impl<H: Handler> Node<H> {
         if self.core.cluster.is_none() || std::mem::replace(&mut self.core.is_shut_down, true) {
             return false;
         }
-        self.turn(now, out, |_, handler, cx| shut_down(handler, cx));
+        self.turn(now, out, |_, handler, cx| dispatch(handler, Input::Shutdown, cx));
         true
     }
 
@@ -258,7 +277,7 @@ impl<H: Handler> Node<H> {
 
     /// Number of calls without a reply.
     pub fn pending_calls(&self) -> usize {
-        self.continuations.calls.len()
+        self.backlog().calls
     }
 
     /// The ids of the node and its cluster, or `None` before `init`.

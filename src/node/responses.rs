@@ -95,7 +95,7 @@ impl Core {
     /// Sends the response of a task that has ended.
     pub(super) fn end_task(&mut self, end: thread::Result<TaskEnd>, out: &mut OutBuffer) {
         match end {
-            Err(_) => self.writer.counters.panics += 1,
+            Err(panic) => drop(self.note_panic(&*panic)),
             Ok((Some(deferred), Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })))) => {
                 self.answer_error(deferred, &error, out);
             }

@@ -1,6 +1,6 @@
 //! Messages as Rust types: whole bodies, read and written by serde.
 //!
-//! A method whose name ends in `_with` takes a body that includes its `type`.
+//! A method whose name ends in `_with` takes a body that includes its `type`, or a whole record.
 
 use std::ops::Range;
 
@@ -15,8 +15,8 @@ use super::handle::{Handle, OwnedReply, WaitingCall};
 use super::message::Message;
 use super::outcome::{CallError, Reply};
 use super::request::Request;
-use crate::json::typed::{variant_of, write_body, write_variant};
-use crate::wire::error::RpcError;
+use crate::json::typed::{lacks_variant, variant_of, write_body, write_value, write_variant};
+use crate::wire::error::{ErrorCode, RpcError};
 
 impl Request<'_> {
     /// Reads the request as a Rust type, which can borrow from it: see the [example](crate#write-a-node).
@@ -35,6 +35,42 @@ impl Request<'_> {
             "body.type" => RpcError::not_supported(self.kind()),
             _ => error.into(),
         })
+    }
+
+    /// Reads the request as an enum, or returns `None` if the enum has no variant for the request's `type`.
+    ///
+    /// Use it for a node with several enums, such as the requests of a workload and messages between nodes:
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// use messenger::messages::counter;
+    ///
+    /// #[derive(serde::Deserialize)]
+    /// #[serde(rename_all = "snake_case")]
+    /// enum PeerMessage {
+    ///     Total { total: i64 },
+    /// }
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| {
+    /// if let Some(PeerMessage::Total { total }) = request.try_parse()? {
+    ///     // …
+    ///     return Ok(());
+    /// }
+    /// let request: counter::Request = request.parse()?;
+    /// # Ok(())
+    /// # });
+    /// ```
+    ///
+    /// # Errors
+    /// Code 12 with the first wrong field.
+    pub fn try_parse<'de, T: Deserialize<'de>>(&'de self) -> Result<Option<T>, RpcError> {
+        if lacks_variant::<T>(self.kind()) {
+            return Ok(None);
+        }
+        match self.parse() {
+            Err(error) if error.code == ErrorCode::NOT_SUPPORTED => Ok(None),
+            result => result.map(Some),
+        }
     }
 }
 
@@ -100,6 +136,38 @@ impl<H> Context<'_, H> {
     /// Starts a call with a body: see [`call`](Self::call). If the body cannot be sent, sending the call fails.
     pub fn call_with<'m>(&'m mut self, peer: &str, body: &(impl Serialize + ?Sized)) -> Call<'m, H> {
         self.call(peer, "").whole_body(|line| write_whole_body(body, line))
+    }
+
+    /// Appends a record to the node's log, as JSON: see [`persist`](Self::persist).
+    ///
+    /// [`parse_record`](crate::store::parse_record) reads it. JSON has two limits: a float that is not finite becomes
+    /// `null`, and a key of a map becomes a string. So an [`OwnedValue`](crate::OwnedValue) as a key loses its type.
+    ///
+    /// # Errors
+    /// Code 13 if the record cannot be written as JSON. The log is unchanged then.
+    pub fn persist_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
+        self.with_json(record, Self::persist)
+    }
+
+    /// Replaces all earlier records by this record, as JSON: see [`persist_with`](Self::persist_with).
+    ///
+    /// # Errors
+    /// Code 13 if the record cannot be written as JSON. The log is unchanged then.
+    pub fn snapshot_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
+        self.with_json(record, Self::snapshot)
+    }
+
+    fn with_json(
+        &mut self,
+        record: &(impl Serialize + ?Sized),
+        store: fn(&mut Self, &[u8]),
+    ) -> Result<(), RpcError> {
+        let mut json = self.core.take_buffer();
+        write_value(record, &mut json)
+            .map_err(|error| RpcError::new(ErrorCode::CRASH, format!("a record is not JSON: {error}")))?;
+        store(self, &json);
+        self.core.give_buffer(json);
+        Ok(())
     }
 }
 

@@ -29,6 +29,7 @@ use self::log::report;
 pub(crate) use self::log::{install_logger, log_panics};
 use self::spin::Spin;
 use self::trace_file::TraceFile;
+use crate::assertions::locate_panics;
 use crate::node::{Handler, Node};
 use crate::store::{Folder, Store as _};
 use crate::time::{Duration, Instant};
@@ -97,6 +98,7 @@ pub fn data_folder() -> Option<PathBuf> {
 /// If stdin cannot be read, stdout cannot be written, or the data folder is damaged or cannot be used. A closed stdout is no
 /// error. No message is sent before the records that it depends on are durable.
 pub fn run<H: Handler>(node: &mut Node<H>, options: &Options) -> io::Result<()> {
+    locate_panics();
     let mut reactor = Reactor::open(options)?;
     if io::stdin().is_terminal() {
         info!("reads messages from the terminal, one JSON object a line; Ctrl-D ends");
@@ -279,6 +281,12 @@ impl Reactor {
     /// Commits the records of this turn, and then releases its output.
     fn make_durable<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
         static WARNING: Once = Once::new();
+        if let Some(folder) = &self.log
+            && let Some((number, error)) = node.take_bad_record()
+        {
+            return Err(folder.bad_record(number, error).into());
+        }
+
         while let Some(records) = node.poll_persist() {
             match &mut self.log {
                 Some(folder) => folder.commit(records)?,

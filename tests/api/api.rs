@@ -4,8 +4,12 @@
 mod one_node;
 
 mod node;
+mod panics;
+mod protocols;
 mod released;
+mod retries;
 mod rpc;
+mod state;
 mod test_cluster;
 mod typed;
 mod waiting;

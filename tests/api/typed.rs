@@ -267,9 +267,24 @@ fn errors_in_a_tagged_enum_have_the_path_of_the_enum() {
     }
     let text = fault(TypedByTag, r#""type":"txn""#);
     assert!(text.starts_with("body: expected a field `txn`, found {"), "{text}");
-    // An `OwnedValue` cannot be read from the buffer.
-    let text = fault(TypedByTag, r#""type":"kept","value":1e2"#);
-    assert!(text.contains("an enum that is the whole body of a message needs no `tag`"), "{text}");
+}
+
+#[test]
+fn a_borrowed_value_cannot_be_read_from_the_buffer_of_a_tagged_enum() {
+    #[derive(Deserialize)]
+    #[serde(tag = "type", rename_all = "snake_case")]
+    enum Borrowing<'a> {
+        Kept {
+            #[serde(borrow, rename = "value")]
+            _value: Value<'a>,
+        },
+    }
+    let reads = handler_fn(|request, _| request.parse::<Borrowing<'_>>().map(drop));
+    let text = fault(reads, r#""type":"kept","value":1e2"#);
+    assert!(
+        text.contains("use `OwnedValue`; an enum that is the whole body of a message needs no `tag`"),
+        "{text}"
+    );
 }
 
 /// `serde_json` serializes raw values, and numbers with `arbitrary_precision`, as structs with a private name.

@@ -343,3 +343,86 @@ fn a_damaged_log_is_an_error() {
     }
     fs::remove_dir_all(&path).unwrap();
 }
+
+fn file_length(path: &Path) -> usize {
+    fs::metadata(path.join("log.redb")).unwrap().len().try_into().unwrap()
+}
+
+#[test]
+fn a_file_stays_within_four_times_its_records_and_8_mib() {
+    let path = folder("size");
+    let mut store = Folder::open(&path).unwrap();
+    let mut live = 0;
+    let mut commit = |records: &Records| {
+        store.commit(records).unwrap();
+        live = if records.replaces() { 0 } else { live } + records.iter().map(<[u8]>::len).sum::<usize>();
+        assert!(file_length(&path) <= 4 * live + (8 << 20), "{} bytes for {live}", file_length(&path));
+    };
+
+    let small = records(&vec!["0123456789"; 50_000]);
+    for snapshot_length in [9 << 20, 1] {
+        (0..20).for_each(|_| commit(&small));
+        let mut snapshot = Records::default();
+        snapshot.replace(&vec![b'x'; snapshot_length]);
+        commit(&snapshot);
+    }
+    drop(store);
+    assert_eq!(recover(&path).unwrap(), [b"x"]);
+    fs::remove_dir_all(&path).unwrap();
+}
+
+const RECORDS_OF_VERSION_1: redb::TableDefinition<'_, u64, &[u8]> = redb::TableDefinition::new("records");
+
+/// Writes a log of version 1, in a file with 32 MiB of free pages.
+fn write_inflated(path: &Path, records: &[(u64, &[u8])]) {
+    fs::create_dir_all(path).unwrap();
+    let database = redb::Database::create(path.join("log.redb")).unwrap();
+    let filler = redb::TableDefinition::<u64, &[u8]>::new("filler");
+    let transaction = database.begin_write().unwrap();
+    for number in 0..32 {
+        transaction.open_table(filler).unwrap().insert(number, &*vec![0; 1_000_000]).unwrap();
+    }
+    transaction.commit().unwrap();
+
+    let transaction = database.begin_write().unwrap();
+    for &(number, record) in records {
+        let sealed = [&crc32fast::hash(record).to_le_bytes(), record].concat();
+        transaction.open_table(RECORDS_OF_VERSION_1).unwrap().insert(number, &*sealed).unwrap();
+    }
+    transaction.delete_table(filler).unwrap();
+    transaction.commit().unwrap();
+}
+
+#[test]
+fn an_inflated_file_of_version_1_is_migrated_and_shrinks() {
+    let path = folder("inflated");
+    let large = vec![b'x'; 3 << 20];
+    for is_read_first in [true, false] {
+        write_inflated(&path, &[(0, b"a"), (1, &large)]);
+        assert!(file_length(&path) > 30 << 20, "{}", file_length(&path));
+        if is_read_first {
+            assert_eq!(recover(&path).unwrap().len(), 2);
+            assert!(file_length(&path) < 20 << 20, "{}", file_length(&path));
+        }
+
+        Folder::open(&path).unwrap().commit(&records(&["b"])).unwrap();
+        assert!(file_length(&path) < 20 << 20, "{}", file_length(&path));
+        assert!(recover(&path).unwrap() == [&b"a"[..], &large, b"b"]);
+
+        // Version 406e9b6 reads no version mark. It must not find an empty log.
+        let database = redb::Database::open(path.join("log.redb")).unwrap();
+        let transaction = database.begin_write().unwrap();
+        let opened = transaction.open_table(RECORDS_OF_VERSION_1).map(drop);
+        assert!(matches!(opened, Err(redb::TableError::TableTypeMismatch { .. })), "{opened:?}");
+        fs::remove_dir_all(&path).unwrap();
+    }
+}
+
+#[test]
+fn a_log_of_version_1_with_a_gap_is_not_migrated() {
+    let path = folder("gap");
+    write_inflated(&path, &[(0, b"a"), (2, b"c")]);
+    assert!(Folder::open(&path).unwrap().commit(&records(&["d"])).is_err());
+    assert!(recover(&path).unwrap_err().to_string().contains("record 2 is missing"));
+    fs::remove_dir_all(&path).unwrap();
+}

@@ -47,5 +47,5 @@ impl Handler for Sum {
 }
 
 fn main() -> std::io::Result<()> {
-    messenger::run(Sum::default())
+    messenger::run(messenger::at_init(|_| Sum::default()))
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{INIT, INIT_OK, Node, echo, example, folder, kill, messenger, run};
+use crate::support::{INIT, INIT_OK, Node, echo, example, folder, kill, messenger, run, run_text};
 
 fn request(kind: &str, delta: i64) -> String {
     format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"{kind}","msg_id":7,"delta":{delta}}}}}"#)
@@ -94,6 +94,19 @@ fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
         let stderr = String::from_utf8(output.stderr).unwrap();
         assert!(stderr.contains(&format!("record 1: expected {expected}")), "{name}: {stderr}");
     }
+}
+
+#[test]
+fn a_handler_that_is_created_at_init_does_not_start_with_an_unreadable_record() {
+    let folder = folder("unreadable");
+    let counter = messenger(&["node", "g-counter", "--data", folder.to_str().unwrap()]);
+    run(counter, format!("{INIT}\n{}\n", request("add", 1)).as_bytes());
+
+    let mut node = example("persistent_sum");
+    node.env("MESSENGER_DATA", &folder);
+    let (status, stdout, stderr) = run_text(node, INIT.as_bytes());
+    assert_eq!((status, &*stdout), (Some(1), ""));
+    assert!(stderr.contains("unreadable, record 1: expected + or ="), "{stderr}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{echo, example, folder, run_text};
+use crate::support::{echo, example, folder, messenger, run_text};
 use serde_json::Value;
 
 /// Runs an example with arguments split at spaces. Returns the exit status, stdout and stderr.
@@ -93,4 +93,18 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
         1
     );
     assert!(!stderr.contains("sometimes!") && !stderr.contains("always!"), "{stderr}");
+}
+
+#[test]
+fn a_panic_of_a_process_ends_its_test() {
+    let store = folder("panicking");
+    let node = example("panicking");
+    let is_traceable = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+    for sim in [None, is_traceable.then_some("--sim")] {
+        let mut test = messenger(&["test", "-w", "echo", "--node-count", "1", "--time-limit", "5"]);
+        test.args(sim).arg("--bin").arg(node.get_program()).arg("--store").arg(&store);
+        let (status, stdout, stderr) = run_text(test, b"");
+        assert_eq!(status, Some(1), "{stdout}{stderr}");
+        assert!(stdout.contains(r#"panic at tests/nodes/panicking.rs:9:9: no "echo" today"#), "{stdout}");
+    }
 }

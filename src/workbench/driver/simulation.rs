@@ -19,7 +19,7 @@ use crate::workbench::world::World;
 /// kill.
 ///
 /// The same settings give the same test if the nodes take random numbers from [`Context::rng`](crate::Context::rng) and the
-/// time from [`Context::now`](crate::Context::now).
+/// time from [`Context::now`](crate::Context::now). A panic of a node makes the test invalid.
 ///
 /// ```
 /// use messenger::handler_fn;
@@ -73,7 +73,7 @@ fn run_nodes(world: &mut World, start: &mut dyn FnMut(usize, u64) -> Box<dyn Sim
         }
     };
     nodes.for_each(|node| start(world, &mut hosts, node, now));
-    let watch = Watch::start();
+    let watch = Watch::with_panics();
     while !world.is_over() {
         // Run the commands first, so a node that starts or resumes reads its input at this instant.
         for command in world.take_commands() {

@@ -11,6 +11,10 @@
 //! | `sometimes! no: TEXT` | the condition was checked, and was false |
 //!
 //! Lines are cut after 64 KiB. A cut `always!` line still ends the test. A cut `sometimes!` line is ignored.
+//!
+//! A panic in a handler, timer or task ends a test like a failed `always!`.
+
+mod panics;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -93,6 +97,13 @@ impl Watch {
         Self(())
     }
 
+    /// Like [`start`](Self::start), but a panic of a node also counts as a failed assertion.
+    #[cfg(feature = "workbench")]
+    pub(crate) fn with_panics() -> Self {
+        panics::start_watching();
+        Self::start()
+    }
+
     /// Returns the text and the state of the first failed `always!` since the last call.
     pub fn take_broken(&self) -> Option<String> {
         SEEN.with_borrow_mut(|seen| seen.broken.take())
@@ -107,6 +118,7 @@ impl Watch {
 impl Drop for Watch {
     fn drop(&mut self) {
         IS_WATCHED.set(false);
+        panics::stop_watching();
     }
 }
 
@@ -138,14 +150,38 @@ pub fn record_broken(is_logged: &AtomicBool, text: &'static str, state: &[(&str,
     for (name, value) in state {
         let _ = write!(message, "; {name} = {value:?}");
     }
+    if is_tested() {
+        fail_test(message);
+    } else if !is_logged.swap(true, Ordering::Relaxed) {
+        error!("assertion failed: {message}");
+    }
+}
+
+/// Passes a failure to the [`Watch`], or to the workbench that started this process. Does nothing outside a test.
+pub(crate) fn fail_test(message: String) {
     if IS_WATCHED.get() {
         SEEN.with_borrow_mut(|seen| {
             seen.broken.get_or_insert(message);
         });
     } else if *IS_TESTED_PROCESS {
         write_line(&format!("always! broken: {}", message.replace('\n', " ")));
-    } else if !is_logged.swap(true, Ordering::Relaxed) {
-        error!("assertion failed: {message}");
+    }
+}
+
+/// Prepares [`record_panic`] if the workbench started this process.
+#[cfg(unix)]
+pub(crate) fn locate_panics() {
+    if *IS_TESTED_PROCESS {
+        panics::add_hook();
+    }
+}
+
+/// Fails the test of a node that has caught a panic with this text.
+#[cold]
+pub(crate) fn record_panic(text: &str) {
+    if panics::is_watching() || *IS_TESTED_PROCESS {
+        let place = panics::take_place().map(|place| format!(" at {place}")).unwrap_or_default();
+        fail_test(format!("panic{place}: {}", text.replace('\n', " ")));
     }
 }
 
