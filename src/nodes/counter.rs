@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{read_record, to_value};
+use super::record::read_record;
 use super::{only_from_peers, start_name};
 use crate::json::read::FromJson as _;
 use crate::node::{Context, Handler, Request};
@@ -74,7 +74,7 @@ impl Handler for Counter {
                 }
                 let (added, subtracted) = self.totals.entry(self.own.clone()).or_default();
                 *if delta < 0 { subtracted } else { added } += u128::from(delta.unsigned_abs());
-                cx.snapshot(to_value(&self.totals).raw());
+                cx.snapshot_with(&self.totals)?;
                 cx.reply(request, "add_ok").send()
             }
             "read" => cx.reply(request, "read_ok").field("value", self.value()).send(),

@@ -24,7 +24,7 @@
 
 use std::borrow::Cow;
 
-use super::record::{read_record, to_value};
+use super::record::read_record;
 #[cfg(doc)]
 use super::replica::Runs;
 use super::replica::{MESSAGE_BYTES, Replica, Version, covers};
@@ -118,11 +118,16 @@ impl Gossip {
     }
 
     /// Adds a value of a client.
-    pub(super) fn add<W: HasGossip>(&mut self, value: Value<'_>, cx: &mut Context<'_, W>) {
+    pub(super) fn add<W: HasGossip>(
+        &mut self,
+        value: Value<'_>,
+        cx: &mut Context<'_, W>,
+    ) -> Result<(), RpcError> {
         if let Some(index) = self.replica.add(&self.own, value.raw()) {
-            cx.persist(to_value(&(&*self.own, index, value)).raw());
+            cx.persist_with(&(&self.own, index, value))?;
             self.send_soon(cx);
         }
+        Ok(())
     }
 
     /// Handles the messages between nodes. Messages of other types are errors.
@@ -196,7 +201,7 @@ impl Gossip {
             let mut end = u64::from(start);
             for value in values {
                 if self.replica.put(&log, end, value.raw()) {
-                    cx.persist(to_value(&(&*log, end, value)).raw());
+                    cx.persist_with(&(&log, end, value))?;
                     is_new = true;
                 }
                 end += 1;

@@ -8,7 +8,6 @@ pub mod g_set;
 mod gossip;
 pub mod kafka;
 pub mod lin_kv;
-mod logs;
 pub mod object;
 #[cfg(feature = "workbench")]
 pub mod own;

@@ -35,6 +35,11 @@ impl DiskLog {
         self.since > self.snapshot.max(LENGTH_MIN)
     }
 
+    /// The length of the log in bytes.
+    pub(super) const fn len(&self) -> usize {
+        self.snapshot + self.since
+    }
+
     /// Replaces the log by these records, which contain the whole state.
     pub(super) fn replace<H>(&mut self, records: &[OwnedValue], cx: &mut Context<'_, H>) {
         cx.snapshot(records[0].raw());
@@ -59,9 +64,8 @@ pub(super) fn read_record<T>(
     expected: &str,
     read: impl FnOnce(Value<'_>) -> Option<T>,
 ) -> Result<T, BadRecord> {
-    let text = String::from_utf8_lossy(record);
-    let value = OwnedValue::parse(&text).ok();
-    value
-        .and_then(|value| read(value.value()))
-        .ok_or_else(|| BadRecord(format!("expected {expected}, found `{}`", excerpt(&text))))
+    Value::from_bytes(record).ok().and_then(read).ok_or_else(|| {
+        let found = String::from_utf8_lossy(record);
+        BadRecord(format!("expected {expected}, found `{}`", excerpt(&found)))
+    })
 }

@@ -78,6 +78,15 @@ impl Handler for TxnRwRegister {
         }
     }
 
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        if cx.peers().len() == 0 {
+            self.unsent.clear();
+        }
+        if self.log.is_due() {
+            self.snapshot(cx);
+        }
+    }
+
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
         let expected = "[whether this node wrote them, index of the node, writes]";
@@ -91,16 +100,19 @@ impl TxnRwRegister {
     fn write(&mut self, record: Record, cx: &mut Context<'_, Self>) {
         self.log.persist(&record, cx);
         self.apply(record);
-        if self.log.is_due() {
-            let unsent = self.unsent.iter().collect::<Vec<_>>();
-            let mut records = vec![to_value(&(true, self.place, unsent))];
-            let mut by_place: BTreeMap<usize, Vec<_>> = BTreeMap::new();
-            for (key, ((clock, place), value)) in &self.registers {
-                by_place.entry(*place).or_default().push((key, (clock, value)));
-            }
-            records.extend(by_place.iter().map(|(place, writes)| to_value(&(false, place, writes))));
-            self.log.replace(&records, cx);
+    }
+
+    /// Replaces the log by the current state.
+    fn snapshot(&mut self, cx: &mut Context<'_, Self>) {
+        let mut by_place: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        for (key, ((clock, place), value)) in &self.registers {
+            by_place.entry(*place).or_default().push((key, (clock, value)));
         }
+
+        let unsent = self.unsent.iter().collect::<Vec<_>>();
+        let mut records = vec![to_value(&(true, self.place, unsent))];
+        records.extend(by_place.iter().map(|(place, writes)| to_value(&(false, place, writes))));
+        self.log.replace(&records, cx);
     }
 
     fn apply(&mut self, (is_own, place, writes): Record) {

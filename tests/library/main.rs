@@ -16,4 +16,5 @@ mod layers;
 mod observing;
 mod raft;
 mod recovery;
+mod upgrades;
 mod workloads;

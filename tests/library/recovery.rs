@@ -69,6 +69,9 @@ fn long_logs_become_snapshots() {
     let mut host = n1_of(1, Kafka::default());
     for number in 0..3_000 {
         host.ask("n1", json!({"type": "send", "key": "k", "msg": number}));
+    }
+    assert_eq!(host.log().0, 3_000, "a snapshot would not make this log shorter");
+    for number in 0..15_000 {
         host.ask("n1", json!({"type": "commit_offsets", "offsets": {"k": number}}));
     }
     let (_, bytes) = host.log();
@@ -79,7 +82,7 @@ fn long_logs_become_snapshots() {
     let polled = host.ask("n1", json!({"type": "poll", "offsets": {"k": 0}}));
     assert_eq!(polled["msgs"]["k"].as_array().unwrap().len(), 3_000);
     let committed = host.ask("n1", json!({"type": "list_committed_offsets", "keys": ["k"]}));
-    assert_eq!(committed["offsets"], json!({"k": 2_999}));
+    assert_eq!(committed["offsets"], json!({"k": 14_999}));
     assert_eq!(host.ask("n1", json!({"type": "send", "key": "k", "msg": 0}))["offset"], 3_000);
 
     let mut host = n1_of(2, TxnRwRegister::default());

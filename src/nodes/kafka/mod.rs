@@ -1,13 +1,18 @@
 //! `kafka`: each node appends to the logs without coordination.
 
+mod entry;
+mod logs;
+mod migration;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
+use self::entry::{Entry, Kind, Record, author};
+use self::logs::Logs;
+use self::migration::migrate;
 use super::feed::{self, Feed};
-use super::logs::Logs;
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_value};
-use crate::json::to_json::ToJson;
 use crate::json::value::{OwnedValue, Value};
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -19,8 +24,8 @@ const MESSAGE_BYTES: usize = 256 << 10;
 /// Maximum bytes of messages from clients. Further messages are refused.
 const LOG_BYTES_MAX: usize = 1 << 30;
 
-/// All offsets are below this limit, so they cannot overflow.
-const OFFSET_MAX: u64 = 1 << 62;
+/// Approximate bytes of an entry without its key and message.
+const ENTRY_BYTES: usize = 16;
 
 /// A node with a copy of every log.
 ///
@@ -30,12 +35,6 @@ const OFFSET_MAX: u64 = 1 << 62;
 ///
 /// Each node sends its messages, watermarks and committed offsets to the others as entries (`feed.rs`). During a partition,
 /// clients can send and poll, but polls return new messages only after the partition.
-///
-/// | entry | contents |
-/// | --- | --- |
-/// | `["m", key, offset, message]` | a message |
-/// | `["w", "", offset]` | the watermark of the node that uses this offset |
-/// | `["c", key, offset]` | a committed offset |
 ///
 /// A node persists its own and the received entries. So it needs its whole log, and refuses a copied data folder. Without a
 /// disk, a restarted node has lost its messages, and can use their offsets again. A node accepts 1 GiB of messages from
@@ -58,7 +57,10 @@ pub struct Kafka {
     bytes: usize,
     /// Records from the disk. They are applied at `init`, because this requires the number of nodes.
     recovered: Vec<OwnedValue>,
+    needs_migration: bool,
     log: DiskLog,
+    /// Approximate length of a snapshot.
+    state_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -66,12 +68,8 @@ struct Key {
     /// The number of the key's log.
     log: usize,
     committed: Option<u64>,
-}
-
-enum Entry<'a> {
-    Message(Box<str>, u64, Value<'a>),
-    Watermark(u64),
-    Committed(Box<str>, u64),
+    /// This node has all messages of the key below this offset, also above the watermarks. Only a migration sets it.
+    complete_below: u64,
 }
 
 impl Handler for Kafka {
@@ -80,13 +78,18 @@ impl Handler for Kafka {
         self.names.sort_unstable();
         self.place = self.names.iter().position(|name| *name == cx.id()).unwrap_or_default();
         self.watermarks = (0..self.names.len() as u64).collect();
-        for record in mem::take(&mut self.recovered) {
-            let (is_own, entries) = read_entries(record.value()).expect("it was read before");
-            self.apply(entries);
-            if is_own {
-                self.unsent.push_back(record);
-            }
+
+        let mut records = mem::take(&mut self.recovered);
+        if self.needs_migration {
+            records = migrate(records, self.names.len(), self.place);
         }
+        for record in records {
+            self.replay(record);
+        }
+        if self.needs_migration {
+            self.snapshot(cx);
+        }
+
         self.raise_watermark(cx);
         feed::start(cx);
     }
@@ -101,7 +104,7 @@ impl Handler for Kafka {
                     return Err(RpcError::temporarily_unavailable(text));
                 }
                 let offset = self.watermarks[self.place];
-                self.add(&("m", key, offset, message), cx);
+                self.add(&Entry::new(Kind::Message(message), &key, offset), cx);
                 cx.reply(request, "send_ok").field("offset", offset).send()
             }
             "poll" => {
@@ -111,7 +114,7 @@ impl Handler for Kafka {
             "commit_offsets" => {
                 for (key, offset) in request.field::<BTreeMap<Box<str>, u64>>("offsets")? {
                     if self.keys.get(&key).and_then(|key| key.committed) < Some(offset) {
-                        self.add(&("c", key, offset), cx);
+                        self.add(&Entry::new(Kind::Committed, &key, offset), cx);
                     }
                 }
                 cx.reply(request, "commit_offsets_ok").send()
@@ -125,9 +128,11 @@ impl Handler for Kafka {
             "entries" => {
                 only_from_peers(request, cx)?;
                 let array = request.array("entries")?;
-                let entries = request.typed("entries", "an array of entries", |_| read_array(array))?;
-                self.apply(entries);
-                self.persist(&("heard", request.src(), "", 0, array), cx);
+                let entries = request.typed("entries", "an array of entries", |_| Entry::read_all(array))?;
+                for entry in &entries {
+                    self.apply(entry);
+                }
+                self.log.persist(&("heard", request.src(), "", 0, array), cx);
                 self.raise_watermark(cx);
                 cx.reply(request, "entries_ok").send()
             }
@@ -135,11 +140,21 @@ impl Handler for Kafka {
         }
     }
 
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        // Messages are never deleted, so a snapshot is worth its pause only if most of the log is other entries.
+        if self.log.is_due() && self.log.len() > 2 * self.state_bytes {
+            self.snapshot(cx);
+        }
+    }
+
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
-        let read = |record: Value<'_>| read_entries(record).map(|_| record.detach());
-        self.recovered.push(read_record(record, "an entry, entries of a peer, or a stream", read)?);
-        Ok(())
+        read_record(record, "an entry, entries of a peer, or a stream", |record| {
+            self.needs_migration |=
+                matches!(Record::read(record)?, Record::Batch { has_stream_name: true, .. });
+            self.recovered.push(record.detach());
+            Some(())
+        })
     }
 }
 
@@ -149,8 +164,9 @@ impl Kafka {
         let mut room = MESSAGE_BYTES;
         let end = self.watermarks.iter().min().copied().unwrap_or_default();
         let messages = |(name, from): (Box<str>, u64)| {
-            let messages =
-                self.messages.read(self.keys.get(&name)?.log, from).take_while(|(offset, _)| *offset < end);
+            let key = self.keys.get(&name)?;
+            let end = end.max(key.complete_below);
+            let messages = self.messages.read(key.log, from).take_while(|(offset, _)| *offset < end);
             let messages = messages.map_while(|(offset, message)| {
                 let has_room = room > 0;
                 room = room.saturating_sub(message.raw().len() + 16);
@@ -162,51 +178,74 @@ impl Kafka {
     }
 
     /// Applies and persists an entry of this node, and queues it for the other nodes.
-    fn add(&mut self, entry: &impl ToJson, cx: &mut Context<'_, Self>) {
-        let entry = to_value(entry);
-        self.apply(read_entry(entry.value()));
+    fn add(&mut self, entry: &Entry<'_>, cx: &mut Context<'_, Self>) {
+        self.apply(entry);
+        self.log.persist(entry, cx);
         if self.names.len() > 1 {
-            self.unsent.push_back(entry.clone());
+            self.unsent.push_back(to_value(entry));
         }
-        self.persist(&entry, cx);
     }
 
-    /// Applies entries of any node. An entry that was applied before has no effect.
-    fn apply<'a>(&mut self, entries: impl IntoIterator<Item = Entry<'a>>) {
-        for entry in entries {
-            match entry {
-                Entry::Message(key, offset, message) => {
-                    let author = self.author(offset);
-                    let log = self.key(key).log;
-                    if self.messages.insert(log, offset, message) && author == self.place {
-                        self.bytes += message.raw().len();
-                    }
-                    self.end = self.end.max(offset + 1);
-                    // A message also raises the watermark of its node, which sends no separate watermark for it.
-                    let next = offset + self.names.len() as u64;
-                    self.watermarks[author] = self.watermarks[author].max(next);
+    /// Applies a record from the disk.
+    fn replay(&mut self, record: OwnedValue) {
+        match Record::read(record.value()).expect("it was read before") {
+            Record::Own(entry) => {
+                self.apply(&entry);
+                if self.names.len() > 1 {
+                    self.unsent.push_back(record);
                 }
-                Entry::Watermark(offset) => {
-                    let author = self.author(offset);
-                    self.watermarks[author] = self.watermarks[author].max(offset);
-                }
-                Entry::Committed(key, offset) => {
-                    let key = self.key(key);
-                    key.committed = key.committed.max(Some(offset));
+            }
+            Record::Batch { entries, .. } => {
+                for entry in &entries {
+                    self.apply(entry);
                 }
             }
         }
     }
 
-    /// Returns a key. Adds the key if it is new.
-    fn key(&mut self, name: Box<str>) -> &mut Key {
-        let log = self.keys.len();
-        self.keys.entry(name).or_insert(Key { log, committed: None })
+    /// Applies an entry of any node. An entry that was applied before has no effect.
+    fn apply(&mut self, entry: &Entry<'_>) {
+        let offset = entry.offset;
+        match entry.kind {
+            Kind::Message(message) => {
+                self.insert(&entry.key, offset, message);
+                // A message also raises the watermark of its node, which sends no separate watermark for it.
+                self.note_watermark(offset + self.names.len() as u64);
+            }
+            Kind::OldMessage(message) => self.insert(&entry.key, offset, message),
+            Kind::Watermark => self.note_watermark(offset),
+            Kind::Committed => {
+                let key = self.key(&entry.key);
+                key.committed = key.committed.max(Some(offset));
+            }
+            Kind::Complete => self.key(&entry.key).complete_below = offset,
+        }
     }
 
-    /// The index of the node that uses an offset.
-    fn author(&self, offset: u64) -> usize {
-        usize::try_from(offset % self.names.len() as u64).expect("it is below a usize")
+    fn insert(&mut self, key: &str, offset: u64, message: Value<'_>) {
+        let log = self.key(key).log;
+        self.end = self.end.max(offset + 1);
+        if !self.messages.insert(log, offset, message) {
+            return;
+        }
+
+        self.state_bytes += ENTRY_BYTES + key.len() + message.raw().len();
+        if author(offset, self.names.len()) == self.place {
+            self.bytes += message.raw().len();
+        }
+    }
+
+    fn note_watermark(&mut self, offset: u64) {
+        let watermark = &mut self.watermarks[author(offset, self.names.len())];
+        *watermark = offset.max(*watermark);
+    }
+
+    /// Returns a key. Adds the key if it is new.
+    fn key(&mut self, name: &str) -> &mut Key {
+        if !self.keys.contains_key(name) {
+            self.keys.insert(name.into(), Key { log: self.keys.len(), committed: None, complete_below: 0 });
+        }
+        self.keys.get_mut(name).expect("it was inserted")
     }
 
     /// Raises this node's watermark above all received offsets.
@@ -214,27 +253,30 @@ impl Kafka {
         if self.watermarks[self.place] < self.end {
             let nodes = self.names.len() as u64;
             let watermark = self.end.div_ceil(nodes) * nodes + self.place as u64;
-            self.add(&("w", "", watermark), cx);
+            self.add(&Entry::watermark(watermark), cx);
         }
     }
 
-    /// Persists a record. Replaces a long log by the current state.
-    ///
-    /// Earlier versions numbered the entries. So the records `stream` and `heard` have two unused parts: `""` and `0`.
-    fn persist(&mut self, record: &impl ToJson, cx: &mut Context<'_, Self>) {
-        self.log.persist(record, cx);
-        if !self.log.is_due() {
-            return;
-        }
-        // The entries that describe the current state, grouped by the node that created them.
-        let watermarks = self.watermarks.iter().map(|watermark| vec![to_value(&("w", "", watermark))]);
-        let mut states: Vec<_> = watermarks.collect();
+    /// Replaces the log by the current state.
+    fn snapshot(&mut self, cx: &mut Context<'_, Self>) {
+        // The entries that describe the state, grouped by the node that created them.
+        let mut states: Vec<_> =
+            self.watermarks.iter().map(|&offset| vec![Entry::watermark(offset)]).collect();
         for (name, key) in &self.keys {
             for (offset, message) in self.messages.read(key.log, 0) {
-                states[self.author(offset)].push(to_value(&("m", name, offset, message)));
+                let author = author(offset, self.names.len());
+                let is_old = offset >= self.watermarks[author];
+                let kind = if is_old { Kind::OldMessage(message) } else { Kind::Message(message) };
+                states[author].push(Entry::new(kind, name, offset));
             }
-            states[self.place].extend(key.committed.map(|offset| to_value(&("c", name, offset))));
+            if let Some(offset) = key.committed {
+                states[self.place].push(Entry::new(Kind::Committed, name, offset));
+            }
+            if key.complete_below > 0 {
+                states[self.place].push(Entry::new(Kind::Complete, name, key.complete_below));
+            }
         }
+
         let mut records = vec![to_value(&("stream", "", 0, &states[self.place]))];
         let others = self.names.iter().zip(&states).filter(|(name, _)| *name != cx.id());
         records.extend(others.map(|(name, state)| to_value(&("heard", name, "", 0, state))));
@@ -267,29 +309,4 @@ impl Feed for Kafka {
             self.forgotten += 1;
         }
     }
-}
-
-/// Returns the entries of a record, and whether they are this node's own entries.
-fn read_entries(record: Value<'_>) -> Option<(bool, Vec<Entry<'_>>)> {
-    let parts: Vec<Value<'_>> = record.as_array()?.collect();
-    Some(match &*parts.first()?.as_str()? {
-        "stream" | "heard" => (false, read_array(*parts.last()?)?),
-        _ => (true, vec![read_entry(record)?]),
-    })
-}
-
-fn read_array(entries: Value<'_>) -> Option<Vec<Entry<'_>>> {
-    entries.as_array()?.map(read_entry).collect()
-}
-
-fn read_entry(entry: Value<'_>) -> Option<Entry<'_>> {
-    let mut parts = entry.as_array()?;
-    let (kind, key) = (parts.next()?.as_str()?, parts.next()?.as_str()?.into());
-    let offset = parts.next()?.as_integer()?.as_u64()?;
-    Some(match &*kind {
-        "m" if offset < OFFSET_MAX => Entry::Message(key, offset, parts.next()?),
-        "w" if offset < OFFSET_MAX => Entry::Watermark(offset),
-        "c" => Entry::Committed(key, offset),
-        _ => return None,
-    })
 }
