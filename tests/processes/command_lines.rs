@@ -34,6 +34,7 @@ fn assert_parses(line: &str) {
 #[test]
 fn command_lines_of_released_versions_are_accepted() {
     include_str!("command_lines/406e9b6.txt").lines().for_each(assert_parses);
+    include_str!("command_lines/b64a6d1.txt").lines().for_each(assert_parses);
 }
 
 #[test]

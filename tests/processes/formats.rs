@@ -1,7 +1,7 @@
 //! Files of released versions stay readable.
 //!
 //! `tests/data/formats/VERSION` has files that this version wrote: data folders of nodes, with the responses of restarted
-//! nodes, reports of tests, and traces.
+//! nodes, reports of tests, and traces. `tests/library/upgrades.rs` starts its clusters.
 
 use std::fs::{self, File};
 use std::io;

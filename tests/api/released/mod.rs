@@ -29,6 +29,32 @@ mod v406e9b6 {
     mod unique_ids;
 }
 
+/// Written for b64a6d1.
+mod vb64a6d1 {
+    mod guide;
+    mod lock;
+    mod new;
+    mod no_drain_timeout;
+    mod persistent_sum;
+    mod typed_broadcast;
+}
+
+#[test]
+fn kinds_of_kafka_anomalies_keep_their_names() {
+    use messenger::workbench::checker::kafka::Kind;
+
+    assert_eq!(Kind::UnaskedKey.name(), "unasked-key");
+    assert_eq!(Kind::BelowRequested.name(), "below-requested-offset");
+    let _: [Kind; 13] = Kind::ALL;
+}
+
+/// Programs of b64a6d1 can rely on this, also without the feature `serde`. It excludes an `impl FromJson for Vec<T>`.
+fn every_owned_type_of_serde_can_be_read<T: serde::de::DeserializeOwned>(
+    value: messenger::Value<'_>,
+) -> Option<T> {
+    messenger::json::read::FromJson::from_json(value)
+}
+
 /// A plan or a seed makes the same test only with the same random numbers: these are of fastrand 2.5.
 #[test]
 fn a_seed_gives_the_recorded_numbers() {

@@ -32,6 +32,12 @@ pub enum Kind {
     NonmonotonicSend,
     /// A committed offset is beyond the end of the log.
     CommitFromNowhere,
+    /// A name of a released version. No check reports it.
+    #[doc(hidden)]
+    UnaskedKey,
+    /// A name of a released version. No check reports it.
+    #[doc(hidden)]
+    BelowRequested,
 }
 
 impl Kind {
@@ -68,6 +74,8 @@ impl Kind {
             Self::Nonmonotonic => "nonmonotonic-poll",
             Self::NonmonotonicSend => "nonmonotonic-send",
             Self::CommitFromNowhere => "commit-from-nowhere",
+            Self::UnaskedKey => "unasked-key",
+            Self::BelowRequested => "below-requested-offset",
         }
     }
 }

@@ -100,6 +100,7 @@ impl Logs<'_> {
                 "a client's message {message} got {offset} ({operation}), but its earlier message {before} got {other_offset} \
                  ({other})"
             ),
+            Kind::UnaskedKey | Kind::BelowRequested => unreachable!("no check reports these kinds"),
             Kind::CommitFromNowhere => format!(
                 "the committed offset ({operation}) is {offset}, but the log ends at {other_offset}. Maelstrom does not report \
                  this: it ignores committed offsets"
