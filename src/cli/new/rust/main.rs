@@ -13,7 +13,7 @@ const ATTEMPTS: u32 = 1;
 /// Requests. Each variant has the type and the fields of a message: `Echo` is the type `"echo"`.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Ask {
+enum Incoming {
     Echo { echo: OwnedValue },
     Topology {},
     Broadcast { message: i64 },
@@ -24,7 +24,7 @@ enum Ask {
 /// Responses, and requests to other nodes.
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Tell<'a> {
+enum Outgoing<'a> {
     EchoOk { echo: OwnedValue },
     TopologyOk,
     BroadcastOk,
@@ -41,28 +41,28 @@ struct Node {
 
 impl Handler for Node {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        // If `Ask` has no such type, `parse` returns an error. The library sends errors as responses.
+        // If `Incoming` has no such type, `parse` returns an error. The library sends errors as responses.
         match request.parse()? {
-            Ask::Echo { echo } => cx.reply_with(request, &Tell::EchoOk { echo }),
+            Incoming::Echo { echo } => cx.reply_with(request, &Outgoing::EchoOk { echo }),
             // The test suggests neighbours. This node sends to all others instead.
-            Ask::Topology {} => cx.reply_with(request, &Tell::TopologyOk),
+            Incoming::Topology {} => cx.reply_with(request, &Outgoing::TopologyOk),
             // A client adds a message.
-            Ask::Broadcast { message } => {
+            Incoming::Broadcast { message } => {
                 self.messages.insert(message);
                 let retry = Policy::repeat(ATTEMPTS, Duration::from_millis(500));
                 for peer in cx.peers() {
                     // The library retries without blocking this node. The callback gets the result, which is not needed
                     // here.
-                    cx.call_with(&peer, &Tell::Gossip { message }).policy(retry).then(|_, _, _| ())?;
+                    cx.call_with(&peer, &Outgoing::Gossip { message }).policy(retry).then(|_, _, _| ())?;
                 }
-                cx.reply_with(request, &Tell::BroadcastOk)
+                cx.reply_with(request, &Outgoing::BroadcastOk)
             }
             // Another node forwards a message. This type is not part of Maelstrom's protocol: you can change it.
-            Ask::Gossip { message } => {
+            Incoming::Gossip { message } => {
                 self.messages.insert(message);
-                cx.reply_with(request, &Tell::GossipOk)
+                cx.reply_with(request, &Outgoing::GossipOk)
             }
-            Ask::Read => cx.reply_with(request, &Tell::ReadOk { messages: &self.messages }),
+            Incoming::Read => cx.reply_with(request, &Outgoing::ReadOk { messages: &self.messages }),
         }
     }
 }
