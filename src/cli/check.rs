@@ -6,11 +6,11 @@ use std::process::ExitCode;
 
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
-use crate::workbench::format::with_path;
+use crate::workbench::environment::settings::{Settings, TxnOptions};
 use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report;
-use crate::workbench::settings::{Settings, TxnOptions};
-use crate::workbench::text_file;
+use crate::workbench::text::format::with_path;
+use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::{self, Workload};
 use clap::Args;

@@ -13,10 +13,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::workbench::checker::Verdict;
-use crate::workbench::format::with_path;
 use crate::workbench::grade::{BUILT_IN, Suite, Task};
 use crate::workbench::processes::interrupted;
 use crate::workbench::report::junit::{self, Case, CaseOutcome};
+use crate::workbench::text::format::with_path;
 use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 use rustix::process::{Pid, Signal, kill_process};

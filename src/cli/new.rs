@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::args::{invalid, print, quoted};
-use crate::workbench::format::with_path;
+use crate::workbench::text::format::with_path;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]

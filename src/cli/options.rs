@@ -11,9 +11,9 @@ use super::args::{invalid, millis, seconds};
 use crate::nodes::own::OtherNode;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
-use crate::workbench::fault::{Fault, PlannedFault};
-use crate::workbench::network::{Distribution, Latency};
-use crate::workbench::settings::{Settings, TxnOptions};
+use crate::workbench::environment::fault::{Fault, PlannedFault};
+use crate::workbench::environment::network::{Distribution, Latency};
+use crate::workbench::environment::settings::{Settings, TxnOptions};
 use crate::workbench::workload::{self, Workload};
 
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.

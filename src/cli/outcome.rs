@@ -11,8 +11,8 @@ use super::args::{coloured, complain, harmless};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
-use crate::workbench::format::with_path;
 use crate::workbench::report::{Report, runs};
+use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
 
 /// Creates `store/echo/20261122T142536.123` with a folder for logs. A second test in the same millisecond gets

@@ -6,7 +6,7 @@ use crate::json::parser::Parser;
 use crate::reactor;
 use crate::wire::envelope::{SchemaError, UncheckedEnvelope};
 use crate::wire::lines::{Line, LineBuffer, NextLine};
-use crate::workbench::format::printable;
+use crate::workbench::text::format::printable;
 use clap::Args;
 use log::warn;
 

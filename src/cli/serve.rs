@@ -11,7 +11,7 @@ use std::thread;
 use clap::Args;
 use tiny_http::{Header, Method, Request, Response, ResponseBox, Server};
 
-use crate::workbench::format::Escaped;
+use crate::workbench::text::format::Escaped;
 
 #[derive(Args)]
 #[command(args_override_self = true)]

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use crate::reactor;
 use crate::wire::lines::NextLine;
-use crate::workbench::format::with_path;
-use crate::workbench::text_file;
+use crate::workbench::text::format::with_path;
+use crate::workbench::text::text_file;
 use crate::workbench::trace::recording::Recording;
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::trace::transfer::{Filter, Log, start};

@@ -10,7 +10,7 @@
 //! | `dispatch`, `admission` | from an input to the code that handles it |
 //! | `failures` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
-//! | `call`, `calls`, `outcome` | building a call, sending and retrying it, and its result |
+//! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
 //! | `spare` | memory that later calls and responses reuse |
@@ -19,7 +19,6 @@ mod admission;
 mod answer;
 mod at_init;
 mod call;
-mod calls;
 mod cluster;
 mod config;
 mod context;
@@ -39,6 +38,7 @@ mod peers;
 mod remote;
 mod request;
 mod responses;
+mod retries;
 mod spare;
 mod tasks;
 mod timers;

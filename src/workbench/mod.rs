@@ -30,45 +30,38 @@
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod bench;
 pub mod checker;
-mod clients;
 mod cluster;
 mod collect;
-pub mod data;
-mod disk;
-mod drawing;
 pub mod driver;
+pub(crate) mod environment;
 pub mod explore;
-pub mod fault;
-pub(crate) mod format;
 #[cfg(unix)]
 pub mod grade;
 pub mod history;
 pub mod history_file;
-pub mod journal;
-pub mod limits;
-pub mod nemesis;
-pub mod network;
-pub mod plan;
-pub mod question;
 pub mod report;
-pub mod services;
-pub mod settings;
-pub mod shrink;
 pub mod test_cluster;
-pub(crate) mod text_file;
+pub(crate) mod text;
 pub mod trace;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod tracer;
 pub mod verdict;
-pub mod why;
 pub mod workload;
 pub mod world;
 
 pub use self::checker::Verdict;
+pub use self::checker::question;
 pub use self::driver::simulation::{self, simulate};
 #[cfg(unix)]
 pub use self::driver::{processes, traced};
+pub use self::environment::{fault, journal, limits, nemesis, network, services, settings};
+pub use self::explore::shrink;
 pub use self::fault::Fault;
+pub use self::history::data;
 pub use self::network::Latency;
 pub use self::settings::Settings;
 pub use self::test_cluster::TestCluster;
 pub use self::verdict::Results;
+pub use self::verdict::why;
 pub use self::world::World;
+pub use self::world::plan;

@@ -6,20 +6,20 @@
 mod support;
 
 mod agreement;
+mod all_failed;
 mod broken_nodes;
 mod browser;
-mod endings;
+mod custom_workload;
 mod explore;
 mod histories;
 mod injected_faults;
 mod isolation;
 mod kafka;
-mod lock;
 mod plans;
 mod raft;
 mod report;
 mod shrinking;
 mod simulation;
 mod strictness;
-mod successes;
+mod unresponsive;
 mod why;

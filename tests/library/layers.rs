@@ -198,7 +198,7 @@ fn the_cluster_of_a_test_does_not_depend_on_clients() {
     assert!(files.keys().filter(of_cluster).count() > 3, "too few files were found");
     for module in files.keys().filter(of_cluster) {
         for import in imports(module, &files[module], &files) {
-            let above = ["clients", "history", "plan", "workload", "world", "driver", "test_cluster"];
+            let above = ["workload", "world", "driver", "test_cluster"];
             let is_above = above.iter().any(|module| import.starts_with(&format!("workbench::{module}")));
             assert!(!is_above, "{module} imports {import}");
         }
@@ -213,10 +213,11 @@ fn only_the_shells_need_unix() {
     let needs_unix = |text: &str| {
         ["mio::", "rustix::", "signal_hook", "os::unix", "os::fd"].iter().any(|word| text.contains(word))
     };
-    let driver = ["processes", "program", "running", "stderr", "traced", "tracer"];
+    let driver = ["processes", "program", "running", "stderr", "traced"];
     let driver = driver.map(|file| format!("workbench::driver::{file}"));
     let bench = ["process", "usage"].map(|file| format!("workbench::bench::{file}"));
-    let shells = [&["cli".to_owned(), "reactor".to_owned()], &driver[..], &bench[..]].concat();
+    let shells =
+        [&["cli", "reactor", "workbench::tracer"].map(str::to_owned), &driver[..], &bench[..]].concat();
     let found: Vec<_> =
         files.iter().filter(|(_, text)| needs_unix(text)).map(|(module, _)| &**module).collect();
     assert!(found.len() > 3, "too few files were found");

@@ -7,20 +7,20 @@ mod support;
 
 mod bad_input;
 mod bench;
-mod cases;
 mod check;
-mod command_line;
-mod command_lines;
+mod course;
 mod course_page;
 mod data;
 mod formats;
 mod grade;
+mod help;
 mod kills;
 mod maelstrom;
 mod new;
 mod own_workbench;
 mod reactor;
 mod readme;
+mod released_commands;
 mod trace;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

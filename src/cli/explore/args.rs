@@ -10,8 +10,8 @@ use super::super::args::{invalid, seconds, show, unless_closed};
 use super::super::options::{LoadArgs, count, nodes, program_parser};
 use crate::nodes::own::{self, OtherNode};
 use crate::time::Duration;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{Drawn, Swarm};
-use crate::workbench::settings::Settings;
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]

@@ -17,12 +17,12 @@ use super::args::{invalid, status};
 use super::own_node::OwnNode;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::FoundFailure;
-use crate::workbench::format::counted;
-use crate::workbench::plan::Plan;
-use crate::workbench::settings::Settings;
-use crate::workbench::shrink::Shrunk;
+use crate::workbench::explore::shrink::Shrunk;
+use crate::workbench::text::format::counted;
 use crate::workbench::traced;
+use crate::workbench::world::plan::Plan;
 
 pub fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);

@@ -14,11 +14,11 @@ use super::super::args::print;
 use super::args::say;
 use super::tested::Tested;
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{FoundFailure, Swarm, Tried, difference, run_plan};
-use crate::workbench::format::counted;
-use crate::workbench::plan::Plan;
-use crate::workbench::settings::Settings;
+use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
 
 pub enum Found {
     /// A failed test. For a test of `--bin`, the text is the summary of its report.

@@ -9,16 +9,16 @@ use super::super::outcome::{create_folder, publish, summary};
 use super::super::own_node::OwnNode;
 use super::args::ExploreArgs;
 use crate::time::Duration;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::shrink::{Shrunk, shrink};
 use crate::workbench::explore::{explained, run_plan, signature};
-use crate::workbench::format::with_path;
-use crate::workbench::plan::Plan;
 use crate::workbench::processes::{self, Program};
 use crate::workbench::report::Report;
-use crate::workbench::settings::Settings;
-use crate::workbench::shrink::{Shrunk, shrink};
+use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
 
 /// The nodes to test: the program of `--bin`, or this program's own nodes.
 pub struct Tested<'a> {

@@ -11,12 +11,12 @@ use super::super::args::invalid;
 use super::super::options::{LoadArgs, OneOf, count, count_to, program_parser};
 use super::nodes::NodesArgs;
 use crate::workbench::checker::stats::Availability;
-use crate::workbench::format::with_path;
-use crate::workbench::journal::Logging;
-use crate::workbench::plan::Plan;
-use crate::workbench::settings::{Settings, Topology};
-use crate::workbench::text_file;
+use crate::workbench::environment::journal::Logging;
+use crate::workbench::environment::settings::{Settings, Topology};
+use crate::workbench::text::format::with_path;
+use crate::workbench::text::text_file;
 use crate::workbench::workload::Workload;
+use crate::workbench::world::plan::Plan;
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]

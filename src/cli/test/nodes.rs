@@ -10,8 +10,8 @@ use clap::{ArgAction, Args};
 use super::super::args::invalid;
 use super::super::options::count;
 use crate::nodes::own::{OTHERS, OtherNode};
-use crate::workbench::fault::PlannedFault;
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::fault::PlannedFault;
+use crate::workbench::environment::settings::Settings;
 
 #[derive(Args)]
 pub struct NodesArgs {

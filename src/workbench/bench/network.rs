@@ -12,7 +12,7 @@ use crate::json::text::beginning;
 use crate::json::value::Integer;
 use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
-use crate::workbench::services::{Service, Services};
+use crate::workbench::environment::services::{Service, Services};
 
 const NODE: &str = "n0";
 

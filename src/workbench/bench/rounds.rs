@@ -10,7 +10,7 @@ use super::process::Process;
 use super::session::Session;
 use super::settings::{Candidate, Load, Observer, Settings};
 use crate::workbench::driver::stderr::Stderr;
-use crate::workbench::format::with_path;
+use crate::workbench::text::format::with_path;
 
 /// Maximum bytes of a program's log. Many nodes log each message.
 const LOG_MAX: u64 = 1 << 20;

@@ -6,8 +6,8 @@ use std::{fmt, io};
 use serde::Serialize;
 
 use super::traffic::Mix;
-use crate::workbench::format::{brief, thousands};
 use crate::workbench::processes::Program;
+use crate::workbench::text::format::{brief, thousands};
 
 /// The settings that all programs of a benchmark share.
 pub struct Settings {

@@ -178,7 +178,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(super::super::random_histories(256))]
+        #![proptest_config(crate::workbench::checker::random_histories(256))]
 
         #[test]
         fn acceptable_is_every_sum_of_a_subset(

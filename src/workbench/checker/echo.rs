@@ -1,7 +1,7 @@
 //! Checks echoes: each response must have the value of its request.
 
-use super::super::data::Data;
 use super::{Findings, Place, Verdict, unchecked};
+use crate::workbench::history::data::Data;
 
 /// A request with its response.
 #[derive(Clone, Copy, Debug, PartialEq)]

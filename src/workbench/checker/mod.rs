@@ -6,7 +6,6 @@
 //! Two operations are concurrent unless one completed before the other was invoked. Two operations are also concurrent if
 //! one is invoked in the microsecond in which the other completes.
 
-pub(super) mod canonical;
 pub mod counter;
 pub mod echo;
 mod graph;
@@ -16,6 +15,7 @@ pub mod linearizable;
 pub mod list_append;
 pub mod models;
 pub mod object;
+pub mod question;
 pub mod rw_register;
 pub mod set_full;
 pub mod stats;
@@ -25,7 +25,7 @@ pub mod unique_ids;
 use std::fmt;
 
 use crate::time::{Duration, Instant};
-use crate::workbench::format::{Seconds, brief};
+use crate::workbench::text::format::{Seconds, brief};
 
 /// The verdict on a history. The worst of several verdicts is their maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

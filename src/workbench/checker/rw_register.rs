@@ -10,7 +10,7 @@ use super::isolation::versions::{Access, Source, Versions};
 use super::isolation::{IsolationResults, Notes, conclude};
 use super::models::{Anomaly, Model};
 use super::transactions::{Transactions, Version};
-use crate::workbench::format::list;
+use crate::workbench::text::format::list;
 
 /// Assumptions about the order of a key's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use std::collections::HashMap;
 
 use smallvec::SmallVec;
 
-use super::canonical::canonical;
 use super::{Findings, Place, Verdict, unchecked};
 use crate::workbench::collect::sort_few;
+use crate::workbench::history::canonical::canonical;
 
 /// An id that a node returned.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Formats messages as the lines that their receivers read.
 
 use crate::json::write::WriteJson as _;
-use crate::workbench::journal::Address;
+use crate::workbench::environment::journal::Address;
 
 /// Names of the nodes in messages.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use super::{Cluster, Names, Node};
 use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
-use crate::workbench::journal::{Address, Dropped};
+use crate::workbench::environment::journal::{Address, Dropped};
 
 /// Time for the response to `init`, as in Maelstrom.
 const INIT_WITHIN: Duration = Duration::from_secs(10);

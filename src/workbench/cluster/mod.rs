@@ -19,17 +19,17 @@ pub use self::failure::{Breach, Failure, UnexpectedReplies};
 use self::frame::Names;
 use self::packets::Packets;
 pub use self::response::{Response, ToClient};
-use super::checker::Verdict;
-use super::journal::{Address, Journal};
-use super::nemesis::{Nemesis, ProcessCommand};
-use super::network::Network;
-use super::services::Services;
-use super::settings::Settings;
 use crate::json::parser::Parser;
 use crate::time::Instant;
 use crate::timer::TimerKey;
 use crate::wire::out::OutBuffer;
 use crate::wire::reader::Reader;
+use crate::workbench::checker::Verdict;
+use crate::workbench::environment::journal::{Address, Journal};
+use crate::workbench::environment::nemesis::{Nemesis, ProcessCommand};
+use crate::workbench::environment::network::Network;
+use crate::workbench::environment::services::Services;
+use crate::workbench::environment::settings::Settings;
 
 /// See the [module](self).
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use crate::time::Instant;
 use crate::wire::envelope::{Body, SchemaError, UncheckedEnvelope};
 use crate::wire::lines::{Line, NextLine};
 use crate::wire::reader::Read;
-use crate::workbench::journal::Address;
+use crate::workbench::environment::journal::Address;
 
 /// The start of the error for a line that is not a message.
 const EXPECTED: &str = "expected a message on its stdout: a JSON object with src, dest and body";

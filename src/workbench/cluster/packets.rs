@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use slab::Slab;
 
-use crate::workbench::journal::Address;
-use crate::workbench::network::Fate;
+use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::network::Fate;
 
 #[derive(Debug)]
 pub(super) struct Packets {

@@ -9,11 +9,11 @@ use crate::json::write::WriteJson as _;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
 use crate::workbench::checker::Verdict;
-use crate::workbench::fault::Action;
-use crate::workbench::journal::{Address, Dropped};
-use crate::workbench::nemesis::Window;
-use crate::workbench::network::{Delivery, Fate};
-use crate::workbench::services::Service;
+use crate::workbench::environment::fault::Action;
+use crate::workbench::environment::journal::{Address, Dropped};
+use crate::workbench::environment::nemesis::Window;
+use crate::workbench::environment::network::{Delivery, Fate};
+use crate::workbench::environment::services::Service;
 
 impl<R> Cluster<R> {
     /// Sends a message over the network.

@@ -10,7 +10,7 @@ use crate::store::{BadRecord, Records};
 use crate::time::{Duration, Instant};
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::wire::out::OutBuffer;
-use crate::workbench::disk::Disk;
+use crate::workbench::environment::disk::Disk;
 
 /// A node of any workload.
 pub trait SimulatedNode: Any {
@@ -66,7 +66,7 @@ impl<W: Handler> SimulatedNode for Node<W> {
 }
 
 /// Nodes by number.
-pub(in crate::workbench) struct Hosts {
+pub(crate) struct Hosts {
     all: Vec<Host>,
     /// Buffer for the stdout of a node.
     stdout: LineBuffer,
@@ -75,7 +75,7 @@ pub(in crate::workbench) struct Hosts {
 }
 
 /// The network and clients of the nodes.
-pub(in crate::workbench) trait Surroundings {
+pub(crate) trait Surroundings {
     /// Returns the input that a node has not read.
     fn inbox(&mut self, node: usize) -> &mut OutBuffer;
     /// Takes a line that a node wrote.
@@ -105,7 +105,7 @@ struct Host {
 
 impl Hosts {
     /// Creates places for nodes, each with a disk and without a node.
-    pub(in crate::workbench) fn new(count: usize, turns_max: usize, disk: impl Fn(usize) -> Disk) -> Self {
+    pub(crate) fn new(count: usize, turns_max: usize, disk: impl Fn(usize) -> Disk) -> Self {
         let host = |place| Host {
             node: None,
             starts: 0,
@@ -120,20 +120,20 @@ impl Hosts {
     }
 
     /// Returns a node, unless it was not started or was killed.
-    pub(in crate::workbench) fn node(&self, place: usize) -> Option<&dyn SimulatedNode> {
+    pub(crate) fn node(&self, place: usize) -> Option<&dyn SimulatedNode> {
         self.all[place].node.as_deref()
     }
 
-    pub(in crate::workbench) fn node_mut(&mut self, place: usize) -> Option<&mut Box<dyn SimulatedNode>> {
+    pub(crate) fn node_mut(&mut self, place: usize) -> Option<&mut Box<dyn SimulatedNode>> {
         self.all[place].due = [Some(Instant::START), None];
         self.all[place].node.as_mut()
     }
 
-    pub(in crate::workbench) fn disk(&self, place: usize) -> &Disk {
+    pub(crate) fn disk(&self, place: usize) -> &Disk {
         &self.all[place].disk
     }
 
-    pub(in crate::workbench) fn disk_mut(&mut self, place: usize) -> &mut Disk {
+    pub(crate) fn disk_mut(&mut self, place: usize) -> &mut Disk {
         self.all[place].due = [Some(Instant::START), None];
         &mut self.all[place].disk
     }
@@ -142,11 +142,7 @@ impl Hosts {
     ///
     /// # Errors
     /// If the handler cannot read a record. The node runs nevertheless.
-    pub(in crate::workbench) fn start(
-        &mut self,
-        place: usize,
-        mut node: Box<dyn SimulatedNode>,
-    ) -> Result<(), BadRecord> {
+    pub(crate) fn start(&mut self, place: usize, mut node: Box<dyn SimulatedNode>) -> Result<(), BadRecord> {
         let host = &mut self.all[place];
         // Each start of a node uses other call ids, like a real process.
         node.set_first_call_id(host.starts << 32);
@@ -159,7 +155,7 @@ impl Hosts {
     }
 
     /// Kills a node and crashes its disk. First, the disk ends a write that became durable while the node was paused.
-    pub(in crate::workbench) fn kill(&mut self, place: usize, now: Instant) {
+    pub(crate) fn kill(&mut self, place: usize, now: Instant) {
         let Host { node, disk, due, .. } = &mut self.all[place];
         (*node, *due) = (None, [None; 2]);
         disk.end_write(now);
@@ -167,23 +163,23 @@ impl Hosts {
     }
 
     /// Pauses a node. Its clock continues.
-    pub(in crate::workbench) fn pause(&mut self, place: usize) {
+    pub(crate) fn pause(&mut self, place: usize) {
         (self.all[place].is_paused, self.all[place].due) = (true, [None; 2]);
     }
 
-    pub(in crate::workbench) fn resume(&mut self, place: usize) {
+    pub(crate) fn resume(&mut self, place: usize) {
         (self.all[place].is_paused, self.all[place].due) = (false, [Some(Instant::START), None]);
     }
 
     /// Returns the next deadline of a node or disk. While a node polls, only deadlines after `polls_at` count.
-    pub(in crate::workbench) fn next_due(&self, polls_at: Option<Instant>) -> Option<Instant> {
+    pub(crate) fn next_due(&self, polls_at: Option<Instant>) -> Option<Instant> {
         let counts = |due: &Instant| polls_at.is_none_or(|now| *due > now);
         self.all.iter().flat_map(|host| host.due).flatten().filter(counts).min()
     }
 
     /// Runs all nodes until they wait. Returns a node that is still busy after the maximum number of turns, such as a
     /// node that polls in a loop.
-    pub(in crate::workbench) fn settle(
+    pub(crate) fn settle(
         &mut self,
         around: &mut impl Surroundings,
         now: Instant,

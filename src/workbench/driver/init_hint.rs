@@ -1,7 +1,7 @@
 //! A hint for nodes that do not respond to `init`. The hint follows from what the node read and wrote.
 
-use super::super::format::counted;
 use crate::time::Duration;
+use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
 
 /// Time without `init_ok` after which there is a hint.

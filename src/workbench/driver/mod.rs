@@ -1,6 +1,6 @@
 //! Drivers of a world: processes in real time or in virtual time, and nodes of this crate in virtual time.
 
-pub(in crate::workbench) mod hosts;
+pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;
 #[cfg(unix)]
@@ -10,15 +10,13 @@ pub mod processes;
 #[cfg(unix)]
 mod program;
 #[cfg(unix)]
-pub(in crate::workbench) mod running;
+pub(crate) mod running;
 pub mod simulation;
 #[cfg(unix)]
-pub(in crate::workbench) mod stderr;
+pub(crate) mod stderr;
 #[cfg(unix)]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "untraced.rs")]
 pub mod traced;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-mod tracer;
 
 /// Maximum bytes of a line that a node writes, or that a node in virtual time reads.
 const LINE_MAX: usize = 64 * 1024 * 1024;

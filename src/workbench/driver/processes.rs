@@ -22,7 +22,7 @@ use super::stderr::Stderr;
 use crate::reactor::ending_signals;
 use crate::time::Instant;
 use crate::wire::lines::LineBuffer;
-use crate::workbench::nemesis::ProcessCommand;
+use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::world::World;
 
 /// Interval of the checks for processes that have exited and for missing responses to `init`.

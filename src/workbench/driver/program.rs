@@ -26,7 +26,7 @@ pub struct Program {
 
 impl Program {
     /// Creates the data folder of a node, and the command that starts the node.
-    pub(in crate::workbench) fn command(&self, node: usize) -> io::Result<Command> {
+    pub(crate) fn command(&self, node: usize) -> io::Result<Command> {
         let data = self.data.join(format!("n{node}"));
         std::fs::create_dir_all(&data).map_err(|error| {
             io::Error::new(error.kind(), format!("data folder {}: {error}", data.display()))
@@ -45,7 +45,7 @@ impl Program {
     }
 
     /// Starts a [command](Self::command) of this program, with pipes for stdin, stdout and stderr.
-    pub(in crate::workbench) fn spawn_command(&self, mut command: Command) -> io::Result<Running> {
+    pub(crate) fn spawn_command(&self, mut command: Command) -> io::Result<Running> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         Running::spawn(&mut command).map_err(|error| {
             let (path, hint) = (self.path.display(), start_hint(self, &error));

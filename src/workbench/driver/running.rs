@@ -14,14 +14,14 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use crate::assertions::WORKBENCH;
 
 /// A process. Dropping it kills the process and its children.
-pub(in crate::workbench) struct Running {
+pub(crate) struct Running {
     child: Child,
     /// The value of [`WORKBENCH`] in the environment of the process and its children.
     mark: String,
 }
 
 impl Running {
-    pub(in crate::workbench) fn spawn(command: &mut Command) -> io::Result<Self> {
+    pub(crate) fn spawn(command: &mut Command) -> io::Result<Self> {
         static STARTED: AtomicU64 = AtomicU64::new(0);
         let mark = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
         // A separate process group, which Ctrl-C in the terminal does not reach.
@@ -30,7 +30,7 @@ impl Running {
     }
 
     /// Takes the stdin, stdout and stderr of the process, if all three are pipes.
-    pub(in crate::workbench) fn pipes(&mut self) -> Option<(ChildStdin, ChildStdout, ChildStderr)> {
+    pub(crate) fn pipes(&mut self) -> Option<(ChildStdin, ChildStdout, ChildStderr)> {
         Some((self.child.stdin.take()?, self.child.stdout.take()?, self.child.stderr.take()?))
     }
 
@@ -40,12 +40,12 @@ impl Running {
     }
 
     /// Returns the exit status, if the process has exited.
-    pub(in crate::workbench) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
+    pub(crate) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         self.child.try_wait()
     }
 
     /// Waits up to 100 ms for the process to exit. Returns its exit status.
-    pub(in crate::workbench) fn wait_briefly(&mut self) -> io::Result<Option<ExitStatus>> {
+    pub(crate) fn wait_briefly(&mut self) -> io::Result<Option<ExitStatus>> {
         for _ in 0..20 {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(Some(status));
@@ -57,14 +57,14 @@ impl Running {
 
     /// Returns the process and its children: all processes in its group or with its mark.
     #[cfg(feature = "cli")]
-    pub(in crate::workbench) fn processes(&self) -> impl Iterator<Item = Pid> {
+    pub(crate) fn processes(&self) -> impl Iterator<Item = Pid> {
         find_processes(|folder| {
             super::load::group(folder) == Some(self.group()) || has_mark(folder, &self.mark)
         })
     }
 
     /// Kills the process and its children.
-    pub(in crate::workbench) fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         // A process may start another process before it is killed.
         const ROUNDS: usize = 10;
         for _ in 0..ROUNDS {

@@ -19,7 +19,7 @@ const LAST_WORDS: usize = 10;
 const LOG_MAX: u64 = 64 * 1024 * 1024;
 
 /// The stderr of a node, over all its starts.
-pub(in crate::workbench) struct Stderr {
+pub(crate) struct Stderr {
     node: usize,
     is_shown: bool,
     begun: Begun,
@@ -33,7 +33,7 @@ impl Stderr {
     }
 
     /// Opens a log that ends after `limit` bytes.
-    pub(in crate::workbench) fn with_limit(program: &Program, node: usize, limit: u64) -> io::Result<Self> {
+    pub(crate) fn with_limit(program: &Program, node: usize, limit: u64) -> io::Result<Self> {
         let log = Log::open(program.logs.join(format!("n{node}.log")), limit)?;
         let is_shown = program.shows_stderr;
         Ok(Self { node, is_shown, begun: Begun::default(), log, last_words: VecDeque::new() })
@@ -50,11 +50,7 @@ impl Stderr {
     }
 
     /// Appends output to the log, and passes each line that it completes to `on_line`.
-    pub(in crate::workbench) fn append(
-        &mut self,
-        bytes: &[u8],
-        mut on_line: impl FnMut(&Line),
-    ) -> io::Result<()> {
+    pub(crate) fn append(&mut self, bytes: &[u8], mut on_line: impl FnMut(&Line)) -> io::Result<()> {
         self.log.append(bytes)?;
         for part in bytes.split_inclusive(|&byte| byte == b'\n') {
             let ended = part.strip_suffix(b"\n");
@@ -74,7 +70,7 @@ impl Stderr {
     }
 
     /// Takes the last lines, including a line without a newline.
-    pub(in crate::workbench) fn last_words(&mut self) -> Vec<String> {
+    pub(crate) fn last_words(&mut self) -> Vec<String> {
         if self.begun.length > 0 {
             keep(&mut self.last_words, self.begun.end().text);
         }
@@ -90,7 +86,7 @@ fn keep(last_words: &mut VecDeque<String>, line: String) {
 }
 
 /// A line without its newline, at most [`LINE_MAX`] bytes long.
-pub(in crate::workbench) struct Line {
+pub(crate) struct Line {
     text: String,
     is_cut: bool,
 }

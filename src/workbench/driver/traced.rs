@@ -14,12 +14,12 @@ use super::init_hint::Written;
 use super::processes::{Ending, ended, remove_empty_folders};
 use super::program::Program;
 use super::stderr::Stderr;
-use super::tracer::{Node, Tracer};
 use crate::assertions::WORKBENCH;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::LineBuffer;
-use crate::workbench::nemesis::ProcessCommand;
-use crate::workbench::network::mix;
+use crate::workbench::environment::nemesis::ProcessCommand;
+use crate::workbench::environment::network::mix;
+use crate::workbench::tracer::{Node, Tracer};
 use crate::workbench::world::World;
 
 /// A note for the reports of tests in virtual time.

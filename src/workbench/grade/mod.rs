@@ -31,8 +31,8 @@ use self::talk::{Step, Talk};
 
 /// The built-in suites by name.
 pub const BUILT_IN: [(&str, &str); 2] = [
-    ("gossip-glomers", include_str!("../suites/gossip-glomers.toml")),
-    ("the-messenger", include_str!("../suites/the-messenger.toml")),
+    ("gossip-glomers", include_str!("suites/gossip-glomers.toml")),
+    ("the-messenger", include_str!("suites/the-messenger.toml")),
 ];
 
 /// A suite of tasks.

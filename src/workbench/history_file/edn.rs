@@ -5,7 +5,7 @@ use std::iter;
 use super::error::ReadError;
 use super::event::Members;
 use crate::json::text::MAX_DEPTH;
-use crate::workbench::data::Data;
+use crate::workbench::history::data::Data;
 
 /// Returns the members of an operation, which must be a map.
 pub(super) fn members(line: u64, text: &[u8]) -> Result<Members, ReadError> {

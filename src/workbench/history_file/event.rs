@@ -3,7 +3,7 @@
 use super::error::{Misfit, misfit};
 use super::time::{BILLION, Time, decimal};
 use crate::workbench::checker::Completion;
-use crate::workbench::data::Data;
+use crate::workbench::history::data::Data;
 use crate::workbench::history::{NO_ANSWER, VERSION};
 
 /// An invocation or a completion of an operation.

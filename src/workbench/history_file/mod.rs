@@ -2,7 +2,7 @@
 //!
 //! | file | from |
 //! | --- | --- |
-//! | `history.jsonl` | `messenger test`; [`history`](super::history) describes it |
+//! | `history.jsonl` | `messenger test`; [`history`](crate::workbench::history) describes it |
 //! | `history.edn` | Jepsen, Maelstrom, Elle, Knossos |
 //! | JSON, one event per line or all events in an array | elle-cli |
 //! | lines `3 :invoke :read nil`, with or without a prefix `… - ` | Jepsen's `history.txt` and log, Porcupine |
@@ -43,11 +43,11 @@ use self::pairing::Pairing;
 pub use self::pairing::Recorded;
 use self::records::Records;
 pub use self::write::write_edn;
-use super::data::Data;
-use super::history::Invocation;
-use super::text_file;
-use super::workload::Workload;
 use crate::json::parser::Parser;
+use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
+use crate::workbench::text::text_file;
+use crate::workbench::workload::Workload;
 
 /// Limits of a file. A larger file is refused.
 #[derive(Clone, Copy, Debug)]

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use serde_json::Value as Json;
 
 use super::event::integer;
-use crate::workbench::data::Data;
-use crate::workbench::format::{Escaped, replace_numbers};
+use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::text::format::{Escaped, replace_numbers};
 
 /// The names in a file. Numbers replace them in the history. [`sentence`](Self::sentence) puts the names back into a text.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use super::time::{BILLION, Notation};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::collect::sort_few;
-use crate::workbench::data::Data;
+use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, Invocation, NO_ANSWER, Outcome};
 use crate::workbench::workload::Workload;
 

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use super::error::{Misfit, misfit};
 use super::names::Names;
-use crate::workbench::data::Data;
 use crate::workbench::history::Operation;
+use crate::workbench::history::data::Data;
 use crate::workbench::workload::Workload;
 
 /// A value, with the key of its set or counter if a file has several sets or counters.

@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use crate::workbench::data::Data;
+use crate::workbench::history::data::Data;
 
 /// A time in a file.
 #[derive(Clone, Copy, Debug)]

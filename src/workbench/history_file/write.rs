@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use crate::json::write::WriteJson as _;
 use crate::workbench::checker::UNKNOWN_NODE;
-use crate::workbench::data::Data;
+use crate::workbench::history::data::Data;
 use crate::workbench::history::{self, Event, Invocation};
 use crate::workbench::workload::Workload;
 

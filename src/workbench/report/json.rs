@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::super::checker::{Quantiles, Verdict, stats};
-use super::super::journal::Traffic;
-use super::super::world::Failure;
 use super::finished::Report;
 use crate::time::Instant;
+use crate::workbench::checker::{Quantiles, Verdict, stats};
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::format::millis;
+use crate::workbench::environment::journal::Traffic;
+use crate::workbench::text::format::millis;
+use crate::workbench::world::Failure;
 
 pub fn results(report: &Report<'_>) -> Value {
     let Report { world, results, hints, last_words, .. } = report;

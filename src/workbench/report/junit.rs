@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use crate::workbench::format::Escaped;
+use crate::workbench::text::format::Escaped;
 
 /// A test, or a task of a grade.
 #[derive(Clone, Debug)]

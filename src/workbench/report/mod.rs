@@ -19,15 +19,15 @@ use std::path::Path;
 
 pub use self::edn::last_line;
 pub use self::finished::Report;
-use super::data::Data;
-use super::format::with_path;
-use super::history::{CUT, Invocation, write_jsonl};
-use super::history_file::{Names, write_edn};
-use super::journal::Entry;
-use super::plan::Plan;
-use super::verdict::{Judgement, Results};
-use super::workload::Workload;
-use super::world::World;
+use crate::workbench::environment::journal::Entry;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{CUT, Invocation, write_jsonl};
+use crate::workbench::history_file::{Names, write_edn};
+use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::{Judgement, Results};
+use crate::workbench::workload::Workload;
+use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
 
 /// Maximum operations in the history files.
 const HISTORY_WRITTEN: usize = 1_000_000;

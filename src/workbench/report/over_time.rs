@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::drawing::{COLOURS, Chart, Scale, float, micros};
 use crate::workbench::history::Invocation;
+use crate::workbench::text::drawing::{COLOURS, Chart, Scale, float, micros};
 use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
 

@@ -2,17 +2,17 @@
 
 use std::fmt::{self, Display, Write};
 
-use super::super::checker::stats::Availability;
-use super::super::checker::{Quantiles, UNKNOWN_NODE, Verdict};
-use super::super::world::Failure;
 use super::finished::Report;
 use super::pictures::{Pictures, write_picture};
 use super::timeline::{self, STYLE as TIMELINE_STYLE};
 use crate::json::text::beginning;
 use crate::time::Duration;
-use crate::workbench::format::{Escaped, Seconds, brief as number, millis, thousands};
+use crate::workbench::checker::stats::Availability;
+use crate::workbench::checker::{Quantiles, UNKNOWN_NODE, Verdict};
+use crate::workbench::text::format::{Escaped, Seconds, brief as number, millis, thousands};
+use crate::workbench::world::Failure;
 
-const STYLE: &str = include_str!("page.css");
+const STYLE: &str = include_str!("assets/page.css");
 
 /// Maximum sentences that are visible for an invalid test. The reader can unfold the others.
 const SENTENCES: usize = 8;

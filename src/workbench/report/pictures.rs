@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::finished::Report;
 use super::over_time;
 use crate::time::Instant;
-use crate::workbench::format::{Escaped, counted, thousands, with_clients};
+use crate::workbench::text::format::{Escaped, counted, thousands, with_clients};
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::workload::Picture;
 

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::page::write_head;
 use crate::json::text::beginning;
 use crate::workbench::collect::sort_few;
-use crate::workbench::format::{Escaped, brief, counted, thousands, with_path};
+use crate::workbench::text::format::{Escaped, brief, counted, thousands, with_path};
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;

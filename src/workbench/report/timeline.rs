@@ -9,25 +9,25 @@ use std::fmt::{self, Write};
 
 use serde_json::{Value as Json, json};
 
-use super::super::checker::{Completion, UNKNOWN_NODE};
-use super::super::data::Data;
-use super::super::history::{Invocation, Outcome};
-use super::super::journal::{Address, Entry};
-use super::super::workload::Picture;
-use super::super::world::World;
 use super::finished::Report;
 use super::pictures::write_picture;
 use crate::json::text::beginning;
 use crate::json::value::Value;
 use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
+use crate::workbench::checker::{Completion, UNKNOWN_NODE};
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::format::counted;
+use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::text::format::counted;
+use crate::workbench::workload::Picture;
+use crate::workbench::world::World;
 
 /// The styles of the timeline, for the style sheet of the page.
-pub const STYLE: &str = include_str!("timeline.css");
+pub const STYLE: &str = include_str!("assets/timeline.css");
 
-const SCRIPT: &str = include_str!("timeline.js");
+const SCRIPT: &str = include_str!("assets/timeline.js");
 
 /// Maximum number of operations in the timeline.
 const OPERATIONS_MAX: usize = 200_000;

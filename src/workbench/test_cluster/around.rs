@@ -11,8 +11,8 @@ use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::Cluster;
 use crate::workbench::driver::hosts::Surroundings;
-use crate::workbench::journal::Address;
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::settings::Settings;
 
 /// Maximum messages that the test has not taken.
 const SAID_MAX: usize = 100_000;

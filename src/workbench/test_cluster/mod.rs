@@ -75,19 +75,19 @@ pub use serde_json::{Value, json};
 
 pub use self::around::Said;
 use self::around::{Around, Delivery};
-use super::disk::Disk;
-use super::driver::hosts::Hosts;
-use super::driver::simulation::SimulatedNode;
-use super::fault::{Action, PlannedFault, Time};
-use super::journal::{Address, Journal};
-use super::limits::Limits;
-use super::network::{Latency, Network};
-use super::settings::Settings;
-/// Timeout of [`TestCluster::ask`]: the same as for the clients of a test.
-pub use super::workload::PATIENCE;
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
 use crate::time::{Duration, Instant};
+use crate::workbench::driver::hosts::Hosts;
+use crate::workbench::driver::simulation::SimulatedNode;
+use crate::workbench::environment::disk::Disk;
+use crate::workbench::environment::fault::{Action, PlannedFault, Time};
+use crate::workbench::environment::journal::{Address, Journal};
+use crate::workbench::environment::limits::Limits;
+use crate::workbench::environment::network::{Latency, Network};
+use crate::workbench::environment::settings::Settings;
+/// Timeout of [`TestCluster::ask`]: the same as for the clients of a test.
+pub use crate::workbench::workload::PATIENCE;
 
 /// The client that sends `init`, and the requests of [`TestCluster::ask`].
 const CLIENT: &str = "c0";

@@ -13,8 +13,8 @@ use super::transfer::{Transfer, events};
 use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::drawing::open;
-use crate::workbench::format::{Escaped, counted, printable, seconds, thousands};
+use crate::workbench::text::drawing::open;
+use crate::workbench::text::format::{Escaped, counted, printable, seconds, thousands};
 
 /// Draws the first `limit` messages, and writes the number of the other messages below. Times are seconds from `start`.
 ///

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::fmt;
 
 use crate::time::Instant;
-use crate::workbench::format::{printable, seconds};
+use crate::workbench::text::format::{printable, seconds};
 
 /// A message with its known times. All times count from the same start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,16 +4,16 @@ use std::ops::Range;
 
 use fastrand::Rng;
 
-use super::super::checker::object;
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Finding, Generator, Workload};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::{Integer, Map};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
 use crate::wire::error::ErrorCode;
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::object;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 /// The accounts of a test. Each starts with [`BALANCE`].
 pub const ACCOUNTS: Range<i64> = 0..8;

@@ -1,14 +1,14 @@
 //! `broadcast`: every message reaches every node.
 
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Fact, Finding, Generator, Workload};
 use super::growing_set::{check, generator, misfit};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Map, Text};
 use super::rpc::{Field, RequestBody, Rpc};
 use crate::time::Duration;
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 static TOPOLOGY: Rpc =
     Rpc::new("topology", "topology_ok", "Suggests neighbours; each node gets it once, after `init`").takes(

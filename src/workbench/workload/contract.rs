@@ -5,18 +5,18 @@ use std::fmt;
 use fastrand::Rng;
 use serde_json::Value as Json;
 
-use super::super::checker::Verdict;
-use super::super::data::{Data, for_each_integer};
-use super::super::history::{Invocation, Operation, Outcome};
-use super::super::question::Question;
-use super::super::settings::Settings;
 use super::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 use crate::json::text::excerpt;
 use crate::json::value::Value;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::question::Question;
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::format::thousands;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::{Data, for_each_integer};
+use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::text::format::thousands;
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
 pub const PATIENCE: Duration = Duration::from_secs(5);
@@ -289,7 +289,7 @@ impl CallFailure {
 }
 
 /// Prefix of the reason of an operation that ended with this error.
-pub(in crate::workbench) fn reason_prefix(code: ErrorCode) -> String {
+pub(crate) fn reason_prefix(code: ErrorCode) -> String {
     format!("error {}: ", code.0)
 }
 

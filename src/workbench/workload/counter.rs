@@ -2,16 +2,16 @@
 
 use serde_json::json;
 
-use super::super::checker::{Interval, Place, Verdict, counter, object};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, answered_at};
 use super::contract::{Detail, Finding, Generator, Workload};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::Integer;
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
-use crate::workbench::question::{QUESTIONS_MAX, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
+use crate::workbench::checker::{Interval, Place, Verdict, counter, object};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, answered_at};
 
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds to the counter").takes(&[Field::new(
     "delta",

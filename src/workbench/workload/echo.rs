@@ -1,12 +1,12 @@
 //! `echo`: nodes return the value of each request.
 
-use super::super::checker::{Verdict, echo};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, Outcome, answered_at};
 use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::{Verdict, echo};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, Outcome, answered_at};
 
 static ECHO: Rpc = Rpc::new(
     "echo",

@@ -1,14 +1,14 @@
 //! `g-set`: a set that only grows.
 
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Finding, Generator, Workload};
 use super::growing_set::{check, generator, misfit};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds an element, which has to reach every node")
     .takes(&[Field::new("element", Integer, "the element, which is unique", "7")]);

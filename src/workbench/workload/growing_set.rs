@@ -2,14 +2,14 @@
 
 use std::ops::RangeInclusive;
 
-use super::super::checker::{Quantiles, Verdict, set_full};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, answered_at};
 use super::contract::{Detail, Finding, Generator, Picture};
+use super::pictures;
 use super::reads_and_writes::reads_and_writes;
-use super::set_picture;
-use crate::workbench::question::{Mark, Missed, QUESTIONS_MAX, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
+use crate::workbench::checker::{Quantiles, Verdict, set_full};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, answered_at};
 
 /// Range of the first element, which is random.
 ///
@@ -113,7 +113,7 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
-        set_picture::draw(self, history).into_iter().collect()
+        pictures::set::draw(self, history).into_iter().collect()
     }
 
     fn summary(&self) -> Vec<String> {

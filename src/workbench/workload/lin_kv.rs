@@ -4,20 +4,20 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde_json::json;
 
-use super::super::checker::linearizable::{self, Action, Anomaly, RegisterOperation};
-use super::super::checker::{Completion, Verdict};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, Outcome};
 use super::contract::{
     CallFailure, Client, Detail, Finding, Generator, GeneratorContext, Picture, Step, Workload,
 };
-use super::register_picture;
+use super::pictures;
 use super::rpc::Shape::{Integer, Nullable};
 use super::rpc::{Field, MalformedReply, Reply, RequestBody, Rpc};
 use crate::time::Duration;
 use crate::wire::error::ErrorCode;
-use crate::workbench::question::{Mark, Missed, QUESTIONS_MAX, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::linearizable::{self, Action, Anomaly, RegisterOperation};
+use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
+use crate::workbench::checker::{Completion, Verdict};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, Outcome};
 
 const KEY: Field = Field::new("key", Integer, "the register", "5");
 
@@ -330,7 +330,7 @@ impl Finding for linearizable::LinearizableResults {
             places.map(|(place, of)| ((of.process as u64, of.interval), (place, of.node))).collect();
         let place = |of: &RegisterOperation| places.get(&(of.process, of.interval)).copied();
         let anomalies = self.anomalies.listed.iter().take(PICTURES);
-        anomalies.map(|anomaly| register_picture::draw(anomaly, place)).collect()
+        anomalies.map(|anomaly| pictures::register::draw(anomaly, place)).collect()
     }
 
     fn details(&self) -> Vec<Detail> {

@@ -1,15 +1,15 @@
 //! `txn-list-append`: transactions that read lists and append to them.
 
-use super::super::checker::list_append;
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, OneOf, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
 use super::transactions::{self, TransactionClient, TransactionGenerator};
 use crate::time::Duration;
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::list_append;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 const F: Shape = Word(&["r", "append"]);
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Write as _};
 use super::contract::Workload;
 use super::rpc::{Field, Rpc, Shape};
 use crate::wire::error::ErrorCode;
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::settings::Settings;
 
 /// The requests, responses and errors of a workload, each with an example.
 ///

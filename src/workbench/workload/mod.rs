@@ -1,25 +1,24 @@
 //! Workloads. A workload defines the requests of a test and checks its history. Other crates can define workloads.
 //!
 //! A [`Workload`] creates a [`Generator`] of operations, and for each process a [`Client`], which runs one operation at
-//! a time by requests to its node. The [`World`](super::world::World) calls the generator and the clients. It keeps the
+//! a time by requests to its node. The [`World`](crate::workbench::world::World) calls the generator and the clients. It keeps the
 //! history, which the workload [checks](Workload::check).
 //!
 //! A test has these steps:
 //!
 //! 1. Each node gets `init`, and then the [setup request](Workload::setup), if the workload has one.
-//! 2. Until the [time limit](super::settings::Settings::time_limit), free workers take operations from
+//! 2. Until the [time limit](crate::workbench::environment::settings::Settings::time_limit), free workers take operations from
 //!    [`Generator::next`]. [`Client::begin`] returns the first request of an operation. After each response or timeout,
 //!    [`Client::reply`] or [`Client::failed`] returns the next request, or the [`Outcome`] of the operation.
 //!    [`Generator::completed`] gets the outcome. After an indeterminate outcome, the worker continues as another process
 //!    with a new client.
-//! 3. All faults end, and the nodes have time to [recover](super::settings::Settings::recovery). If the workload has a
+//! 3. All faults end, and the nodes have time to [recover](crate::workbench::environment::settings::Settings::recovery). If the workload has a
 //!    [final phase](Workload::final_phase), [`Generator::final_step`] returns each worker's operations.
 
 pub mod bank;
 pub mod broadcast;
 mod contract;
 pub mod counter;
-mod cycle_picture;
 pub mod echo;
 pub mod g_set;
 mod growing_set;
@@ -29,13 +28,11 @@ pub mod lin_kv;
 pub mod list_append;
 pub mod manual;
 mod object;
-mod order_picture;
+mod pictures;
 pub mod queue;
 mod reads_and_writes;
-mod register_picture;
 mod rpc;
 pub mod rw_register;
-mod set_picture;
 mod transactions;
 pub mod unique_ids;
 
@@ -45,8 +42,8 @@ pub use self::contract::{
     Step, Workload,
 };
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
-pub use super::data::Data;
-pub use super::history::{Invocation, Operation, Outcome};
+pub use crate::workbench::history::data::Data;
+pub use crate::workbench::history::{Invocation, Operation, Outcome};
 
 /// Every workload of this crate: first Maelstrom's workloads, in its order, then others.
 pub static ALL: [&dyn Workload; 13] = [

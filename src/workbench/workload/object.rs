@@ -1,9 +1,9 @@
 //! The report of `bank`, `queue` and `counter`.
 
-use super::super::checker::Verdict;
-use super::super::checker::object::ObjectResults;
-use super::super::history::Invocation;
 use super::contract::{Detail, Finding};
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::object::ObjectResults;
+use crate::workbench::history::Invocation;
 
 impl Finding for ObjectResults {
     fn verdict(&self) -> Verdict {

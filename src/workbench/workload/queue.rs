@@ -1,13 +1,13 @@
 //! `queue`: elements that are taken once, in any order.
 
-use super::super::checker::object::{self, Dequeue, Enqueue};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, Outcome};
 use super::contract::{FinalStep, Finding, Generator, GeneratorContext, Workload};
 use super::rpc::Shape::{Integer, Nullable};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::object::{self, Dequeue, Enqueue};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, Outcome};
 
 static ENQUEUE: Rpc = Rpc::new("enqueue", "enqueue_ok", "Adds an element to the queue").takes(&[Field::new(
     "element",

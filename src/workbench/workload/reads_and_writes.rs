@@ -6,9 +6,9 @@ use fastrand::Rng;
 
 use super::contract::{FinalStep, Generator, GeneratorContext};
 use crate::time::Duration;
-use crate::workbench::data::Data;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Operation;
-use crate::workbench::settings::Settings;
+use crate::workbench::history::data::Data;
 
 /// Maximum time of the final phase of most workloads: longer than a request's timeout.
 pub(super) const FINAL_PHASE: Duration = Duration::from_secs(10);

@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use super::super::data::{Data, end_object, for_each_integer};
 use crate::json::text::excerpt;
 use crate::json::to_json::ToJson;
 use crate::json::value::{Kind, Value};
 use crate::json::write::write_next_key;
 use crate::wire::envelope::{Body, SchemaError};
 use crate::wire::error::ErrorCode;
+use crate::workbench::history::data::{Data, end_object, for_each_integer};
 
 /// A request of clients and its reply.
 #[derive(Debug)]
@@ -208,7 +208,7 @@ impl Rpc {
     ///
     /// As in Maelstrom, an error needs neither a code nor a text, and may have other fields. If the code is missing
     /// or not an integer, the operation is indeterminate, because the Go library omits code 0.
-    pub(in crate::workbench) fn read<'a>(
+    pub(crate) fn read<'a>(
         &'a self,
         body: &'a Body<'a>,
     ) -> Result<Result<Reply<'a>, ErrorReply>, MalformedReply> {
@@ -299,7 +299,7 @@ impl RequestBody {
     }
 
     /// The request, if there is one, and the members of its body after the type.
-    pub(in crate::workbench) fn take(&mut self) -> Option<(&'static Rpc, &[u8])> {
+    pub(crate) fn take(&mut self) -> Option<(&'static Rpc, &[u8])> {
         let rpc = self.rpc.take()?;
         Some((rpc, &self.members))
     }

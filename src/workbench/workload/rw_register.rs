@@ -1,15 +1,15 @@
 //! `txn-rw-register`: transactions that read and write registers.
 
-use super::super::checker::rw_register::{self, Assumptions};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
 use super::transactions::{self, TransactionClient, TransactionGenerator};
 use crate::time::Duration;
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::rw_register::{self, Assumptions};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 const F: Shape = Word(&["r", "w"]);
 

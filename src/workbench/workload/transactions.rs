@@ -5,22 +5,22 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::super::checker::isolation::{self, Cycle, IsolationResults, Member};
-use super::super::checker::models::{Anomaly, Model};
-use super::super::checker::transactions::Transactions;
-use super::super::checker::{Completion, Verdict};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Picture, Step};
 use super::key_pool::KeyPool;
+use super::pictures;
 use super::rpc::{MalformedReply, Reply, RequestBody, Rpc};
-use super::{cycle_picture, order_picture};
 use crate::json::text::excerpt;
 use crate::time::Duration;
 use crate::wire::error::ErrorCode;
+use crate::workbench::checker::isolation::{self, Cycle, IsolationResults, Member};
+use crate::workbench::checker::models::{Anomaly, Model};
+use crate::workbench::checker::question::{Mark, Missed, Question};
+use crate::workbench::checker::transactions::Transactions;
+use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::collect::CollectEach as _;
-use crate::workbench::question::{Mark, Missed, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 pub const TXN: &str = "txn";
 
@@ -356,11 +356,11 @@ impl Finding for IsolationResults {
         let cycles = forbidden(self).filter(|finding| matches!(finding.anomaly, Anomaly::Cycle(..)));
         let cycles = cycles.take(PICTURES).filter_map(|finding| {
             let cycle = finding.examples.iter().find_map(|example| example.cycle.as_ref())?;
-            Some(cycle_picture::draw(finding.anomaly, cycle))
+            Some(pictures::cycle::draw(finding.anomaly, cycle))
         });
         let orders =
             forbidden(self).flat_map(|finding| &finding.examples).find_map(|example| example.orders.as_ref());
-        orders.map(order_picture::draw).into_iter().chain(cycles).collect()
+        orders.map(pictures::order::draw).into_iter().chain(cycles).collect()
     }
 }
 

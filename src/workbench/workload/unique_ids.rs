@@ -2,14 +2,14 @@
 
 use serde_json::json;
 
-use super::super::checker::{Verdict, unique_ids};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation, answered_at};
 use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
-use crate::workbench::question::{QUESTIONS_MAX, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
+use crate::workbench::checker::{Verdict, unique_ids};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, answered_at};
 
 static GENERATE: Rpc = Rpc::new("generate", "generate_ok", "Requests an id that no node has returned")
     .returns(&[Field::new("id", Any, "the new id, any value", "\"n1-7\"")]);

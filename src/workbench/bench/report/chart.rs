@@ -11,8 +11,8 @@ use std::fmt::{self, Write as _};
 use super::table::time;
 use crate::json::text::beginning;
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
-use crate::workbench::drawing::{self, COLOURS, FAINT, INK, LINE, Scale, float};
-use crate::workbench::format::brief;
+use crate::workbench::text::drawing::{self, COLOURS, FAINT, INK, LINE, Scale, float};
+use crate::workbench::text::format::brief;
 
 pub const CAPTION: &str = "Solid: median. Dashed: 99th percentile. Both axes are logarithmic.";
 

@@ -15,8 +15,8 @@ use super::figures::ProgramFigures;
 use super::settings::Settings;
 use super::traffic::Mix;
 use crate::workbench::checker::Verdict;
-use crate::workbench::format::{printable, thousands};
 use crate::workbench::report::write_texts;
+use crate::workbench::text::format::{printable, thousands};
 
 pub struct Report<'a> {
     pub settings: &'a Settings,

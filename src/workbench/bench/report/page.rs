@@ -6,8 +6,8 @@ use super::chart;
 use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
-use crate::workbench::format::Escaped;
 use crate::workbench::report::page::write_head;
+use crate::workbench::text::format::Escaped;
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
 td:first-child { padding-left: 0; text-align: left; }

@@ -4,7 +4,7 @@
 
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
 use crate::workbench::bench::settings::Load;
-use crate::workbench::format::{brief, list, thousands};
+use crate::workbench::text::format::{brief, list, thousands};
 
 pub const HEADINGS: [&str; 8] =
     ["load", "messages/s", "CPU/message", "latency p50", "p90", "p99", "p99.9", "max"];

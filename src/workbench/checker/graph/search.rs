@@ -5,9 +5,9 @@
 //! Breadth-first searches from the rarest edges of a class then find short cycles. They have a limit of steps, not of time, so
 //! each check of a history has the same result. At the limit, the passes still prove that a cycle exists.
 
-use super::super::models::{Class, Order};
-use super::super::transactions::NONE;
 use super::{Graph, Target, kind, order_kinds, plain_kinds, split};
+use crate::workbench::checker::models::{Class, Order};
+use crate::workbench::checker::transactions::NONE;
 use crate::workbench::collect::sort_few;
 
 /// A cycle of transactions.

@@ -1,9 +1,9 @@
 //! Small graphs with their cycles, and searches that reach their limit.
 
-use super::super::models::{Class, Order};
 use super::kind::{PROCESS, RW, WR, WW};
 use super::search::*;
 use super::*;
+use crate::workbench::checker::models::{Class, Order};
 
 fn found(vertices: u32, list: &[(u32, u32, u8)], orders: &[Order], budget: u64) -> Found {
     let edges: Vec<Edge> = list.iter().map(|&(from, to, kinds)| Edge(from, to, kinds)).collect();

@@ -1,12 +1,12 @@
 //! Descriptions of cycles and transactions.
 
-use super::super::graph::{kind, search};
-use super::super::models::{Class, Order};
-use super::super::transactions::{Action, NONE, Transactions};
 use super::results::{Cycle, Example, Member, Step};
 use super::versions::{Proof, Versions};
 use crate::time::Instant;
-use crate::workbench::format::{Seconds, list};
+use crate::workbench::checker::graph::{kind, search};
+use crate::workbench::checker::models::{Class, Order};
+use crate::workbench::checker::transactions::{Action, NONE, Transactions};
+use crate::workbench::text::format::{Seconds, list};
 
 /// Describes a cycle and proves each of its steps. The description begins with the earliest transaction.
 ///
@@ -107,7 +107,7 @@ fn member(transactions: &Transactions, index: u32) -> Member {
 
 impl Transactions {
     /// The client of a transaction, written as `c` and its process: `c3`.
-    pub(in super::super) fn client(&self, index: u32) -> String {
+    pub(crate) fn client(&self, index: u32) -> String {
         match self.all.get(index as usize).map(|transaction| transaction.process) {
             None | Some(NONE) => "a client".to_owned(),
             Some(process) => format!("c{process}"),
@@ -115,7 +115,7 @@ impl Transactions {
     }
 
     /// The client of a transaction and the time of its request: `c3 at 1.203 s`.
-    pub(in super::super) fn who(&self, index: u32) -> String {
+    pub(crate) fn who(&self, index: u32) -> String {
         let client = self.client(index);
         match self.all.get(index as usize) {
             Some(transaction) => format!("{client} at {}", Seconds(transaction.interval.invoked)),
@@ -138,7 +138,7 @@ impl Transactions {
     }
 
     /// Formats the elements of a list around a place: `[… 2 3 4 …]`. For a register, formats its value.
-    pub(in super::super) fn shown(&self, elements: &[u32], place: usize) -> String {
+    pub(crate) fn shown(&self, elements: &[u32], place: usize) -> String {
         let (from, to) = if self.has_lists { (place.saturating_sub(4), place + 2) } else { (0, 1) };
         let to = to.min(elements.len());
         let values =

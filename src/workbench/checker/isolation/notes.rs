@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::super::models::Anomaly;
 use super::results::{EXAMPLES, Example, Finding};
+use crate::workbench::checker::models::Anomaly;
 
 /// Counts the occurrences of each anomaly, and describes the first [`EXAMPLES`].
 #[derive(Debug, Default)]

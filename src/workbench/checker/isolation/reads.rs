@@ -3,12 +3,12 @@
 use std::iter::successors;
 use std::mem::replace;
 
-use super::super::Completion;
-use super::super::models::Anomaly;
-use super::super::transactions::{Action, MicroOp, NONE, Version, number};
 use super::notes::Notes;
 use super::versions::{Access, Versions};
-use crate::workbench::format::list;
+use crate::workbench::checker::Completion;
+use crate::workbench::checker::models::Anomaly;
+use crate::workbench::checker::transactions::{Action, MicroOp, NONE, Version, number};
+use crate::workbench::text::format::list;
 
 /// Maximum number of clients in the description of a lost update.
 const CLIENTS_SHOWN: usize = 4;

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::super::models::{Anomaly, Class, Model, Order, Refuted};
-use super::super::{Completion, Interval, Verdict};
-use crate::workbench::format::list;
+use crate::workbench::checker::models::{Anomaly, Class, Model, Order, Refuted};
+use crate::workbench::checker::{Completion, Interval, Verdict};
+use crate::workbench::text::format::list;
 
 /// The result of a transaction checker.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,9 +2,9 @@
 
 use std::mem::replace;
 
-use super::super::Completion;
-use super::super::graph::{Edge, Graph, Target, all_before_all, kind};
-use super::super::transactions::{Action, NONE, Transactions, number};
+use crate::workbench::checker::Completion;
+use crate::workbench::checker::graph::{Edge, Graph, Target, all_before_all, kind};
+use crate::workbench::checker::transactions::{Action, NONE, Transactions, number};
 
 /// Maximum number of direct edges from readers of a version to writers of later versions. More edges go through hubs.
 const PAIRS_MAX: usize = 1 << 16;

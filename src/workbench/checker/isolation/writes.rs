@@ -8,16 +8,16 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, HashMap};
 
-use super::super::Completion;
-use super::super::graph::search::{self, LimitReached};
-use super::super::graph::{Edge, Graph, Target, kind, order_kinds, plain_kinds, split};
-use super::super::models::{Class, Order};
-use super::super::transactions::{NONE, number};
 use super::cycle::describe;
 use super::results::Example;
 use super::versions::Versions;
+use crate::workbench::checker::Completion;
+use crate::workbench::checker::graph::search::{self, LimitReached};
+use crate::workbench::checker::graph::{Edge, Graph, Target, kind, order_kinds, plain_kinds, split};
+use crate::workbench::checker::models::{Class, Order};
+use crate::workbench::checker::transactions::{NONE, number};
 use crate::workbench::collect::sort_few;
-use crate::workbench::format::list;
+use crate::workbench::text::format::list;
 
 /// Maximum steps of a search. Each copied word of a table and each tried order of two writes is a step.
 const STEPS: u64 = 2_000_000_000;

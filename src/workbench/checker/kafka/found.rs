@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::super::Completion;
 use super::history::{Action, Key, LogOperation, Message, Spot, count};
 use super::kind::Kind;
 use super::lag::Lags;
 use super::logs::{Logs, Sighting};
 use super::process::Process;
+use crate::workbench::checker::Completion;
 
 /// An anomaly without its description.
 #[derive(Clone, Copy, Debug)]

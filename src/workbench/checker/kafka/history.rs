@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use foldhash::fast::RandomState;
 
-use super::super::{Completion, Interval};
+use crate::workbench::checker::{Completion, Interval};
 
 /// A history of logs, with numbers for keys and messages.
 #[derive(Clone, Debug, Default)]

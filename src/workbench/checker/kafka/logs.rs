@@ -1,8 +1,8 @@
 //! The logs of all keys, and the facts about each message.
 
-use super::super::{Completion, Interval};
 use super::history::{Action, History, Key, Message, count};
 use crate::time::Instant;
+use crate::workbench::checker::{Completion, Interval};
 
 /// A message that an operation showed at an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

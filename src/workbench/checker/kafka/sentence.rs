@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::super::{Completion, Findings, Place};
 use super::found::Case;
 use super::history::{Action, Key, LogOperation, Message, Spot};
 use super::kind::Kind;
 use super::logs::Logs;
 use super::{Anomaly, Cause};
+use crate::workbench::checker::{Completion, Findings, Place};
 use crate::workbench::collect::sort_few;
-use crate::workbench::format::Seconds;
+use crate::workbench::text::format::Seconds;
 
 /// Maximum number of anomalies of a kind that are reported with their cause.
 const CAUSES: usize = 3;

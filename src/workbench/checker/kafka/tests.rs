@@ -2,8 +2,8 @@
 
 mod definitions;
 
-use super::super::Interval;
 use super::*;
+use crate::workbench::checker::Interval;
 
 /// Builds a history of successive operations.
 #[derive(Default)]

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::super::{Completion, Interval};
 use crate::time::Instant;
-use crate::workbench::format::Seconds;
+use crate::workbench::checker::{Completion, Interval};
+use crate::workbench::text::format::Seconds;
 
 /// An operation on one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl RegisterOperation {
     }
 
     /// The value that a write or a successful cas sets.
-    pub(in crate::workbench) const fn writes(&self) -> Option<i64> {
+    pub(crate) const fn writes(&self) -> Option<i64> {
         match self.action {
             Action::Write(to) | Action::Cas { to, .. } => Some(to),
             Action::Read(_) => None,

@@ -15,8 +15,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::super::Completion;
 use super::operation::{Action, RegisterOperation};
+use crate::workbench::checker::Completion;
 use crate::workbench::collect::CollectEach as _;
 
 /// Number of operations in a word of a bitmap.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
-use super::super::{ends, interval};
 use super::*;
 use crate::time::Instant;
+use crate::workbench::checker::{ends, interval};
 
 const STEPS: u64 = 1_000_000;
 
@@ -131,7 +131,7 @@ fn history() -> impl Strategy<Value = Vec<RegisterOperation>> {
 }
 
 proptest! {
-    #![proptest_config(super::super::random_histories(5_000))]
+    #![proptest_config(crate::workbench::checker::random_histories(5_000))]
 
     #[test]
     fn agrees_with_trying_all_orders(history in history()) {

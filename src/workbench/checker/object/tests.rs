@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use fastrand::Rng;
 
-use super::super::{ends, interval};
 use super::*;
+use crate::workbench::checker::{ends, interval};
 
 fn anomalies(results: &ObjectResults) -> Vec<&str> {
     results.wrong.listed.iter().map(|wrong| wrong.anomaly).collect()
@@ -56,7 +56,7 @@ fn a_queue_returns_each_element_once() {
 
 /// The seeds of the random histories for each object.
 fn seeds() -> std::ops::Range<u64> {
-    0..super::super::random_histories(2_000).cases.into()
+    0..crate::workbench::checker::random_histories(2_000).cases.into()
 }
 
 fn random_interval(rng: &mut Rng) -> Interval {

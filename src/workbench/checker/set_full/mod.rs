@@ -12,7 +12,7 @@ use foldhash::fast::RandomState;
 
 use super::{Completion, Findings, Interval, Place, Quantiles, Verdict, unchecked};
 use crate::time::{Duration, Instant};
-use crate::workbench::format::Seconds;
+use crate::workbench::text::format::Seconds;
 
 /// An attempt to add an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
-use super::super::interval;
 use super::*;
+use crate::workbench::checker::interval;
 
 const fn add(element: i64, from: u64, to: u64) -> Add {
     Add { element, interval: interval(from, to), completion: Completion::Ok }
@@ -94,7 +94,7 @@ fn by_definition(adds: &[Add], reads: &[Read<'_>]) -> [Vec<(i64, u64)>; 7] {
 }
 
 proptest! {
-    #![proptest_config(super::super::random_histories(2_000))]
+    #![proptest_config(crate::workbench::checker::random_histories(2_000))]
 
     #[test]
     fn agrees_with_the_definition(

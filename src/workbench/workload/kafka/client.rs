@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use super::super::super::data::Data;
-use super::super::super::history::{NO_ANSWER, Operation, Outcome};
-use super::super::contract::{CallFailure, Client, Step};
-use super::super::rpc::{MalformedReply, Reply, RequestBody};
 use super::messages::{COMMIT, LIST, POLL, SEND};
 use super::polls::Polls;
 use super::value::{assign, assigned, highest, keys_of, sent};
 use crate::workbench::checker::kafka::Start;
 use crate::workbench::collect::CollectEach as _;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{NO_ANSWER, Operation, Outcome};
+use crate::workbench::workload::contract::{CallFailure, Client, Step};
+use crate::workbench::workload::rpc::{MalformedReply, Reply, RequestBody};
 
 #[derive(Debug)]
 pub(super) struct Consumer {

@@ -2,10 +2,10 @@
 
 use super::value::{assigned, key_text, messages, polled, sent};
 use crate::workbench::checker::UNKNOWN_NODE;
-use crate::workbench::checker::canonical::canonical;
 use crate::workbench::checker::kafka::{self, Action, Commit, History, Key, Message, Payload};
-use crate::workbench::data::Data;
 use crate::workbench::history::Invocation;
+use crate::workbench::history::canonical::canonical;
+use crate::workbench::history::data::Data;
 
 pub(super) fn compact(history: &[Invocation]) -> History {
     let mut compact = History::default();

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::super::data::Data;
-use super::super::super::history::{Invocation, Operation, Outcome};
-use super::super::contract::{FinalStep, Generator, GeneratorContext};
-use super::super::key_pool::KeyPool;
 use super::polls::Polls;
 use super::value::{assign, highest, sent};
 use crate::time::{Duration, Instant};
-use crate::workbench::settings::Settings;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::workload::contract::{FinalStep, Generator, GeneratorContext};
+use crate::workbench::workload::key_pool::KeyPool;
 
 /// Default number of keys, as in Maelstrom.
 const KEYS: usize = 10;

@@ -1,7 +1,7 @@
 //! The requests and responses of `kafka`.
 
-use super::super::rpc::Shape::{Any, Integer, List, Map, Natural, Nullable, Text, Tuple};
-use super::super::rpc::{Field, Rpc};
+use crate::workbench::workload::rpc::Shape::{Any, Integer, List, Map, Natural, Nullable, Text, Tuple};
+use crate::workbench::workload::rpc::{Field, Rpc};
 
 pub(super) static SEND: Rpc = Rpc::new("send", "send_ok", "Appends a message to a log")
     .takes(&[Field::new("key", Text, "the log", "\"9\""), Field::new("msg", Any, "the message", "3")])

@@ -30,16 +30,16 @@ use self::generator::Logs;
 use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
 use self::value::{assign, keys_of, misfit};
-use super::super::checker::kafka::{self, Cause};
-use super::super::checker::{Findings, Verdict};
-use super::super::data::Data;
-use super::super::history::{Invocation, Operation};
 use super::contract::{Client, Detail, Finding, Generator, Picture, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
 use crate::time::Duration;
-use crate::workbench::question::{Mark, Missed, Question};
-use crate::workbench::settings::Settings;
+use crate::workbench::checker::kafka::{self, Cause};
+use crate::workbench::checker::question::{Mark, Missed, Question};
+use crate::workbench::checker::{Findings, Verdict};
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Operation};
 
 /// See the [module](self).
 #[derive(Clone, Copy, Debug, Default)]

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::super::contract::Picture;
 use crate::time::Instant;
 use crate::workbench::checker::kafka::{Action, History, KafkaResults, Key, Lag, Message};
 use crate::workbench::collect::{CollectEach as _, sort_few};
-use crate::workbench::drawing::{
+use crate::workbench::text::drawing::{
     COLOURS, Chart, FAINT, INK, SERIES_MAX, Scale, file_name, float, micros, open, rectangle, short, text,
 };
-use crate::workbench::format::Seconds;
+use crate::workbench::text::format::Seconds;
+use crate::workbench::workload::contract::Picture;
 
 /// Maximum number of keys with a picture.
 const GRIDS_MAX: usize = 8;

@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use crate::workbench::data::Data;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Operation;
-use crate::workbench::settings::Settings;
+use crate::workbench::history::data::Data;
 
 /// From this number of expected operations on, polls share the memory of their values. Smaller tests have a
 /// [`Data::List`], which programs for released versions can match.

@@ -1,8 +1,8 @@
 //! Reads and creates the values of operations. The [parent module](super) has a table of these values.
 
 use crate::workbench::checker::kafka::Start;
-use crate::workbench::data::Data;
 use crate::workbench::history::Operation;
+use crate::workbench::history::data::Data;
 
 /// The value of an `assign`.
 pub(super) fn assign(keys: Data, from: &str, committed: Option<Data>) -> Data {

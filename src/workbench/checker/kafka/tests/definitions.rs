@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::super::super::Interval;
-use super::super::*;
 use super::Script;
 use crate::time::Instant;
+use crate::workbench::checker::Interval;
+use crate::workbench::checker::kafka::*;
 
 /// Counts the cases of each kind by the definitions.
 fn naive(history: &History) -> BTreeMap<&'static str, usize> {
@@ -111,7 +111,7 @@ fn messages() -> impl Strategy<Value = Vec<(i64, i64)>> {
 }
 
 proptest! {
-    #![proptest_config(super::super::super::random_histories(2_000))]
+    #![proptest_config(crate::workbench::checker::random_histories(2_000))]
 
     #[test]
     fn agrees_with_the_definitions(

@@ -1,0 +1,174 @@
+//! The disk of a simulated node. It survives a crash of the node, but can lose data that was not synced.
+//!
+//! The disk is one file of records, each with its length and its checksum. A record is durable when its write and sync have
+//! finished. A crash before that time cuts the unsynced part at a random byte. A reader stops at the first incomplete
+//! record.
+
+use std::ops::RangeInclusive;
+
+use fastrand::Rng;
+
+use crate::store::Records;
+use crate::time::{Duration, Instant};
+
+/// Minimum and maximum time of a write with its sync, in microseconds: on a fast disk and on a busy disk.
+const WRITE_US: RangeInclusive<u64> = 200..=10_000;
+
+#[derive(Debug)]
+pub(crate) struct Disk {
+    bytes: Vec<u8>,
+    synced: usize,
+    /// A new file that replaces `bytes` at the next sync. It exists during a write that replaces all earlier records.
+    replacement: Option<Vec<u8>>,
+    /// When the current write becomes durable.
+    due: Option<Instant>,
+    write_us: RangeInclusive<u64>,
+    rng: Rng,
+}
+
+impl Disk {
+    pub(crate) fn new(seed: u64) -> Self {
+        let rng = Rng::with_seed(seed);
+        Self { bytes: Vec::new(), synced: 0, replacement: None, due: None, write_us: WRITE_US, rng }
+    }
+
+    pub(crate) const fn set_write_time(&mut self, time: Duration) {
+        self.write_us = time.as_micros()..=time.as_micros();
+    }
+
+    /// Starts a write. No other write may be in progress.
+    pub(crate) fn write(&mut self, now: Instant, records: &Records) {
+        debug_assert!(self.due.is_none(), "one write at a time");
+        let file = if records.replaces() { self.replacement.insert(Vec::new()) } else { &mut self.bytes };
+        records.iter().for_each(|record| write_record(record, file));
+        self.due = Some(now + Duration::from_micros(self.rng.u64(self.write_us.clone())));
+    }
+
+    /// When the current write becomes durable; `None` if no write is in progress.
+    pub(crate) const fn poll_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+
+    /// Ends the current write if it is durable. Returns whether the write ended.
+    pub(crate) fn end_write(&mut self, now: Instant) -> bool {
+        let is_done = self.is_done(now);
+        if is_done {
+            self.due = None;
+            if let Some(file) = self.replacement.take() {
+                self.bytes = file;
+            }
+            self.synced = self.bytes.len();
+        }
+        is_done
+    }
+
+    fn is_done(&self, now: Instant) -> bool {
+        self.due.is_some_and(|due| due <= now)
+    }
+
+    /// Crashes the machine: data that was not synced can be lost.
+    pub(crate) fn crash(&mut self) {
+        self.due = None;
+        match self.replacement.take() {
+            // The replacement of a file is atomic: it happens before the crash, or not at all.
+            Some(file) if self.rng.bool() => self.bytes = file,
+            Some(_) => {}
+            None => self.bytes.truncate(self.rng.usize(self.synced..=self.bytes.len())),
+        }
+        let whole = records(&self.bytes).map(|record| FRAME + record.len()).sum();
+        self.bytes.truncate(whole);
+        self.synced = whole;
+    }
+
+    pub(crate) fn wipe(&mut self) {
+        (self.synced, self.replacement, self.due) = (0, None, None);
+        self.bytes.clear();
+    }
+
+    /// The records that a crash at this time cannot lose, the oldest first.
+    pub(crate) fn durable(&self, now: Instant) -> impl Iterator<Item = &[u8]> {
+        let is_done = self.is_done(now);
+        records(match &self.replacement {
+            Some(file) if is_done => file,
+            None if is_done => &self.bytes,
+            _ => &self.bytes[..self.synced],
+        })
+    }
+
+    /// All records, the oldest first.
+    pub(crate) fn records(&self) -> impl Iterator<Item = &[u8]> {
+        records(&self.bytes)
+    }
+}
+
+/// Bytes of the length and the checksum before each record.
+const FRAME: usize = 8;
+
+fn write_record(record: &[u8], file: &mut Vec<u8>) {
+    let length = u32::try_from(record.len()).expect("a record is shorter than 4 GiB");
+    file.extend_from_slice(&length.to_le_bytes());
+    file.extend_from_slice(&crc32fast::hash(record).to_le_bytes());
+    file.extend_from_slice(record);
+}
+
+/// Returns the records before the first incomplete record.
+fn records(mut file: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (length, rest) = file.split_first_chunk::<4>()?;
+        let (checksum, rest) = rest.split_first_chunk::<4>()?;
+        let (record, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        (crc32fast::hash(record).to_le_bytes() == *checksum).then(|| {
+            file = rest;
+            record
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Writes a record for each letter, then syncs or crashes the disk. Returns all records that remain.
+    fn write(disk: &mut Disk, letters: &str, replaces: bool, crashes: bool) -> String {
+        let mut records = Records::default();
+        if replaces {
+            records.replace(b"");
+        }
+        letters.bytes().for_each(|letter| records.push(&[letter]));
+        disk.write(Instant::START, &records);
+        if crashes {
+            disk.crash();
+        } else {
+            assert!(!disk.end_write(Instant::START));
+            assert!(disk.end_write(disk.poll_timeout().unwrap()));
+        }
+        String::from_utf8(disk.records().collect::<Vec<_>>().concat()).unwrap()
+    }
+
+    /// All synced records remain. A crash can lose any number of unsynced records, the newest first.
+    #[test]
+    fn a_crash_loses_what_was_not_synced_and_nothing_else() {
+        let mut left = [0; 4];
+        for seed in 0..400 {
+            let mut disk = Disk::new(seed);
+            assert_eq!(write(&mut disk, "ab", false, false), "ab");
+            let found = write(&mut disk, "cde", false, true);
+            assert!(found.len() >= 2 && "abcde".starts_with(&found), "{found}");
+            left[found.len() - 2] += 1;
+            assert_eq!(write(&mut disk, "f", false, false), found + "f", "it works after the crash");
+        }
+        assert!(left.iter().all(|&count| count > 0), "{left:?}");
+    }
+
+    #[test]
+    fn a_crash_keeps_all_of_a_snapshot_or_nothing() {
+        let mut found = [0; 2];
+        for seed in 0..100 {
+            let mut disk = Disk::new(seed);
+            write(&mut disk, "ab", false, false);
+            let left = write(&mut disk, "xy", true, true);
+            found[["ab", "xy"].iter().position(|of| *of == left).unwrap()] += 1;
+        }
+        assert!(found.iter().all(|&count| count > 0), "{found:?}");
+    }
+}

@@ -1,0 +1,421 @@
+//! The faults that a test injects: their kinds, targets and times, and how they are written and parsed.
+//!
+//! To add a kind of fault, extend [`Fault`] and [`Action`]. The [`nemesis`](super::nemesis) begins and ends faults,
+//! the drivers kill and pause nodes, and the [`network`](super::network) changes links.
+//!
+//! Plans and the command line have the same text for a fault: `partition n0|n1,n2 at 3s for 5s`,
+//! `kill n1 at 2s for 1s`, `loss 0.3 n0->n1 at 0s for 10s`. `messenger test --help` describes it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::ops::Range;
+use std::str::FromStr;
+
+use thiserror::Error;
+
+use super::journal::Address;
+use crate::time::Duration;
+
+/// A kind of fault. In [`Settings::faults`](super::settings::Settings::faults) it has random times and targets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Fault {
+    /// Messages between some nodes are dropped.
+    Partition,
+    /// Some nodes are killed and restarted; they keep their disks.
+    Kill,
+    /// Some nodes are paused and resumed.
+    Pause,
+    /// Some messages between nodes are dropped.
+    Loss,
+    /// Some messages between nodes are delivered twice.
+    Duplicate,
+    /// Messages between nodes have a higher latency.
+    Slow,
+    /// Messages between nodes overtake each other.
+    Reorder,
+}
+
+impl Fault {
+    /// All kinds.
+    pub const ALL: [Self; 7] =
+        [Self::Partition, Self::Kill, Self::Pause, Self::Loss, Self::Duplicate, Self::Slow, Self::Reorder];
+
+    /// The fault's name on the command line and in reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Partition => "partition",
+            Self::Kill => "kill",
+            Self::Pause => "pause",
+            Self::Loss => "loss",
+            Self::Duplicate => "duplicate",
+            Self::Slow => "slow",
+            Self::Reorder => "reorder",
+        }
+    }
+}
+
+/// What a fault does, and its target.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Action {
+    /// These links drop all messages.
+    Partition(Links),
+    /// These nodes are killed and restarted.
+    Kill(Vec<usize>),
+    /// These nodes are paused and resumed.
+    Pause(Vec<usize>),
+    /// These links drop this fraction of messages, from 0 to 1.
+    Loss(f64, Links),
+    /// These links deliver this fraction of messages twice, from 0 to 1.
+    Duplicate(f64, Links),
+    /// These links have this additional latency.
+    Slow(Duration, Links),
+    /// These links have a random additional latency, uniform from 0 to this time.
+    Reorder(Duration, Links),
+}
+
+impl Action {
+    /// The kind of the fault.
+    pub const fn fault(&self) -> Fault {
+        match self {
+            Self::Partition(_) => Fault::Partition,
+            Self::Kill(_) => Fault::Kill,
+            Self::Pause(_) => Fault::Pause,
+            Self::Loss(..) => Fault::Loss,
+            Self::Duplicate(..) => Fault::Duplicate,
+            Self::Slow(..) => Fault::Slow,
+            Self::Reorder(..) => Fault::Reorder,
+        }
+    }
+
+    /// The nodes that the fault kills or pauses.
+    pub fn nodes(&self) -> &[usize] {
+        match self {
+            Self::Kill(nodes) | Self::Pause(nodes) => nodes,
+            _ => &[],
+        }
+    }
+
+    /// The links that the fault changes.
+    pub const fn links(&self) -> Option<&Links> {
+        match self {
+            Self::Kill(_) | Self::Pause(_) => None,
+            Self::Partition(links)
+            | Self::Loss(_, links)
+            | Self::Duplicate(_, links)
+            | Self::Slow(_, links)
+            | Self::Reorder(_, links) => Some(links),
+        }
+    }
+}
+
+/// Links between nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Links {
+    /// All links.
+    #[default]
+    All,
+    /// The links of all these cuts.
+    Some(Vec<Cut>),
+}
+
+impl Links {
+    /// Whether a message from `sender` to `receiver` uses one of these links. A node has no link to itself.
+    pub fn contain(&self, sender: usize, receiver: usize) -> bool {
+        let is_in = |(senders, receivers): (&[usize], &[usize])| {
+            senders.contains(&sender) && receivers.contains(&receiver)
+        };
+        sender != receiver && self.cuts().is_none_or(|cuts| cuts.iter().flat_map(Cut::sides).any(is_in))
+    }
+
+    /// Calls `each` with the sender and the receiver of each link. A link in several cuts is passed once for each cut.
+    pub fn for_each(&self, nodes: usize, mut each: impl FnMut(usize, usize)) {
+        let Some(cuts) = self.cuts() else {
+            let links = (0..nodes).flat_map(|sender| (0..nodes).map(move |receiver| (sender, receiver)));
+            return links.filter(|(sender, receiver)| sender != receiver).for_each(|(a, b)| each(a, b));
+        };
+        for (senders, receivers) in cuts.iter().flat_map(Cut::sides) {
+            for &sender in senders {
+                for &receiver in receivers {
+                    each(sender, receiver);
+                }
+            }
+        }
+    }
+
+    const fn cuts(&self) -> Option<&[Cut]> {
+        match self {
+            Self::All => None,
+            Self::Some(cuts) => Some(cuts.as_slice()),
+        }
+    }
+}
+
+/// A set of links between groups of nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cut {
+    /// The links between any two of these groups, in both directions. A node in no group keeps all its links.
+    Between(Vec<Vec<usize>>),
+    /// The links from the nodes of the first list to the nodes of the second list.
+    OneWay(Vec<usize>, Vec<usize>),
+}
+
+impl Cut {
+    /// The links as pairs of lists: each node of the first list has a link to each node of the second list.
+    fn sides(&self) -> impl Iterator<Item = (&[usize], &[usize])> {
+        let (groups, one_way) = match self {
+            Self::Between(groups) => (&groups[..], None),
+            Self::OneWay(senders, receivers) => (&[][..], Some((&senders[..], &receivers[..]))),
+        };
+        let others = move |place| groups.iter().enumerate().filter(move |(other, _)| *other != place);
+        let pairs = groups.iter().enumerate().flat_map(move |(place, senders)| {
+            others(place).map(move |(_, receivers)| (&senders[..], &receivers[..]))
+        });
+        pairs.chain(one_way)
+    }
+}
+
+/// A fault with its times, which count from the start of the operations.
+///
+/// ```
+/// use messenger::workbench::fault::PlannedFault;
+///
+/// let fault: PlannedFault = "partition n0|n1,n2 at 3s for 5s".parse()?;
+/// assert_eq!(fault.to_string(), "partition n0|n1,n2 at 3s for 5s");
+/// # Ok::<(), messenger::workbench::fault::FaultError>(())
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct PlannedFault {
+    /// What the fault does, and its target.
+    pub action: Action,
+    /// When the fault begins.
+    pub at: Duration,
+    /// How long the fault lasts; `None` means until the time limit.
+    pub lasts: Option<Duration>,
+}
+
+impl PlannedFault {
+    /// The first node of the fault that a cluster of this size does not have.
+    pub fn unknown_node(&self, nodes: usize) -> Option<usize> {
+        self.node_outside(&(0..nodes))
+    }
+
+    /// The first node of the fault whose number is outside this range.
+    pub fn node_outside(&self, nodes: &Range<usize>) -> Option<usize> {
+        let cuts = self.action.links().and_then(Links::cuts).unwrap_or_default();
+        let linked =
+            cuts.iter().flat_map(Cut::sides).flat_map(|(senders, receivers)| senders.iter().chain(receivers));
+        self.action.nodes().iter().chain(linked).copied().find(|node| !nodes.contains(node))
+    }
+}
+
+/// Why a text is not a fault: what was expected and what was found.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("{0}")]
+pub struct FaultError(String);
+
+/// The [module](self) has examples.
+impl FromStr for PlannedFault {
+    type Err = FaultError;
+
+    fn from_str(text: &str) -> Result<Self, FaultError> {
+        let mut words = Words { text, list: text.split_whitespace().collect(), place: 0 };
+        let action = words.action()?;
+        words.keyword("at")?;
+        let at = words.time()?;
+        let mut lasts = None;
+        if words.peek().is_some() {
+            words.keyword("for")?;
+            lasts = Some(words.time()?);
+        }
+        if words.peek().is_some() {
+            return Err(words.expected("nothing more"));
+        }
+        Ok(Self { action, at, lasts })
+    }
+}
+
+/// A parser for the words of a fault. `place` is the index of the next word.
+struct Words<'a> {
+    text: &'a str,
+    list: Vec<&'a str>,
+    place: usize,
+}
+
+impl<'a> Words<'a> {
+    fn peek(&self) -> Option<&'a str> {
+        self.list.get(self.place).copied()
+    }
+
+    fn expected(&self, what: &str) -> FaultError {
+        let found = self.peek().map_or("the end".to_owned(), |word| format!("{word:?}"));
+        FaultError(format!("{:?}: expected {what}, found {found}", self.text))
+    }
+
+    fn take<T>(&mut self, what: &str, read: impl FnOnce(&'a str) -> Option<T>) -> Result<T, FaultError> {
+        let value = self.peek().and_then(read).ok_or_else(|| self.expected(what))?;
+        self.place += 1;
+        Ok(value)
+    }
+
+    fn keyword(&mut self, word: &str) -> Result<(), FaultError> {
+        self.take(&format!("{word:?} and a time such as 3s"), |found| (found == word).then_some(()))
+    }
+
+    fn time(&mut self) -> Result<Duration, FaultError> {
+        self.take("a time such as 3s, 0.5s or 200ms", parse_time)
+    }
+
+    fn rate(&mut self) -> Result<f64, FaultError> {
+        let rate = |word: &str| word.parse().ok().filter(|rate| (0.0..=1.0).contains(rate));
+        self.take("a rate from 0 to 1", rate)
+    }
+
+    fn nodes(&mut self) -> Result<Vec<usize>, FaultError> {
+        self.take("nodes such as n0 or n0,n1", parse_nodes)
+    }
+
+    /// Parses the links. A fault without links applies to all links.
+    fn links(&mut self) -> Result<Links, FaultError> {
+        let mut cuts = Vec::new();
+        while self.peek().is_some_and(|word| word.contains(['|', '>'])) {
+            cuts.push(self.take("links such as n0|n1,n2 or n0->n1, no node on both sides", parse_cut)?);
+        }
+        Ok(if cuts.is_empty() { Links::All } else { Links::Some(cuts) })
+    }
+
+    fn action(&mut self) -> Result<Action, FaultError> {
+        let kind = |word: &str| Fault::ALL.into_iter().find(|fault| fault.name() == word);
+        let kind = self.take("a fault: partition, kill, pause, loss, duplicate, slow or reorder", kind)?;
+        Ok(match kind {
+            Fault::Partition => match self.links()? {
+                Links::All => return Err(self.expected("links such as n0|n1,n2 or n0->n1")),
+                links @ Links::Some(_) => Action::Partition(links),
+            },
+            Fault::Kill => Action::Kill(self.nodes()?),
+            Fault::Pause => Action::Pause(self.nodes()?),
+            Fault::Loss => Action::Loss(self.rate()?, self.links()?),
+            Fault::Duplicate => Action::Duplicate(self.rate()?, self.links()?),
+            Fault::Slow => {
+                let links = self.links()?;
+                Action::Slow(self.time()?, links)
+            }
+            Fault::Reorder => {
+                let links = self.links()?;
+                Action::Reorder(self.time()?, links)
+            }
+        })
+    }
+}
+
+fn parse_cut(word: &str) -> Option<Cut> {
+    let one_way = word.split_once("->");
+    let groups: Vec<&str> = one_way.map_or_else(|| word.split('|').collect(), |(from, to)| vec![from, to]);
+    let mut groups = groups.into_iter().map(parse_nodes).collect::<Option<Vec<_>>>()?;
+    if groups.len() < 2 || !are_different(&groups.concat()) {
+        return None;
+    }
+    Some(match one_way {
+        Some(_) => Cut::OneWay(groups.remove(0), groups.remove(0)),
+        None => Cut::Between(groups),
+    })
+}
+
+fn are_different(nodes: &[usize]) -> bool {
+    let mut seen = BTreeSet::new();
+    nodes.iter().all(|node| seen.insert(node))
+}
+
+fn parse_nodes(text: &str) -> Option<Vec<usize>> {
+    let node = |name| Address::parse(name)?.node();
+    let nodes = text.split(',').map(node).collect::<Option<Vec<usize>>>()?;
+    are_different(&nodes).then_some(nodes)
+}
+
+/// Parses `3s`, `0.5s`, `200ms` or `7us`, exact to the microsecond. The maximum is a day.
+pub(crate) fn parse_time(text: &str) -> Option<Duration> {
+    const DAY: u64 = 86_400_000_000;
+    let (number, digits) = [("us", 0), ("ms", 3), ("s", 6)]
+        .into_iter()
+        .find_map(|(unit, digits)| Some((text.strip_suffix(unit)?, digits)))?;
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    if whole.is_empty()
+        || number.ends_with('.')
+        || fraction.len() > digits
+        || ![whole, fraction].into_iter().all(are_digits)
+    {
+        return None;
+    }
+    let micros = format!("{whole}{fraction:0<digits$}").parse().ok().filter(|micros| *micros <= DAY)?;
+    Some(Duration::from_micros(micros))
+}
+
+impl fmt::Display for PlannedFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}", self.action, Time(self.at))?;
+        self.lasts.map_or(Ok(()), |lasts| write!(f, " for {}", Time(lasts)))
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.fault().name())?;
+        match self {
+            Self::Partition(links) => write!(f, "{links}"),
+            Self::Kill(nodes) | Self::Pause(nodes) => write!(f, " {}", joined(nodes, ",")),
+            Self::Loss(rate, links) | Self::Duplicate(rate, links) => write!(f, " {rate}{links}"),
+            Self::Slow(by, links) | Self::Reorder(by, links) => write!(f, "{links} {}", Time(*by)),
+        }
+    }
+}
+
+/// Writes a space before each cut.
+impl fmt::Display for Links {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::All => Ok(()),
+            Self::Some(cuts) => cuts.iter().try_for_each(|cut| write!(f, " {cut}")),
+        }
+    }
+}
+
+impl fmt::Display for Cut {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Between(groups) => {
+                f.write_str(&groups.iter().map(|group| joined(group, ",")).collect::<Vec<_>>().join("|"))
+            }
+            Self::OneWay(senders, receivers) => {
+                write!(f, "{}->{}", joined(senders, ","), joined(receivers, ","))
+            }
+        }
+    }
+}
+
+/// Joins the names of nodes: `n0,n1`.
+pub(crate) fn joined(nodes: &[usize], separator: &str) -> String {
+    nodes.iter().map(|node| format!("n{node}")).collect::<Vec<_>>().join(separator)
+}
+
+/// Formats a time exactly, so that [`parse_time`] can read it: `3s`, `3.000001s`, `200ms`.
+pub(crate) struct Time(pub(crate) Duration);
+
+impl fmt::Display for Time {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let micros = self.0.as_micros();
+        if micros > 0 && micros < 1_000_000 && micros.is_multiple_of(1_000) {
+            return write!(f, "{}ms", micros / 1_000);
+        }
+        let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
+        if rest == 0 {
+            return write!(f, "{seconds}s");
+        }
+        let fraction = format!("{rest:06}");
+        write!(f, "{seconds}.{}s", fraction.trim_end_matches('0'))
+    }
+}

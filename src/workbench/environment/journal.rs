@@ -1,0 +1,312 @@
+//! The messages of a test: their times, and the reasons why messages were dropped.
+
+use std::fmt;
+use std::ops::Range;
+
+use log::info;
+use serde::Deserialize;
+use smallvec::SmallVec;
+
+use super::services::Service;
+use crate::json::parser::Parser;
+use crate::json::text::beginning;
+use crate::json::value::Integer;
+use crate::json::write::{Raw, WriteJson, write_member};
+use crate::time::Instant;
+use crate::wire::envelope::UncheckedEnvelope;
+use crate::wire::lines::Line;
+use crate::workbench::history::data::end_object;
+use crate::workbench::trace::transfer::{Transfer, mark_unanswered};
+
+/// A sender or receiver of messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Address {
+    /// `n0`, `n1` and so on.
+    Node(usize),
+    /// `c0`, `c1` and so on.
+    Client(usize),
+    /// One of Maelstrom's services.
+    Service(Service),
+}
+
+impl Address {
+    /// Parses a name. The node or client need not exist.
+    #[inline]
+    pub fn parse(name: &str) -> Option<Self> {
+        let number = |digits: &[u8]| match digits {
+            [] | [b'0', _, ..] => None,
+            _ => digits.iter().try_fold(0_usize, |number, &digit| {
+                number.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)? as usize)
+            }),
+        };
+        match name.as_bytes() {
+            [b'n', digits @ ..] => number(digits).map(Self::Node),
+            [b'c', digits @ ..] => number(digits).map(Self::Client),
+            _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
+        }
+    }
+
+    /// The number of the node, if the address is a node.
+    pub const fn node(self) -> Option<usize> {
+        match self {
+            Self::Node(node) => Some(node),
+            _ => None,
+        }
+    }
+
+    /// Whether the address is a client.
+    pub const fn is_client(self) -> bool {
+        matches!(self, Self::Client(_))
+    }
+}
+
+impl WriteJson for Address {
+    fn write_json(&self, out: &mut Vec<u8>) {
+        let (start, number) = match self {
+            Self::Node(number) => (b"\"n", number),
+            Self::Client(number) => (b"\"c", number),
+            Self::Service(service) => return service.name().write_json(out),
+        };
+        out.extend_from_slice(start);
+        number.write_json(out);
+        out.push(b'"');
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(number) => write!(f, "n{number}"),
+            Self::Client(number) => write!(f, "c{number}"),
+            Self::Service(service) => f.write_str(service.name()),
+        }
+    }
+}
+
+/// A message that was sent.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The number of the message in the test. The receiver gets this number as `id`.
+    pub id: u64,
+    /// The sender of the message.
+    pub src: Address,
+    /// The receiver of the message.
+    pub dest: Address,
+    /// The text of the message's body.
+    pub body: Box<str>,
+    /// When the message was sent.
+    pub sent: Instant,
+    /// When the message arrived. A duplicated message has several times.
+    pub received: SmallVec<[Instant; 2]>,
+    /// Why the message, or a copy of it, was dropped.
+    pub dropped: Option<Dropped>,
+    /// The fault that dropped the message, as an index into [`World::faults`](crate::workbench::world::World::faults).
+    pub fault: Option<usize>,
+}
+
+/// The members of a body that make it a request or a response.
+#[derive(Deserialize, Debug, Default)]
+pub(crate) struct Numbers {
+    #[serde(default)]
+    pub msg_id: Option<i64>,
+    #[serde(default)]
+    pub in_reply_to: Option<i64>,
+    #[serde(default, rename = "type")]
+    pub kind: String,
+}
+
+/// Why a message was dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Dropped {
+    /// A loss fault.
+    Loss,
+    /// A partition that was active when the message arrived.
+    Partition,
+    /// The receiver had been killed.
+    DeadReceiver,
+}
+
+impl Dropped {
+    /// The name of this cause in the journal's file.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Loss => "loss",
+            Self::Partition => "partition",
+            Self::DeadReceiver => "dead receiver",
+        }
+    }
+}
+
+/// Numbers of sent and received messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Traffic {
+    /// Sent messages.
+    pub sent: u64,
+    /// Received messages, with duplicates.
+    pub received: u64,
+}
+
+/// The first messages of a test, and the number of all messages.
+#[derive(Debug)]
+pub struct Journal {
+    messages_max: usize,
+    /// Maximum bytes of bodies. The message that reaches this limit is the last one.
+    bytes_max: usize,
+    entries: Vec<Entry>,
+    bytes: usize,
+    /// Messages from and to clients.
+    pub clients: Traffic,
+    /// Messages between nodes, and between nodes and services.
+    pub servers: Traffic,
+    logging: Logging,
+}
+
+/// The messages that are logged while the test runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Logging {
+    /// Whether sent messages are logged.
+    pub sent: bool,
+    /// Whether received messages are logged.
+    pub received: bool,
+}
+
+impl Journal {
+    /// Creates a journal. It keeps at most `messages_max` messages, and no more after `bytes_max` bytes of bodies.
+    pub const fn new(messages_max: usize, bytes_max: usize, logging: Logging) -> Self {
+        let none = Traffic { sent: 0, received: 0 };
+        Self { messages_max, bytes_max, entries: Vec::new(), bytes: 0, clients: none, servers: none, logging }
+    }
+
+    /// The messages that were kept, in the order of their sending.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// Records a sent message and returns its number.
+    #[inline]
+    pub fn sent(&mut self, now: Instant, src: Address, dest: Address, body: &str) -> u64 {
+        let id = self.clients.sent + self.servers.sent;
+        self.traffic(src, dest).sent += 1;
+        if self.logging.sent {
+            info!("sent #{id} {src} -> {dest} {body}");
+        }
+        if self.entries.len() < self.messages_max && self.bytes < self.bytes_max {
+            self.bytes += body.len();
+            let (received, body) = (SmallVec::new(), body.into());
+            self.entries.push(Entry { id, src, dest, body, sent: now, received, dropped: None, fault: None });
+        }
+        id
+    }
+
+    /// Records that a message arrived.
+    #[inline]
+    pub fn received(&mut self, now: Instant, src: Address, dest: Address, id: u64) {
+        self.traffic(src, dest).received += 1;
+        if self.logging.received {
+            info!("received #{id} {src} -> {dest}");
+        }
+        if let Some(entry) = self.entry(id) {
+            entry.received.push(now);
+        }
+    }
+
+    /// Records why a message, or a copy of the message, was dropped.
+    pub fn dropped(&mut self, id: u64, why: Dropped, fault: Option<usize>) {
+        if let Some(entry) = self.entry(id) {
+            (entry.dropped, entry.fault) = (Some(why), fault);
+        }
+    }
+
+    fn entry(&mut self, id: u64) -> Option<&mut Entry> {
+        // The journal keeps the first messages, whose numbers start at 0.
+        self.entries.get_mut(usize::try_from(id).ok()?)
+    }
+
+    const fn traffic(&mut self, src: Address, dest: Address) -> &mut Traffic {
+        if src.is_client() || dest.is_client() { &mut self.clients } else { &mut self.servers }
+    }
+
+    /// Converts a range of the messages for a sequence diagram.
+    pub fn transfers(&self, range: Range<usize>) -> Vec<Transfer> {
+        let (mut parser, mut line) = (Parser::new(), Vec::new());
+        let transfer = |entry: &Entry| {
+            line.clear();
+            line.extend_from_slice(b"{\"body\":");
+            line.extend_from_slice(entry.body.as_bytes());
+            line.push(b'}');
+            let unchecked = UncheckedEnvelope::parse(&mut parser, Line::new(&line)).unwrap_or_default();
+            let number = |id: Option<Integer<'_>>| id.and_then(Integer::as_i64);
+            Transfer {
+                src: entry.src.to_string(),
+                dest: entry.dest.to_string(),
+                kind: unchecked.kind().unwrap_or_default().into_owned(),
+                msg_id: number(unchecked.msg_id().unwrap_or_default()),
+                in_reply_to: number(unchecked.in_reply_to().unwrap_or_default()),
+                body: beginning(&entry.body, BODY_SHOWN).into_owned(),
+                sent_at: Some(entry.sent),
+                received_at: entry.received.to_vec(),
+                lost: entry.is_lost(),
+                unanswered: false,
+            }
+        };
+        // The response to one of these requests may be among the next messages.
+        let with_next = self.entries.iter().skip(range.start).take(2 * range.len());
+        let mut transfers: Vec<Transfer> = with_next.map(transfer).collect();
+        mark_unanswered(&mut transfers);
+        transfers.truncate(range.len());
+        transfers
+    }
+}
+
+/// Maximum characters of a body in a diagram.
+const BODY_SHOWN: usize = 200;
+
+impl Entry {
+    /// Whether all copies of the message were dropped.
+    pub fn is_lost(&self) -> bool {
+        self.dropped.is_some() && self.received.is_empty()
+    }
+
+    /// Appends the message as a line of a journal file.
+    pub fn write(&self, out: &mut Vec<u8>) {
+        let (start, received) =
+            (out.len(), self.received.iter().map(|at| at.as_micros()).collect::<Vec<_>>());
+        write_member("id", &self.id, out);
+        write_member("sent_us", &self.sent.as_micros(), out);
+        write_member("received_us", &received, out);
+        write_member("lost", &self.is_lost(), out);
+        if let Some(dropped) = self.dropped {
+            write_member("dropped", &dropped.name(), out);
+        }
+        if let Some(fault) = self.fault {
+            write_member("fault", &fault, out);
+        }
+        write_member("src", &self.src, out);
+        write_member("dest", &self.dest, out);
+        write_member("body", &Raw(self.body.as_bytes()), out);
+        if self.id == 0 {
+            write_member("version", &1, out);
+        }
+        end_object(start, out);
+        out.push(b'\n');
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_has_one_name() {
+        for name in ["n0", "n10", "c7", "lin-kv"] {
+            assert_eq!(Address::parse(name).unwrap().to_string(), name);
+        }
+        for name in ["", "n", "n00", "n01", "n+1", "c-1", "n1a", "né", "n18446744073709551616"] {
+            assert_eq!(Address::parse(name), None, "{name}");
+        }
+    }
+}

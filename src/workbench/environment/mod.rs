@@ -1,0 +1,10 @@
+//! What surrounds the nodes of a test: network, faults, services, disks, the journal, and their settings.
+
+pub(crate) mod disk;
+pub mod fault;
+pub mod journal;
+pub mod limits;
+pub mod nemesis;
+pub mod network;
+pub mod services;
+pub mod settings;

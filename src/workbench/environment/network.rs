@@ -1,0 +1,325 @@
+//! The network between nodes: latency, loss, duplicates and partitions.
+//!
+//! The random decisions for a message depend only on the seed, the link and the message's number on that link
+//! ([`Fate`]). So if an operation is removed from a test, all unrelated messages keep their latencies and losses.
+
+use fastrand::Rng;
+use smallvec::{SmallVec, smallvec};
+
+use super::fault::{Action, Links};
+use super::journal::Address;
+use super::services::Service;
+use crate::time::Duration;
+
+/// One-way latency of messages, at least a microsecond. Messages from and to clients have no latency.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Latency {
+    /// The mean.
+    pub mean: Duration,
+    /// The distribution around the mean.
+    pub spread: Distribution,
+}
+
+/// The distribution of latencies around their mean.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Distribution {
+    /// Always the mean.
+    #[default]
+    Constant,
+    /// Uniform from 0 to twice the mean.
+    Uniform,
+    /// Exponential: many short latencies and a few very long latencies.
+    Exponential,
+}
+
+impl Distribution {
+    /// The distribution's name on the command line and in reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Constant => "constant",
+            Self::Uniform => "uniform",
+            Self::Exponential => "exponential",
+        }
+    }
+}
+
+impl Latency {
+    /// The same latency for every message.
+    pub const fn constant(mean: Duration) -> Self {
+        Self { mean, spread: Distribution::Constant }
+    }
+
+    pub(crate) const fn times(&self, count: u64) -> Duration {
+        Duration::from_micros(self.mean.as_micros().saturating_mul(count))
+    }
+
+    /// The latency at a quantile from 0 to below 1. It is at least a microsecond, because virtual time must advance.
+    fn quantile(&self, quantile: f64) -> Duration {
+        let factor = match self.spread {
+            Distribution::Constant => return self.mean.max(Duration::from_micros(1)),
+            Distribution::Uniform => 2.0 * quantile,
+            // The quantile is below 1, so the logarithm is finite.
+            Distribution::Exponential => -(1.0 - quantile).ln(),
+        };
+        scale(self.mean, factor).max(Duration::from_micros(1))
+    }
+}
+
+#[allow(
+    clippy::cast_precision_loss,
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "latencies are hours at most, and positive"
+)]
+fn scale(span: Duration, factor: f64) -> Duration {
+    Duration::from_micros((span.as_micros() as f64 * factor) as u64)
+}
+
+/// Random decisions for one message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fate(u64);
+
+/// A kind of random decision. Each kind has its own random number, so that the decisions are independent.
+#[derive(Clone, Copy)]
+enum Die {
+    Latency = 1,
+    SecondLatency,
+    Loss,
+    Duplicate,
+    Delay,
+    SecondDelay,
+    Service,
+}
+
+impl Fate {
+    /// The decisions for the message with this number on the link from `src` to `dest`.
+    fn of(seed: u64, src: Address, dest: Address, number: u64) -> Self {
+        let end = |address| match address {
+            Address::Node(node) => node as u64,
+            Address::Client(client) => 1 << 32 | client as u64,
+            Address::Service(service) => 1 << 33 | service as u64,
+        };
+        Self([end(src), end(dest), number].into_iter().fold(mix(seed), |state, word| mix(state ^ word)))
+    }
+
+    #[allow(clippy::cast_precision_loss, reason = "53 bits are what a float has")]
+    fn roll(self, die: Die) -> f64 {
+        (self.hash(die) >> 11) as f64 / (1_u64 << 53) as f64
+    }
+
+    fn hash(self, die: Die) -> u64 {
+        mix(self.0.wrapping_add(die as u64))
+    }
+
+    /// Random numbers for the service that handles the message.
+    pub fn service_rng(self) -> Rng {
+        Rng::with_seed(self.hash(Die::Service))
+    }
+}
+
+/// The finalizer of `SplitMix64` (Steele, Lea and Flood, 2014): similar inputs have unrelated outputs.
+pub(crate) const fn mix(number: u64) -> u64 {
+    let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    number ^ (number >> 31)
+}
+
+/// What the network does with a message.
+#[derive(Debug)]
+pub struct Delivery {
+    /// Latency of each copy. A dropped message has no copies.
+    pub copies: SmallVec<[Duration; 2]>,
+    /// The random decisions for the message.
+    pub fate: Fate,
+}
+
+/// The network between the nodes of a cluster.
+#[derive(Debug)]
+pub struct Network {
+    seed: u64,
+    latency: Latency,
+    nodes: usize,
+    /// Number of messages on each link, including dropped messages.
+    carried: Vec<u64>,
+    /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
+    cuts: Vec<u32>,
+    /// Active faults of links, except partitions.
+    disturbances: Vec<Action>,
+}
+
+impl Network {
+    /// A network without faults.
+    pub fn new(seed: u64, latency: Latency, nodes: usize) -> Self {
+        let ends = nodes + Service::ALL.len() + 1;
+        Self {
+            seed,
+            latency,
+            nodes,
+            carried: vec![0; ends * ends],
+            cuts: vec![0; nodes * nodes],
+            disturbances: Vec::new(),
+        }
+    }
+
+    /// Sends a message and returns when its copies arrive. Faults apply only to messages between nodes.
+    pub fn send(&mut self, src: Address, dest: Address) -> Delivery {
+        let ends = self.nodes + Service::ALL.len() + 1;
+        let end = |address| match address {
+            Address::Node(node) => node,
+            Address::Service(service) => self.nodes + service as usize,
+            Address::Client(_) => ends - 1,
+        };
+        let carried = &mut self.carried[end(src) * ends + end(dest)];
+        let fate = Fate::of(self.seed, src, dest, *carried);
+        *carried += 1;
+        let mut copies = smallvec![self.latency.quantile(fate.roll(Die::Latency))];
+        if let (Address::Node(sender), Address::Node(receiver)) = (src, dest) {
+            self.disturb(sender, receiver, fate, &mut copies);
+        }
+        Delivery { copies, fate }
+    }
+
+    fn disturb(&self, sender: usize, receiver: usize, fate: Fate, copies: &mut SmallVec<[Duration; 2]>) {
+        if self.disturbances.is_empty() {
+            return;
+        }
+        let is_on_link =
+            |action: &&Action| action.links().is_some_and(|links| links.contain(sender, receiver));
+        let active = || self.disturbances.iter().filter(is_on_link);
+        // The rates of several faults are independent.
+        let (mut arrives, mut comes_once) = (1.0, 1.0);
+        for action in active() {
+            match action {
+                Action::Loss(rate, _) => arrives *= 1.0 - rate,
+                Action::Duplicate(rate, _) => comes_once *= 1.0 - rate,
+                _ => {}
+            }
+        }
+        if fate.roll(Die::Loss) >= arrives {
+            return copies.clear();
+        }
+        if fate.roll(Die::Duplicate) >= comes_once {
+            copies.push(self.latency.quantile(fate.roll(Die::SecondLatency)));
+        }
+        for action in active() {
+            for (copy, die) in copies.iter_mut().zip([Die::Delay, Die::SecondDelay]) {
+                match action {
+                    Action::Slow(by, _) => *copy += *by,
+                    Action::Reorder(by, _) => *copy += scale(*by, fate.roll(die)),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Whether a partition drops a message that arrives now.
+    pub fn is_blocked(&self, sender: usize, receiver: usize) -> bool {
+        self.cuts[receiver * self.nodes + sender] > 0
+    }
+
+    /// Begins a fault of links, which lasts until [`end`](Self::end). Faults of nodes are ignored.
+    pub fn begin(&mut self, action: &Action) {
+        match action {
+            Action::Partition(links) => self.cut(links, |cuts| *cuts += 1),
+            Action::Kill(_) | Action::Pause(_) => {}
+            disturbance => self.disturbances.push(disturbance.clone()),
+        }
+    }
+
+    /// Ends a fault.
+    pub fn end(&mut self, action: &Action) {
+        match action {
+            Action::Partition(links) => self.cut(links, |cuts| *cuts -= 1),
+            _ => {
+                if let Some(place) = self.disturbances.iter().position(|disturbance| disturbance == action) {
+                    self.disturbances.remove(place);
+                }
+            }
+        }
+    }
+
+    fn cut(&mut self, links: &Links, change: impl Fn(&mut u32)) {
+        links.for_each(self.nodes, |sender, receiver| change(&mut self.cuts[receiver * self.nodes + sender]));
+    }
+}
+
+/// `tests/clusters/injected_faults.rs` has tests of whole clusters with latencies and faults.
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+    use crate::workbench::environment::fault::PlannedFault;
+
+    const N0: Address = Address::Node(0);
+    const N1: Address = Address::Node(1);
+
+    fn network(seed: u64, faults: &[&str]) -> Network {
+        let latency = Latency { mean: Duration::from_millis(10), spread: Distribution::Exponential };
+        let mut network = Network::new(seed, latency, 3);
+        for fault in faults {
+            network.begin(&action(fault));
+        }
+        network
+    }
+
+    fn action(text: &str) -> Action {
+        format!("{text} at 0s").parse::<PlannedFault>().unwrap().action
+    }
+
+    #[test]
+    fn each_message_has_its_own_random_decisions() {
+        // Known outputs of `SplitMix64` for the seeds 0 and 1234567.
+        assert_eq!([mix(0), mix(1_234_567)], [0xe220_a839_7b1d_cdaf, 6_457_827_717_110_365_317]);
+        let (mut fates, mut drawn) = (HashSet::new(), HashSet::new());
+        let others =
+            [N1, Address::Node(2), Address::Client(0), Address::Client(1), Address::Service(Service::LinKv)];
+        for seed in 0..10 {
+            let mut network = network(seed, &[]);
+            for (src, dest) in others.into_iter().flat_map(|other| [(N0, other), (other, N0)]) {
+                for _ in 0..10 {
+                    let fate = network.send(src, dest).fate;
+                    fates.insert(fate.0);
+                    drawn.insert(fate.service_rng().u64(..));
+                }
+            }
+        }
+        assert_eq!((fates.len(), drawn.len()), (1_000, 1_000));
+    }
+
+    #[test]
+    fn rates_of_several_faults_are_independent() {
+        let mut network = network(7, &["loss 0.5", "loss 0.5 n0->n1", "loss 0"]);
+        let mut lost = |ended: &str| {
+            network.end(&action(ended));
+            (0..10_000).filter(|_| network.send(N0, N1).copies.is_empty()).count()
+        };
+        let counts = [lost("loss 0"), lost("loss 0.5"), lost("loss 0.5 n0->n1")];
+        assert!(
+            counts[0].abs_diff(7_500) < 200 && counts[1].abs_diff(5_000) < 200 && counts[2] == 0,
+            "{counts:?}"
+        );
+    }
+
+    #[test]
+    fn duplicate_has_its_own_latency() {
+        let mut network = network(7, &["duplicate 1"]);
+        let together =
+            (0..1_000).map(|_| network.send(N0, N1).copies).filter(|copies| copies[0] == copies[1]);
+        assert!(together.count() < 5);
+    }
+
+    #[test]
+    fn overlapping_partitions_block_until_the_last_ends() {
+        let mut network = network(7, &["partition n0->n1", "partition n0|n1,n2"]);
+        let mut blocked = |ended: &str| {
+            network.end(&action(ended));
+            [(0, 1), (0, 2), (1, 0)].map(|(sender, receiver)| network.is_blocked(sender, receiver))
+        };
+        assert_eq!(blocked("loss 1"), [true, true, true]);
+        assert_eq!(blocked("partition n0|n1,n2"), [true, false, false]);
+        assert_eq!(blocked("partition n0->n1"), [false, false, false]);
+    }
+}

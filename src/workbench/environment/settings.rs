@@ -1,0 +1,321 @@
+//! The settings of a test of any workload.
+
+use std::fmt;
+use std::ops::Range;
+
+use thiserror::Error;
+
+use super::fault::{Fault, PlannedFault};
+use super::journal::{Address, Logging};
+use super::limits::Limits;
+use super::network::{Distribution, Latency};
+use crate::time::Duration;
+use crate::workbench::checker::models::Model;
+use crate::workbench::checker::stats::Availability;
+
+/// The settings of a test. [`check`](Self::check) returns the first invalid setting.
+///
+/// Later versions can have more fields: end a struct expression with `..Settings::default()`.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Number of nodes: 1 to [`NODES_MAX`](Self::NODES_MAX).
+    pub nodes: usize,
+    /// Number of the first node: with 1, the nodes are n1, n2 and so on.
+    pub first_node: usize,
+    /// Names of the nodes in messages. An empty list stands for `n0`, `n1` and so on, which are the names in reports.
+    pub node_names: Vec<String>,
+    /// Number of concurrent clients: 1 to [`WORKERS_MAX`](Self::WORKERS_MAX).
+    pub workers: usize,
+    /// Operations per second of all clients together: at most [`RATE_MAX`](Self::RATE_MAX). With 0, only the final
+    /// phase has operations. With `None`, each client starts an operation after the response to its last one.
+    pub rate: Option<f64>,
+    /// Duration of the phase in which operations start: at most [`TIME_MAX`](Self::TIME_MAX).
+    pub time_limit: Duration,
+    /// One-way latency of messages between nodes: a mean of at most [`TIME_MAX`](Self::TIME_MAX).
+    pub latency: Latency,
+    /// Kinds of faults with random times and targets.
+    pub faults: Vec<Fault>,
+    /// Whether partitions can have shapes that Maelstrom does not have: one direction only, or a node between the sides.
+    pub has_all_partitions: bool,
+    /// Mean time until a fault of `faults` begins, and until it ends: at most [`TIME_MAX`](Self::TIME_MAX), and at
+    /// least a millisecond unless `faults` is empty.
+    pub fault_interval: Duration,
+    /// Faults with fixed times and targets.
+    pub planned_faults: Vec<PlannedFault>,
+    /// Time for the nodes to recover, without faults, before the final operations. The test extends it if the mean latency
+    /// is above a third of a second: with a latency of 2 s, the recovery is six times as long.
+    pub recovery: Duration,
+    /// The topology that a workload suggests to the nodes.
+    pub topology: Topology,
+    /// How many operations have to succeed.
+    pub availability: Availability,
+    /// Number of keys in use at a time: 1 to 1,000,000; `None` is the default of the workload.
+    pub key_count: Option<usize>,
+    /// Maximum micro-operations of a transaction: 1 to 1,000.
+    pub max_txn_length: usize,
+    /// Maximum writes to a key before a new key replaces it: at least 1.
+    pub max_writes_per_key: usize,
+    /// Options of transactions.
+    pub transactions: TxnOptions,
+    /// Seed of the random number generators.
+    pub seed: u64,
+    /// Maximum messages in the journal. Later messages are only counted. Explanations need the journal.
+    pub journal_size: usize,
+    /// Which messages are logged.
+    pub logging: Logging,
+    /// Limits of the test.
+    pub limits: Limits,
+}
+
+/// Five nodes with a client each, five operations a second for ten seconds, no latency and no faults.
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            nodes: 5,
+            first_node: 0,
+            node_names: Vec::new(),
+            workers: 5,
+            rate: Some(5.0),
+            time_limit: Duration::from_secs(10),
+            latency: Latency { mean: Duration::ZERO, spread: Distribution::Constant },
+            faults: Vec::new(),
+            has_all_partitions: false,
+            fault_interval: Duration::from_secs(10),
+            planned_faults: Vec::new(),
+            recovery: Duration::from_secs(10),
+            topology: Topology::Grid,
+            availability: Availability::None,
+            key_count: None,
+            max_txn_length: 4,
+            max_writes_per_key: 16,
+            transactions: TxnOptions::default(),
+            seed: 0,
+            journal_size: 200_000,
+            logging: Logging { sent: false, received: false },
+            limits: Limits::DEFAULT,
+        }
+    }
+}
+
+/// Options of transactions. Later versions can have more fields: end a struct expression with
+/// `..TxnOptions::default()`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TxnOptions {
+    /// The required consistency models. Anomalies that these models allow are reported, but do not change the verdict.
+    pub models: Vec<Model>,
+    /// If `true`, the maximum writes of each key are random, up to 256 by Zipf's law, instead of `max_writes_per_key`.
+    pub zipf_writes: bool,
+}
+
+/// Strict serializability, as in Maelstrom.
+impl Default for TxnOptions {
+    fn default() -> Self {
+        Self { models: vec![Model::StrictSerializable], zipf_writes: false }
+    }
+}
+
+/// An invalid setting.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("{setting}: expected {expected}, found {found}")]
+#[non_exhaustive]
+pub struct InvalidSetting {
+    /// The field of [`Settings`].
+    pub setting: &'static str,
+    /// The valid values of the setting.
+    pub expected: String,
+    /// The value that was found.
+    pub found: String,
+}
+
+impl Settings {
+    /// Maximum nodes of a test.
+    pub const NODES_MAX: usize = 1_000;
+
+    /// Maximum concurrent clients.
+    pub const WORKERS_MAX: usize = 100_000;
+
+    /// Maximum operations per second: one per microsecond.
+    pub const RATE_MAX: f64 = 1e6;
+
+    /// Maximum time of a test: a day.
+    pub const TIME_MAX: Duration = Duration::from_secs(86_400);
+
+    /// Extends a time if the mean latency is above a third of a second, so that ten seconds are enough for a chain of
+    /// 30 messages. A value needs 24 messages to pass through 25 nodes in a line.
+    pub(crate) fn stretched(&self, span: Duration) -> Duration {
+        const THIRD_OF_A_SECOND: u64 = 1_000_000 / 3;
+        let mean = self.latency.mean.as_micros().max(THIRD_OF_A_SECOND);
+        let stretched = u128::from(span.as_micros()) * u128::from(mean) / u128::from(THIRD_OF_A_SECOND);
+        Duration::from_micros(u64::try_from(stretched).unwrap_or(u64::MAX))
+    }
+
+    /// The numbers of the nodes.
+    pub const fn node_numbers(&self) -> Range<usize> {
+        self.first_node..self.first_node + self.nodes
+    }
+
+    /// The name of a node in messages.
+    pub fn node_name(&self, number: usize) -> String {
+        let given = number.checked_sub(self.first_node).and_then(|place| self.node_names.get(place));
+        given.cloned().unwrap_or_else(|| Address::Node(number).to_string())
+    }
+
+    /// Checks the settings.
+    ///
+    /// # Errors
+    /// The first invalid setting.
+    pub fn check(&self) -> Result<(), InvalidSetting> {
+        let count = |setting, found: usize, max: usize| {
+            require((1..=max).contains(&found), setting, format_args!("1 to {max}"), found)
+        };
+        let span = |setting, found: Duration, min: Duration| {
+            let (is_valid, max) = ((min..=Self::TIME_MAX).contains(&found), Self::TIME_MAX);
+            require(is_valid, setting, format_args!("{min:?} to {max:?}"), format_args!("{found:?}"))
+        };
+        count("nodes", self.nodes, Self::NODES_MAX)?;
+        let nodes = self.node_numbers();
+        require(self.first_node <= Self::NODES_MAX, "first_node", "0 to 1000", self.first_node)?;
+        self.check_names()?;
+        count("workers", self.workers, Self::WORKERS_MAX)?;
+        if let Some(rate) = self.rate {
+            let max = Self::RATE_MAX;
+            require((0.0..=max).contains(&rate), "rate", format_args!("0 to {max}"), rate)?;
+        }
+        span("time_limit", self.time_limit, Duration::ZERO)?;
+        span("latency.mean", self.latency.mean, Duration::ZERO)?;
+        let shortest = if self.faults.is_empty() { Duration::ZERO } else { Duration::from_millis(1) };
+        span("fault_interval", self.fault_interval, shortest)?;
+        for fault in &self.planned_faults {
+            if let Some(node) = fault.node_outside(&nodes) {
+                let expected = format_args!("nodes from n{} to n{}", nodes.start, nodes.end - 1);
+                require(false, "planned_faults", expected, format_args!("n{node} in {fault}"))?;
+            }
+        }
+        if let Topology::Tree(children) = self.topology {
+            count("topology", children, usize::MAX)?;
+        }
+        if let Availability::AtLeast(fraction) = self.availability {
+            let is_valid = (0.0..=1.0).contains(&fraction);
+            require(is_valid, "availability", "a fraction from 0 to 1", fraction)?;
+        }
+        if let Some(keys) = self.key_count {
+            count("key_count", keys, 1_000_000)?;
+        }
+        count("max_txn_length", self.max_txn_length, 1_000)?;
+        count("max_writes_per_key", self.max_writes_per_key, usize::MAX)
+    }
+
+    fn check_names(&self) -> Result<(), InvalidSetting> {
+        let names = &self.node_names;
+        let is_whole = names.is_empty() || names.len() == self.nodes;
+        require(is_whole, "node_names", format_args!("{} names", self.nodes), names.len())?;
+        names.iter().enumerate().try_for_each(|(place, name)| {
+            let is_taken = matches!(Address::parse(name), Some(Address::Client(_) | Address::Service(_)));
+            let is_free = !name.is_empty() && !is_taken && !names[..place].contains(name);
+            let expected = "different names, none of them a client's or a service's";
+            require(is_free, "node_names", expected, format_args!("{name:?}"))
+        })
+    }
+}
+
+fn require(
+    holds: bool,
+    setting: &'static str,
+    expected: impl fmt::Display,
+    found: impl fmt::Display,
+) -> Result<(), InvalidSetting> {
+    let error = || InvalidSetting { setting, expected: expected.to_string(), found: found.to_string() };
+    if holds { Ok(()) } else { Err(error()) }
+}
+
+/// The neighbours that a broadcast test suggests to the nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Topology {
+    /// A grid. Each row has about the square root of the number of nodes.
+    #[default]
+    Grid,
+    /// A line.
+    Line,
+    /// Every node is a neighbour of every other node.
+    Total,
+    /// A tree with this many children per node, at least one.
+    Tree(usize),
+}
+
+/// The name on the command line: `grid`, `tree3`.
+impl fmt::Display for Topology {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Grid => f.write_str("grid"),
+            Self::Line => f.write_str("line"),
+            Self::Total => f.write_str("total"),
+            Self::Tree(children) => write!(f, "tree{children}"),
+        }
+    }
+}
+
+impl Topology {
+    /// The neighbours of a node in a cluster of this size.
+    pub fn neighbours(self, node: usize, nodes: usize) -> Vec<usize> {
+        let width = (1..=nodes).find(|width| width * width >= nodes).unwrap_or(1);
+        let is_next = |a: usize, b: usize| match self {
+            Self::Grid => b == a + width || b == a + 1 && !b.is_multiple_of(width),
+            Self::Line => b == a + 1,
+            Self::Total => a < b,
+            Self::Tree(children) => b > 0 && (b - 1) / children == a,
+        };
+        (0..nodes).filter(|&other| is_next(node, other) || is_next(other, node)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_settings_are_refused() {
+        assert_eq!(Settings::default().check(), Ok(()));
+        let planned_faults = vec!["kill n5 at 1s".parse().unwrap()];
+        let availability = Availability::AtLeast(1.5);
+        let default = Settings::default;
+        for (settings, expected) in [
+            (Settings { nodes: 0, ..default() }, "nodes: expected 1 to 1000, found 0"),
+            (Settings { nodes: 1001, ..default() }, "nodes: expected 1 to 1000, found 1001"),
+            (Settings { workers: 0, ..default() }, "workers: expected 1 to 100000, found 0"),
+            (Settings { rate: Some(-1.0), ..default() }, "rate: expected 0 to 1000000, found -1"),
+            (Settings { rate: Some(f64::NAN), ..default() }, "rate: expected 0 to 1000000, found NaN"),
+            (Settings { time_limit: Duration::MAX, ..default() }, "time_limit: expected "),
+            (
+                Settings { fault_interval: Duration::ZERO, faults: vec![Fault::Loss], ..default() },
+                "fault_interval: ",
+            ),
+            (
+                Settings { planned_faults, ..default() },
+                "planned_faults: expected nodes from n0 to n4, found n5 in kill n5 at 1s",
+            ),
+            (Settings { topology: Topology::Tree(0), ..default() }, "topology: expected 1 to "),
+            (
+                Settings { availability, ..default() },
+                "availability: expected a fraction from 0 to 1, found 1.5",
+            ),
+        ] {
+            let error = settings.check().unwrap_err().to_string();
+            assert!(error.starts_with(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn neighbours_match_the_topology() {
+        for (topology, expected) in [
+            (Topology::Line, [vec![1], vec![0, 2], vec![1, 3], vec![2, 4], vec![3]]),
+            // Rows of three: 0 1 2, then 3 4.
+            (Topology::Grid, [vec![1, 3], vec![0, 2, 4], vec![1], vec![0, 4], vec![1, 3]]),
+            (Topology::Tree(2), [vec![1, 2], vec![0, 3, 4], vec![0], vec![1], vec![1]]),
+        ] {
+            assert_eq!([0, 1, 2, 3, 4].map(|node| topology.neighbours(node, 5)), expected);
+        }
+        assert_eq!([0, 1, 2].map(|node| Topology::Total.neighbours(node, 3)), [[1, 2], [0, 2], [0, 1]]);
+        assert!(Topology::Line.neighbours(0, 1).is_empty());
+    }
+}

@@ -1,0 +1,146 @@
+//! Searches the bodies of messages for the keys and values of operations.
+
+use serde_json::Value;
+
+use crate::workbench::checker::question::Mark;
+
+impl Mark {
+    /// The path of the field that has this value, such as `messages` or `log.op`. `msg_id` and `in_reply_to` are
+    /// ignored.
+    pub(super) fn field(&self, body: &str) -> Option<String> {
+        if !body.contains(&*self.value) || self.key.as_ref().is_some_and(|key| !body.contains(&**key)) {
+            return None;
+        }
+        let body = serde_json::from_str(body).ok()?;
+        match &self.key {
+            Some(key) => field_of_pair(&body, key, &self.value),
+            None => field_of(&body, &self.value),
+        }
+    }
+}
+
+/// Whether a body contains a key, as in `{"key": 3}` or `{"offsets": {"3": 0}}`.
+pub(super) fn is_about(body: &str, key: &str) -> bool {
+    fn names(json: &Value, key: &str) -> bool {
+        match json {
+            Value::Object(members) => {
+                members.iter().any(|(name, member)| is_key(name, member, key) || names(member, key))
+            }
+            Value::Array(items) => items.iter().any(|item| is_scalar(item, key) || names(item, key)),
+            _ => false,
+        }
+    }
+    body.contains(key) && serde_json::from_str(body).is_ok_and(|body| names(&body, key))
+}
+
+/// Whether a value is in a body.
+pub(super) fn holds(body: &str, value: &str) -> bool {
+    body.contains(value) && serde_json::from_str(body).is_ok_and(|body| field_of(&body, value).is_some())
+}
+
+/// Returns the path of the field that has a value. The path is empty if the value is not in a field.
+fn field_of(json: &Value, value: &str) -> Option<String> {
+    match json {
+        Value::Array(items) => items.iter().find_map(|item| field_of(item, value)),
+        Value::Object(members) => {
+            members.iter().filter(|(name, _)| !is_number(name)).find_map(|(name, member)| {
+                if name == value { Some(String::new()) } else { Some(below(name, &field_of(member, value)?)) }
+            })
+        }
+        scalar => is_scalar(scalar, value).then(String::new),
+    }
+}
+
+/// Returns the path to a value that belongs to a key, as in `{"key": 3, "value": 4}`, `{"3": [4]}`, `[3, 4]` or
+/// `["cas", 3, 1, 4]`. A key and a value at unrelated places are no proof: small numbers occur in many fields.
+fn field_of_pair(json: &Value, key: &str, value: &str) -> Option<String> {
+    match json {
+        Value::Array(items) => {
+            let is_pair = items.iter().enumerate().any(|(place, item)| {
+                let next = || items[place + 1..].iter().take(2);
+                is_scalar(item, key) && next().any(|item| field_of(item, value).is_some())
+            });
+            if is_pair {
+                return Some(String::new());
+            }
+            items.iter().find_map(|item| field_of_pair(item, key, value))
+        }
+        Value::Object(members) => members.iter().find_map(|(name, member)| {
+            if name == key {
+                Some(below(name, &field_of(member, value)?))
+            } else if is_key(name, member, key) {
+                let others = || members.iter().filter(|(other, _)| *other != name && !is_number(other));
+                others().find_map(|(other, member)| Some(below(other, &field_of(member, value)?)))
+            } else {
+                Some(below(name, &field_of_pair(member, key, value)?))
+            }
+        }),
+        _ => None,
+    }
+}
+
+fn below(name: &str, path: &str) -> String {
+    if path.is_empty() { name.to_owned() } else { format!("{name}.{path}") }
+}
+
+fn is_key(name: &str, member: &Value, key: &str) -> bool {
+    name == key || (matches!(name, "key" | "k") && is_scalar(member, key))
+}
+
+/// Whether a field has the number of a message. Message numbers can be equal to a value by chance.
+fn is_number(name: &str) -> bool {
+    matches!(name, "msg_id" | "in_reply_to")
+}
+
+fn is_scalar(json: &Value, text: &str) -> bool {
+    match json {
+        Value::Number(number) => number.to_string() == text,
+        Value::String(string) => string == text,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_found_anywhere_but_in_the_numbers_of_a_message() {
+        let seven = Mark::value(&7);
+        for (body, field) in [
+            (r#"{"v":7}"#, "v"),
+            (r#"{"v":[1,{"a":[7]}]}"#, "v.a"),
+            (r#"{"v":"7"}"#, "v"),
+            (r#"{"v":{"7":true}}"#, "v"),
+        ] {
+            assert_eq!(seven.field(body).as_deref(), Some(field), "{body}");
+        }
+        for body in [r#"{"v":77}"#, r#"{"msg_id":7,"in_reply_to":7}"#, r#"{"v":7.5}"#, "7 is not JSON"] {
+            assert_eq!(seven.field(body), None, "{body}");
+        }
+    }
+
+    #[test]
+    fn a_value_of_a_key_is_found_beside_the_key() {
+        let mark = Mark::of(&3, &4);
+        for (body, field) in [
+            (r#"{"key":3,"value":4}"#, "value"),
+            (r#"{"key":"3","msg":4}"#, "msg"),
+            (r#"{"key":3,"from":1,"to":4}"#, "to"),
+            (r#"{"msgs":{"3":[[0,1],[1,4]]}}"#, "msgs.3"),
+            (r#"{"txn":[["r",1,null],["append",3,4]]}"#, "txn"),
+            (r#"{"log":[{"term":9,"op":{"type":"cas","key":3,"from":1,"to":4}}]}"#, "log.op.to"),
+        ] {
+            assert_eq!(mark.field(body).as_deref(), Some(field), "{body}");
+        }
+        for body in [
+            r#"{"term":3,"value":4}"#,
+            r#"{"key":4,"value":3}"#,
+            r#"{"key":3,"value":5,"msg_id":4}"#,
+            r#"{"pairs":[[3,5],[6,4]]}"#,
+            r#"{"txn":[["append",3,5],["append",6,4]]}"#,
+        ] {
+            assert_eq!(mark.field(body), None, "{body}");
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Finds the cause of a wrong result in the journal: messages that were lost, late or never sent.
+//!
+//! A checker asks a [`Question`]. The answer comes from the bodies of messages, from requests and their responses, and from the
+//! nodes that a message can have reached. There is no answer if the journal does not prove it. For example, the journal can be
+//! incomplete, or nodes can encode the values in messages.
+
+mod carried;
+mod doubled;
+mod evidence;
+mod missed;
+mod reason;
+mod silence;
+mod sum;
+
+use std::collections::BTreeSet;
+
+use self::evidence::Evidence;
+pub use self::reason::Why;
+use crate::time::Instant;
+use crate::workbench::checker::question::Question;
+use crate::workbench::world::World;
+
+/// Answers the questions for which the journal proves an answer. Returns each answer once.
+///
+/// `silent` are nodes that stopped responding, with the time of the first request without a response.
+pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
+    let Some(evidence) = Evidence::of(world) else { return Vec::new() };
+    let of_silence =
+        silent.iter().take(SILENT_MAX).filter_map(|&(node, since)| silence::why(evidence, node, since));
+    let of_questions = questions.iter().filter_map(|question| match question {
+        Question::Missed(missed) => missed::why(evidence, missed),
+        Question::Doubled { write, what: (name, mark), read } => {
+            doubled::shown_twice(evidence, *write, name, mark, *read)
+        }
+        Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
+        Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
+        Question::Crossed { one, other, names } => missed::crossed(evidence, (*one, *other), names),
+    });
+    let mut all: Vec<Why> = of_silence.chain(of_questions).collect();
+    let mut known = BTreeSet::new();
+    all.retain(|why| known.insert(why.sentence.clone()));
+    all
+}
+
+/// Maximum number of unresponsive nodes that are explained.
+const SILENT_MAX: usize = 3;

@@ -1,0 +1,338 @@
+//! The environment of the nodes in a test: the cluster and its clients, without processes or a clock.
+//!
+//! A driver passes in the time and the lines that nodes write. It delivers the lines of each [inbox](World::inbox) to
+//! its node: to a process in real time, or to a node in virtual time.
+
+mod clients;
+#[doc(hidden)]
+pub mod plan;
+
+use std::collections::BTreeMap;
+use std::io;
+
+use self::clients::{Clients, Cluster};
+use self::plan::{Plan, PlannedOperation};
+use crate::time::{Duration, Instant};
+use crate::wire::lines::NextLine;
+use crate::wire::out::OutBuffer;
+use crate::workbench::checker::UNKNOWN_NODE;
+pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
+use crate::workbench::environment::fault::{PlannedFault, Time};
+use crate::workbench::environment::journal::{Address, Journal};
+use crate::workbench::environment::nemesis::{ProcessCommand, Window};
+use crate::workbench::environment::settings::{InvalidSetting, Settings};
+use crate::workbench::history::Invocation;
+use crate::workbench::text::format::counted;
+use crate::workbench::workload::Workload;
+
+/// Maximum number of `sometimes!` texts that are kept, because a program can write any number of different texts.
+const SOMETIMES_MAX: usize = 1_000;
+
+/// Prefix of an assertion failure.
+const BROKEN: &str = "assertion failed: ";
+
+/// See the [module](self).
+#[derive(Debug)]
+pub struct World {
+    cluster: Cluster,
+    clients: Clients,
+    sometimes: BTreeMap<String, bool>,
+    polling: BTreeMap<usize, Instant>,
+    is_recorded: bool,
+}
+
+impl World {
+    /// Creates the world of a new test. `init` waits in the inbox of each node. The driver has to start the nodes.
+    ///
+    /// # Errors
+    /// [Invalid settings](Settings::check).
+    pub fn new(workload: &'static dyn Workload, settings: Settings) -> Result<Self, InvalidSetting> {
+        Self::of_plan(Plan { workload, settings, operations: None })
+    }
+
+    /// Creates the world of a planned test.
+    ///
+    /// # Errors
+    /// See [`new`](Self::new).
+    pub fn of_plan(plan: Plan) -> Result<Self, InvalidSetting> {
+        let Plan { workload, settings, operations } = plan;
+        settings.check()?;
+        let mut cluster = Cluster::new(&settings);
+        settings.node_numbers().for_each(|node| cluster.init(node));
+        let clients = Clients::new(workload, settings, operations);
+        Ok(Self {
+            cluster,
+            clients,
+            sometimes: BTreeMap::new(),
+            polling: BTreeMap::new(),
+            is_recorded: false,
+        })
+    }
+
+    /// Creates the world of a recorded history: it has the operations, but no messages.
+    ///
+    /// # Errors
+    /// If the history has more nodes than a test can have.
+    pub fn recorded(
+        workload: &'static dyn Workload,
+        history: Vec<Invocation>,
+    ) -> Result<Self, InvalidSetting> {
+        let nodes = || history.iter().map(|of| of.node).filter(|node| *node != UNKNOWN_NODE);
+        let first_node = nodes().min().unwrap_or_default();
+        let nodes = nodes().max().unwrap_or_default() - first_node + 1;
+        let mut world = Self::new(workload, Settings { nodes, first_node, ..Settings::default() })?;
+        world.clients.record(history);
+        world.is_recorded = true;
+        Ok(world)
+    }
+
+    /// Whether this is the world of a recorded history.
+    pub const fn is_recorded(&self) -> bool {
+        self.is_recorded
+    }
+
+    /// Lines that a node can read.
+    pub fn inbox(&mut self, node: usize) -> &mut OutBuffer {
+        &mut self.cluster.nodes[node].inbox
+    }
+
+    /// Bytes that a node has not read.
+    pub fn waiting(&self, node: usize) -> usize {
+        self.cluster.nodes[node].inbox.len()
+    }
+
+    /// Whether a node has not responded to its `init`.
+    pub fn awaits_init(&self, node: usize) -> bool {
+        self.cluster.nodes[node].init.is_some()
+    }
+
+    /// Takes the commands for the processes of nodes.
+    pub fn take_commands(&mut self) -> Vec<ProcessCommand> {
+        std::mem::take(&mut self.cluster.commands)
+    }
+
+    /// Handles a line that a node wrote.
+    pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
+        let Self { cluster, clients, .. } = self;
+        cluster.handle_line(now, node, line, |cluster, said| clients.take(cluster, said));
+    }
+
+    /// When to call [`handle_timeout`](Self::handle_timeout).
+    pub fn poll_timeout(&mut self) -> Option<Instant> {
+        self.cluster.poll_timeout()
+    }
+
+    /// Handles the events that are due.
+    pub fn handle_timeout(&mut self, now: Instant) {
+        let Self { cluster, clients, .. } = self;
+        cluster.handle_timeout(now, |cluster, reminder| clients.remind(cluster, reminder));
+    }
+
+    /// Whether the test is over.
+    pub fn is_over(&self) -> bool {
+        self.clients.are_done() || self.failure().is_some()
+    }
+
+    /// Violations of the protocol, the first of each kind.
+    pub fn breaches(&self) -> &[Failure] {
+        &self.cluster.breaches
+    }
+
+    /// Notes whether a node lacks processor time. Such a node has more time for its first responses.
+    pub fn note_slow(&mut self, node: usize, is_slow: bool) {
+        self.cluster.nodes[node].is_slow = is_slow;
+    }
+
+    /// The faults and operations of the plan that did not happen, as sentences.
+    pub fn left_out(&self) -> Vec<String> {
+        let mut sentences = self.cluster.nemesis.skipped.clone();
+        let mut operations = self.clients.unstarted();
+        if let Some(PlannedOperation { at, operation, .. }) = operations.next() {
+            sentences.push(format!(
+                "{} did not start before the time limit of {}; the first is {operation} at {}",
+                counted(1 + operations.count(), "planned operation"),
+                Time(self.settings().time_limit),
+                Time(*at)
+            ));
+        }
+        sentences
+    }
+
+    /// Why the test ended early, if it did.
+    pub const fn failure(&self) -> Option<&Failure> {
+        self.cluster.failure.as_ref()
+    }
+
+    /// Ends the test as invalid because of a node.
+    pub fn fail(&mut self, node: usize, reason: impl Into<String>, line: Option<&[u8]>) {
+        self.cluster.fail(node, reason.into(), line);
+    }
+
+    /// Ends the test because an assertion of a node failed. `broken` has its text, a semicolon and the state.
+    pub fn fail_assertion(&mut self, node: usize, broken: &str) {
+        self.fail(node, format!("{BROKEN}{broken}"), None);
+    }
+
+    /// Notes whether the condition of a node's [`sometimes!`](crate::sometimes) was true.
+    pub fn note_sometimes(&mut self, text: &str, occurred: bool) {
+        if let Some(before) = self.sometimes.get_mut(text) {
+            *before |= occurred;
+        } else if self.sometimes.len() < SOMETIMES_MAX {
+            self.sometimes.insert(text.to_owned(), occurred);
+        }
+    }
+
+    /// The texts of [`sometimes!`](crate::sometimes), at most a thousand, and whether each condition was ever true.
+    pub const fn sometimes(&self) -> &BTreeMap<String, bool> {
+        &self.sometimes
+    }
+
+    /// Notes that a node polls in an endless loop. Virtual time advances although the node does not wait.
+    pub fn note_polling(&mut self, node: usize, now: Instant) {
+        self.polling.entry(node).or_insert(now);
+    }
+
+    /// The nodes that poll in a loop, each with the time at which the loop was first seen.
+    pub const fn polling(&self) -> &BTreeMap<usize, Instant> {
+        &self.polling
+    }
+
+    /// Operations so far, in the order of their invocations.
+    pub fn history(&self) -> &[Invocation] {
+        &self.clients.operations.history
+    }
+
+    /// Messages so far.
+    pub const fn journal(&self) -> &Journal {
+        &self.cluster.journal
+    }
+
+    /// Faults so far, the earliest first.
+    pub fn faults(&self) -> &[Window] {
+        &self.cluster.nemesis.windows
+    }
+
+    /// The client number of each process.
+    pub const fn clients(&self) -> &BTreeMap<usize, usize> {
+        &self.clients.client_of
+    }
+
+    /// Responses after the client's timeout.
+    pub const fn late_answers(&self) -> &UnexpectedReplies {
+        &self.clients.unexpected.late
+    }
+
+    /// Second and later responses to a request.
+    pub const fn repeated_answers(&self) -> &UnexpectedReplies {
+        &self.clients.unexpected.repeated
+    }
+
+    /// Responses that match no request.
+    pub const fn stray_answers(&self) -> &UnexpectedReplies {
+        &self.clients.unexpected.stray
+    }
+
+    /// Messages whose `src` is not the node that wrote them.
+    pub const fn borrowed_names(&self) -> &UnexpectedReplies {
+        &self.cluster.borrowed_names
+    }
+
+    /// The first node that may have swapped `src` and `dest`: it wrote to itself with the `src` of this client.
+    pub const fn swapped(&self) -> Option<(usize, Address)> {
+        self.cluster.swapped
+    }
+
+    /// Nodes that did not respond at the end of the test, perhaps only because they lacked processor time.
+    pub fn slow_nodes(&self) -> &[usize] {
+        &self.clients.silence.slow
+    }
+
+    /// Whether the nodes have their time to recover before the final phase.
+    pub fn is_recovering(&self) -> bool {
+        self.clients.are_recovering()
+    }
+
+    /// Whether clients send probes to unresponsive nodes.
+    pub const fn is_probing(&self) -> bool {
+        !self.clients.silence.is_decided()
+    }
+
+    /// Nodes that did not respond at the end of the test, when no fault was active.
+    pub fn silent_nodes(&self) -> &[usize] {
+        &self.clients.silence.nodes
+    }
+
+    /// Duration of the phase in which operations started.
+    pub fn run_time(&self) -> Duration {
+        self.clients.ended.min(self.now()) - self.started()
+    }
+
+    /// The present time.
+    pub const fn now(&self) -> Instant {
+        self.cluster.now
+    }
+
+    /// Start of the operations.
+    pub const fn started(&self) -> Instant {
+        self.clients.started
+    }
+
+    /// The workload.
+    pub const fn workload(&self) -> &'static dyn Workload {
+        self.clients.workload
+    }
+
+    /// The settings.
+    pub const fn settings(&self) -> &Settings {
+        &self.clients.settings
+    }
+
+    /// Time in which a node has to respond: a little less than the clients' timeout.
+    pub const fn answer_within(&self) -> Duration {
+        Duration::from_micros(self.clients.patience.as_micros() / 100 * 95)
+    }
+
+    /// The limit that ended the operations early, if there is one, and the time.
+    pub fn cut_short(&self) -> Option<(&str, Instant)> {
+        self.clients.operations.cut_short.as_ref().map(|(limit, at)| (&**limit, *at))
+    }
+}
+
+impl Plan {
+    /// Creates a plan that repeats a test.
+    pub fn of(world: &World) -> Self {
+        Self { operations: Some(planned_operations(world).collect()), ..Self::without_operations(world) }
+    }
+
+    /// Writes the plan of a test, without a copy of all operations in memory.
+    pub(crate) fn write_of(world: &World, out: &mut dyn io::Write) -> io::Result<()> {
+        Self::without_operations(world).write_with(Some(&mut planned_operations(world)), out)
+    }
+
+    fn without_operations(world: &World) -> Self {
+        let (workload, started) = (world.workload(), world.started());
+        let ended = started + world.run_time();
+        let fault = |window: &Window| PlannedFault {
+            action: window.action.clone(),
+            at: window.from - started,
+            // A fault that ended with the test has no duration in the plan.
+            lasts: window.to.filter(|to| *to < ended).map(|to| to - window.from),
+        };
+        let settings = Settings {
+            faults: Vec::new(),
+            planned_faults: world.faults().iter().map(fault).collect(),
+            ..world.settings().clone()
+        };
+        Self { workload, settings, operations: None }
+    }
+}
+
+fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
+    let invocations = world.history().iter().filter(|of| !of.is_final && !of.is_probe);
+    invocations.map(|invocation| PlannedOperation {
+        at: invocation.interval.invoked - world.started(),
+        // Each new process of a worker has the number of the last process plus the number of workers.
+        worker: invocation.process % world.settings().workers,
+        operation: invocation.operation.clone(),
+    })
+}

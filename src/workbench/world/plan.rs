@@ -1,0 +1,392 @@
+//! Plans: a plan describes a whole test, except the program of the nodes.
+//!
+//! Every run writes its [`Plan`] to `plan.json`, and a test of that plan repeats the run: exactly with nodes of this
+//! crate in virtual time, approximately with processes. Plans can also be written by hand. A missing member has the
+//! value of [`Settings::default`]. Without `operations`, the workload generates operations at the `rate`.
+//!
+//! ```text
+//! {
+//!   "workload": "broadcast",
+//!   "seed": 7,
+//!   "nodes": 3,
+//!   "workers": 3,
+//!   "time_limit": "5s",
+//!   "faults": ["partition n0|n1,n2 at 1s for 2s"],
+//!   "operations": [
+//!     {"at":"0.5s","worker":0,"f":"broadcast","value":1},
+//!     {"at":"1.5s","worker":1,"f":"read"}
+//!   ]
+//! }
+//! ```
+//!
+//! An operation that is due while its worker waits for a response starts after that response.
+
+use std::collections::VecDeque;
+use std::io;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value as Json, json};
+use thiserror::Error;
+
+use crate::json::parser::Parser;
+use crate::time::{Duration, Instant};
+use crate::workbench::checker::models::Model;
+use crate::workbench::checker::stats::Availability;
+use crate::workbench::collect::sort_few;
+use crate::workbench::environment::fault::{PlannedFault, Time, parse_time};
+use crate::workbench::environment::network::{Distribution, Latency};
+use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
+use crate::workbench::history::Operation;
+use crate::workbench::history::data::Data;
+use crate::workbench::workload::{self, Workload};
+
+/// See the [module](self).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The workload.
+    pub workload: &'static dyn Workload,
+    /// The settings. A plan has only planned faults, no random faults.
+    pub settings: Settings,
+    /// The operations; `None` if they are generated.
+    pub operations: Option<Vec<PlannedOperation>>,
+}
+
+/// An operation with its time.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct PlannedOperation {
+    /// When the operation starts, counted from the start of all operations.
+    pub at: Duration,
+    /// The number of the operation's worker, which sends requests to the node with the index `worker % nodes`.
+    pub worker: usize,
+    /// The operation.
+    pub operation: Operation,
+}
+
+/// Why a text is not a plan: the member, what was expected and what was found.
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[error("invalid plan: {0}")]
+pub struct PlanError(String);
+
+impl Plan {
+    /// Writes the plan as JSON.
+    ///
+    /// # Errors
+    /// Errors of the writer.
+    pub fn write(&self, out: &mut impl io::Write) -> io::Result<()> {
+        let mut operations = self.operations.as_ref().map(|operations| operations.iter().cloned());
+        self.write_with(operations.as_mut().map(|operations| operations as _), out)
+    }
+
+    /// Writes the plan with these operations instead of its own.
+    pub(crate) fn write_with(
+        &self,
+        operations: Option<&mut dyn Iterator<Item = PlannedOperation>>,
+        mut out: &mut dyn io::Write,
+    ) -> io::Result<()> {
+        let settings = &self.settings;
+        let text = |time: Duration| Time(time).to_string();
+        let models: Vec<&str> = settings.transactions.models.iter().map(|model| model.name()).collect();
+        let availability = match settings.availability {
+            Availability::None => Json::Null,
+            Availability::Total => json!("total"),
+            Availability::AtLeast(fraction) => json!(fraction),
+        };
+        let head = [
+            ("version", json!(VERSION)),
+            ("workload", json!(self.workload.name())),
+            ("seed", json!(settings.seed)),
+            ("nodes", json!(settings.nodes)),
+            ("first_node", json!(settings.first_node)),
+            ("node_names", json!(settings.node_names)),
+            ("workers", json!(settings.workers)),
+            ("rate", settings.rate.map_or(json!("max"), |rate| json!(rate))),
+            ("time_limit", json!(text(settings.time_limit))),
+            ("latency", json!(text(settings.latency.mean))),
+            ("latency_dist", json!(settings.latency.spread.name())),
+            ("topology", json!(settings.topology.to_string())),
+            ("availability", availability),
+            ("key_count", json!(settings.key_count)),
+            ("max_txn_length", json!(settings.max_txn_length)),
+            ("max_writes_per_key", json!(settings.max_writes_per_key)),
+            ("zipf_writes", json!(settings.transactions.zipf_writes)),
+            ("consistency_models", json!(models.join(","))),
+        ];
+        writeln!(out, "{{")?;
+        for (name, value) in head {
+            writeln!(out, "  \"{name}\": {value},")?;
+        }
+        let faults = settings.planned_faults.iter().map(|fault| json!(fault.to_string()).to_string());
+        write_rows("faults", faults, &mut out)?;
+        if let Some(operations) = operations {
+            writeln!(out, ",")?;
+            write_rows("operations", operations.map(|operation| operation.to_json()), &mut out)?;
+        }
+        writeln!(out, "\n}}")
+    }
+
+    /// Parses a plan.
+    ///
+    /// # Errors
+    /// If the text is not JSON, or has an unknown member or an invalid value.
+    pub fn from_json(text: &str) -> Result<Self, PlanError> {
+        Self::of_workloads(&workload::ALL, text)
+    }
+
+    /// Parses a plan with one of these workloads.
+    ///
+    /// # Errors
+    /// See [`from_json`](Self::from_json).
+    pub fn of_workloads(workloads: &[&'static dyn Workload], text: &str) -> Result<Self, PlanError> {
+        let format = serde_json::from_str::<Format>(text).ok().and_then(|format| format.version);
+        if let Some(version) = format.filter(|version| *version != VERSION) {
+            let supported = format!("{VERSION}, the format of this program's plans");
+            return Err(expected("version", &supported, version));
+        }
+        let mut file: File = serde_json::from_str(text).map_err(|error| PlanError(error.to_string()))?;
+        let workload = workloads.iter().copied().find(|workload| workload.name() == file.workload);
+        let workload = workload.ok_or_else(|| {
+            let names: Vec<_> = workloads.iter().map(|workload| workload.name()).collect();
+            expected("workload", &format!("one of {}", names.join(", ")), &file.workload)
+        })?;
+        let rows = file.operations.take();
+        let settings = file.settings()?;
+        settings.check().map_err(|error| PlanError(error.to_string()))?;
+        let operation = |(place, row): (usize, Row)| {
+            row.operation(&format!("operations[{place}]"), workload, settings.workers)
+        };
+        let operations =
+            rows.map(|rows| rows.into_iter().enumerate().map(operation).collect::<Result<Vec<_>, _>>());
+        let mut operations = operations.transpose()?;
+        // The file can list operations in any order. Operations with the same time keep their order.
+        if let Some(operations) = &mut operations {
+            sort_few(operations, |operation| operation.at);
+        }
+        Ok(Self { workload, settings, operations })
+    }
+}
+
+/// Writes `"faults": […]`, with a line for each row.
+fn write_rows(name: &str, rows: impl Iterator<Item = String>, out: &mut impl io::Write) -> io::Result<()> {
+    write!(out, "  \"{name}\": [")?;
+    let mut separator = "\n    ";
+    for row in rows {
+        write!(out, "{separator}{row}")?;
+        separator = ",\n    ";
+    }
+    write!(out, "]")
+}
+
+fn expected(name: &str, expected: &str, found: impl std::fmt::Display) -> PlanError {
+    PlanError(format!("{name}: expected {expected}; found {found}"))
+}
+
+fn time(name: &str, text: &str) -> Result<Duration, PlanError> {
+    parse_time(text).ok_or_else(|| expected(name, "a time such as 3s, 0.5s or 200ms", text))
+}
+
+fn number(name: &str, allowed: &str, found: &Json) -> Result<f64, PlanError> {
+    found.as_f64().ok_or_else(|| expected(name, allowed, found))
+}
+
+fn distribution(name: &str) -> Result<Distribution, PlanError> {
+    let all = [Distribution::Constant, Distribution::Uniform, Distribution::Exponential];
+    let found = all.into_iter().find(|spread| spread.name() == name);
+    found.ok_or_else(|| expected("latency_dist", "constant, uniform or exponential", name))
+}
+
+fn topology(name: &str) -> Result<Topology, PlanError> {
+    let children = name.strip_prefix("tree").and_then(|children| children.parse().ok());
+    let all = [Topology::Grid, Topology::Line, Topology::Total];
+    let found = children.map(Topology::Tree);
+    let found = found.or_else(|| all.into_iter().find(|topology| topology.to_string() == name));
+    found.ok_or_else(|| expected("topology", "grid, line, total, or a tree such as tree3", name))
+}
+
+impl PlannedOperation {
+    fn to_json(&self) -> String {
+        let Self { at, worker, operation } = self;
+        let Operation { f, value } = operation;
+        format!(r#"{{"at":"{}","worker":{worker},"f":"{f}","value":{value}}}"#, Time(*at))
+    }
+}
+
+const VERSION: u64 = 1;
+
+/// The member that plans of all versions have.
+#[derive(Deserialize)]
+struct Format {
+    version: Option<u64>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    workload: String,
+    #[serde(rename = "version")]
+    _version: Option<u64>,
+    seed: Option<u64>,
+    nodes: Option<usize>,
+    #[serde(default)]
+    first_node: usize,
+    #[serde(default)]
+    node_names: Vec<String>,
+    workers: Option<usize>,
+    rate: Option<Json>,
+    time_limit: Option<String>,
+    latency: Option<String>,
+    latency_dist: Option<String>,
+    topology: Option<String>,
+    availability: Option<Json>,
+    key_count: Option<usize>,
+    max_txn_length: Option<usize>,
+    max_writes_per_key: Option<usize>,
+    zipf_writes: Option<bool>,
+    /// Names, separated by commas.
+    consistency_models: Option<String>,
+    #[serde(default)]
+    faults: Vec<String>,
+    operations: Option<Vec<Row>>,
+}
+
+impl File {
+    fn settings(self) -> Result<Settings, PlanError> {
+        let default = Settings::default();
+        let faults = self.faults.iter().map(|text| text.parse::<PlannedFault>());
+        let faults = faults.collect::<Result<_, _>>();
+        let models = self
+            .consistency_models
+            .map_or(Ok(default.transactions.models), |names| Model::parse_list(&names));
+        Ok(Settings {
+            seed: self.seed.unwrap_or_default(),
+            nodes: self.nodes.unwrap_or(default.nodes),
+            first_node: self.first_node,
+            node_names: self.node_names,
+            workers: self.workers.or(self.nodes).unwrap_or(default.workers),
+            rate: match &self.rate {
+                None => default.rate,
+                Some(word) if word == "max" => None,
+                Some(rate) => Some(number("rate", "a number, or \"max\"", rate)?),
+            },
+            time_limit: self.time_limit.map_or(Ok(default.time_limit), |text| time("time_limit", &text))?,
+            latency: Latency {
+                mean: self.latency.map_or(Ok(default.latency.mean), |text| time("latency", &text))?,
+                spread: self.latency_dist.map_or(Ok(default.latency.spread), |name| distribution(&name))?,
+            },
+            topology: self.topology.map_or(Ok(default.topology), |name| topology(&name))?,
+            availability: match &self.availability {
+                None | Some(Json::Null) => Availability::None,
+                Some(word) if word == "total" => Availability::Total,
+                Some(fraction) => {
+                    Availability::AtLeast(number("availability", "a fraction, \"total\" or null", fraction)?)
+                }
+            },
+            key_count: self.key_count,
+            max_txn_length: self.max_txn_length.unwrap_or(default.max_txn_length),
+            max_writes_per_key: self.max_writes_per_key.unwrap_or(default.max_writes_per_key),
+            transactions: TxnOptions {
+                models: models.map_err(|error| PlanError(format!("consistency_models: {error}")))?,
+                zipf_writes: self.zipf_writes.unwrap_or_default(),
+            },
+            planned_faults: faults.map_err(|error| PlanError(format!("faults: {error}")))?,
+            ..Settings::default()
+        })
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Row {
+    at: String,
+    worker: usize,
+    f: String,
+    /// The exact JSON text, because the order of members and all digits matter.
+    value: Option<Box<RawValue>>,
+}
+
+impl Row {
+    fn operation(
+        self,
+        place: &str,
+        workload: &dyn Workload,
+        workers: usize,
+    ) -> Result<PlannedOperation, PlanError> {
+        let invalid =
+            |member: &str, allowed: &str, found: &str| expected(&format!("{place}.{member}"), allowed, found);
+        let kinds = workload.operations();
+        let Some(f) = kinds.iter().copied().find(|kind| *kind == self.f) else {
+            return Err(invalid("f", &format!("one of {}", kinds.join(", ")), &self.f));
+        };
+        let at = time(&format!("{place}.at"), &self.at)?;
+        if self.worker >= workers {
+            let range = format!("a worker from 0 to {}", workers - 1);
+            return Err(invalid("worker", &range, &self.worker.to_string()));
+        }
+        // The parser accepts only objects and arrays, so put the value into an array.
+        let written = self.value.as_deref().map_or("null", RawValue::get);
+        let text = format!("[{written}]");
+        let value = Parser::new().value(text.as_bytes()).ok().and_then(|array| array.as_array()?.next());
+        let value = value.map(Data::from);
+        let value = value.ok_or_else(|| invalid("value", "a value with fewer nested levels", written))?;
+        Ok(PlannedOperation { at, worker: self.worker, operation: Operation { f, value } })
+    }
+}
+
+/// The operations of a plan during a test.
+#[derive(Debug)]
+pub(crate) struct Script {
+    operations: VecDeque<PlannedOperation>,
+    workers: Vec<Queue>,
+}
+
+/// The due operations of a worker, and the time at which the worker became free.
+#[derive(Clone, Debug, Default)]
+struct Queue {
+    due: VecDeque<PlannedOperation>,
+    free_since: Option<Instant>,
+}
+
+impl Script {
+    pub(crate) fn new(operations: Vec<PlannedOperation>, workers: usize) -> Self {
+        Self { operations: operations.into(), workers: vec![Queue::default(); workers] }
+    }
+
+    /// When the next operation is due, from the start of the operations.
+    pub(crate) fn next_at(&self) -> Option<Duration> {
+        self.operations.front().map(|operation| operation.at)
+    }
+
+    /// Moves the next operation to the queue of its worker. Returns the worker.
+    pub(crate) fn take_due(&mut self) -> Option<usize> {
+        let operation = self.operations.pop_front()?;
+        let worker = operation.worker;
+        self.workers[worker].due.push_back(operation);
+        Some(worker)
+    }
+
+    pub(crate) fn unstarted(&self) -> impl Iterator<Item = &PlannedOperation> {
+        self.workers.iter().flat_map(|worker| &worker.due).chain(&self.operations)
+    }
+
+    /// Takes a worker's next operation, unless the worker's last operation ended in this microsecond.
+    pub(crate) fn start(&mut self, worker: usize, now: Instant) -> Option<Operation> {
+        let Queue { due, free_since } = &mut self.workers[worker];
+        if free_since.is_some_and(|since| since >= now) {
+            return None;
+        }
+        due.pop_front().map(|planned| planned.operation)
+    }
+
+    /// Notes the end of a worker's operation. Returns whether another operation is due.
+    pub(crate) fn end(&mut self, worker: usize, now: Instant) -> bool {
+        let Queue { due, free_since } = &mut self.workers[worker];
+        *free_since = Some(now);
+        !due.is_empty()
+    }
+
+    pub(crate) fn is_due(&self, worker: usize) -> bool {
+        !self.workers[worker].due.is_empty()
+    }
+}
