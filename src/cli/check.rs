@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
@@ -70,9 +71,10 @@ pub fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     }
     let transactions = TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() };
     let settings = Settings { transactions, ..Settings::default() };
+    let names = Arc::new(names);
     let count = histories.len();
     let judged = histories.into_iter().map(|(key, history)| {
-        let judgement = Judgement::of(&history, workload, &settings, None);
+        let judgement = Judgement::with_names(&history, workload, &settings, None, Arc::clone(&names));
         (key, history, judgement)
     });
     // Show the first history with the worst verdict.
@@ -82,14 +84,13 @@ pub fn run(args: &CheckArgs) -> io::Result<ExitCode> {
         let mut json = judgement.json();
         if let Some(key) = key {
             json["key"] = key.into();
+            names.restore(&mut json["key"]);
         }
-        names.json(&mut json);
         print(format!("{json:#}\n").as_bytes())?;
     } else {
-        let of = key.map_or_else(String::new, |key| {
-            format!(" of key {}, one of {count} keys", names.sentence(&key.to_string()))
-        });
-        show(&names.sentence(&summary(&judgement, history.len(), &of)))?;
+        let of =
+            key.map_or_else(String::new, |key| format!(" of key {}, one of {count} keys", names.value(key)));
+        show(&summary(&judgement, history.len(), &of))?;
     }
     let verdict = judgement.verdict;
     if let Some(folder) = &args.report {

@@ -31,7 +31,6 @@
 pub(crate) mod bench;
 pub mod checker;
 mod cluster;
-mod collect;
 pub mod driver;
 pub(crate) mod environment;
 pub mod explore;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::{Completion, Interval, Quantiles, Verdict};
 use crate::time::{Duration, Instant};
-use crate::workbench::collect::CollectEach as _;
 
 /// An operation of any kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,11 +99,10 @@ pub fn check(operations: &[CountedOperation<'_>], availability: Availability) ->
     let kinds: BTreeMap<_, _> = by_kind
         .iter()
         .map(|(&kind, those)| (kind.to_owned(), Counts::of(those.iter().copied(), span)))
-        .collect_each();
+        .collect();
     let without_success = by_kind.iter().filter(|(kind, _)| kinds[**kind].ok == 0);
-    let without_success: BTreeMap<_, _> = without_success
-        .map(|(&kind, those)| (kind.to_owned(), without_success_verdict(those)))
-        .collect_each();
+    let without_success: BTreeMap<_, _> =
+        without_success.map(|(&kind, those)| (kind.to_owned(), without_success_verdict(those))).collect();
     let all = Counts::of(operations, span);
 
     let is_available = match availability {

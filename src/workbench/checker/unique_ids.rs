@@ -7,7 +7,6 @@ use std::collections::HashMap;
 use smallvec::SmallVec;
 
 use super::{Findings, Place, Verdict, unchecked};
-use crate::workbench::collect::sort_few;
 use crate::workbench::history::canonical::canonical;
 
 /// An id that a node returned.
@@ -62,7 +61,7 @@ pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
     let range = lowest.zip(responses.keys().max_by_key(|id| order(id)).map(text));
 
     let mut duplicated: Vec<_> = responses.iter().filter(|(_, responses)| responses.len() > 1).collect();
-    sort_few(&mut duplicated, |(id, responses)| (Reverse(responses.len()), order(id)));
+    duplicated.sort_by_key(|(id, responses)| (Reverse(responses.len()), order(id)));
     let duplicated: Findings<_> = duplicated
         .into_iter()
         .map(|(_, responses)| Duplicate {

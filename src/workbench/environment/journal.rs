@@ -1,88 +1,21 @@
 //! The messages of a test: their times, and the reasons why messages were dropped.
 
-use std::fmt;
 use std::ops::Range;
 
 use log::info;
 use serde::Deserialize;
 use smallvec::SmallVec;
 
-use super::services::Service;
 use crate::json::parser::Parser;
 use crate::json::text::beginning;
 use crate::json::value::Integer;
-use crate::json::write::{Raw, WriteJson, write_member};
+use crate::json::write::{Raw, write_member};
 use crate::time::Instant;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
+pub use crate::workbench::history::address::Address;
 use crate::workbench::history::data::end_object;
 use crate::workbench::trace::transfer::{Transfer, mark_unanswered};
-
-/// A sender or receiver of messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Address {
-    /// `n0`, `n1` and so on.
-    Node(usize),
-    /// `c0`, `c1` and so on.
-    Client(usize),
-    /// One of Maelstrom's services.
-    Service(Service),
-}
-
-impl Address {
-    /// Parses a name. The node or client need not exist.
-    #[inline]
-    pub fn parse(name: &str) -> Option<Self> {
-        let number = |digits: &[u8]| match digits {
-            [] | [b'0', _, ..] => None,
-            _ => digits.iter().try_fold(0_usize, |number, &digit| {
-                number.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)? as usize)
-            }),
-        };
-        match name.as_bytes() {
-            [b'n', digits @ ..] => number(digits).map(Self::Node),
-            [b'c', digits @ ..] => number(digits).map(Self::Client),
-            _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
-        }
-    }
-
-    /// The number of the node, if the address is a node.
-    pub const fn node(self) -> Option<usize> {
-        match self {
-            Self::Node(node) => Some(node),
-            _ => None,
-        }
-    }
-
-    /// Whether the address is a client.
-    pub const fn is_client(self) -> bool {
-        matches!(self, Self::Client(_))
-    }
-}
-
-impl WriteJson for Address {
-    fn write_json(&self, out: &mut Vec<u8>) {
-        let (start, number) = match self {
-            Self::Node(number) => (b"\"n", number),
-            Self::Client(number) => (b"\"c", number),
-            Self::Service(service) => return service.name().write_json(out),
-        };
-        out.extend_from_slice(start);
-        number.write_json(out);
-        out.push(b'"');
-    }
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Node(number) => write!(f, "n{number}"),
-            Self::Client(number) => write!(f, "c{number}"),
-            Self::Service(service) => f.write_str(service.name()),
-        }
-    }
-}
 
 /// A message that was sent.
 #[derive(Clone, Debug)]

@@ -12,7 +12,6 @@ use super::fault::{Action, Cut, Links, PlannedFault, Time, joined};
 use super::network::{Network, mix};
 use super::settings::Settings;
 use crate::time::{Duration, Instant};
-use crate::workbench::collect::sort_few;
 
 /// The fraction of messages that a random [`Fault::Loss`] or [`Fault::Duplicate`] affects.
 const RATE: f64 = 0.2;
@@ -178,7 +177,7 @@ impl Nemesis {
     /// Ends all faults, the earliest first.
     pub fn heal(&mut self, now: Instant, network: &mut Network) -> Vec<ProcessCommand> {
         let mut open: Vec<_> = self.sources().filter(|&place| self.sources[place].open.is_some()).collect();
-        sort_few(&mut open, |&place| self.sources[place].open);
+        open.sort_by_key(|&place| self.sources[place].open);
         open.into_iter().flat_map(|place| self.end(place, now, network)).collect()
     }
 

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use crate::json::parser::Parser;
 use crate::json::value::{Kind, Value};
 use crate::json::write::WriteJson as _;
-use crate::workbench::collect::CollectEach as _;
 
 /// Returns the canonical text of a JSON value: white space, escapes, the order of keys and the notation of floats do not count.
 /// As in Maelstrom, `1` is not `1.0`, and the last of equal keys counts. Text that is not JSON stays unchanged.
@@ -35,7 +34,7 @@ fn canonical_value(value: Value<'_>) -> String {
         format!("[{}]", elements.map(canonical_value).collect::<Vec<_>>().join(","))
     } else if let Some(members) = value.as_object() {
         let members: BTreeMap<_, _> =
-            members.map(|(key, value)| (scalar(key), canonical_value(value))).collect_each();
+            members.map(|(key, value)| (scalar(key), canonical_value(value))).collect();
         let members: Vec<_> = members.iter().map(|(key, value)| format!("{key}:{value}")).collect();
         format!("{{{}}}", members.join(","))
     } else {

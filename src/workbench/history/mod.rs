@@ -32,19 +32,24 @@
 //! An operation without a completion was open when the test ended. [`history_file::read`](crate::workbench::history_file::read) reads the
 //! file.
 
+pub(crate) mod address;
 pub(crate) mod canonical;
 #[doc(hidden)]
 pub mod data;
+pub(crate) mod interval;
+mod names;
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::io::{self, Write};
 
+use self::address::Address;
 use self::data::Data;
+use self::interval::{Completion, Interval, Place, UNKNOWN_NODE};
+pub use self::names::Names;
 use crate::json::write::WriteJson;
 use crate::time::Instant;
-use crate::workbench::checker::{Completion, Interval, Place, UNKNOWN_NODE};
-use crate::workbench::environment::journal::Address;
+use crate::wire::error::ErrorCode;
 
 /// The `error` of an operation after a timeout.
 pub const NO_ANSWER: &str = "no answer in time";
@@ -147,6 +152,17 @@ pub struct Invocation {
     pub is_final: bool,
     /// Whether the operation only tests whether the node responds.
     pub is_probe: bool,
+    /// Why the operation is not `ok`, if a verdict can depend on it. The [outcome](Self::outcome) has the text.
+    pub(crate) error: Option<ErrorKind>,
+}
+
+/// A reason for `fail` or `info`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ErrorKind {
+    /// The node responded with this code.
+    Code(ErrorCode),
+    /// A client of Jepsen found a queue empty.
+    QueueEmpty,
 }
 
 impl Invocation {

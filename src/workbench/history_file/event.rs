@@ -2,7 +2,9 @@
 
 use super::error::{Misfit, misfit};
 use super::time::{BILLION, Time, decimal};
+use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
+use crate::workbench::history::ErrorKind;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{NO_ANSWER, VERSION};
 
@@ -117,6 +119,15 @@ pub(super) fn integer(value: &Data) -> Option<i64> {
         }
         _ => None,
     }
+}
+
+/// Reads the kind of an error: a word of Jepsen, or the `error 11: ` with which `history.jsonl` begins a reason.
+pub(super) fn error_kind(reason: &str) -> Option<ErrorKind> {
+    if matches!(reason, "empty" | "exhausted") {
+        return Some(ErrorKind::QueueEmpty);
+    }
+    let (code, _) = reason.strip_prefix("error ")?.split_once(": ")?;
+    code.parse().ok().map(|code| ErrorKind::Code(ErrorCode(code)))
 }
 
 /// Converts an error to text. Jepsen writes words such as `:net-timeout`, or pairs such as `[:crash "it crashed"]`.

@@ -27,9 +27,9 @@
 mod edn;
 mod error;
 mod event;
-mod names;
 mod pairing;
 mod records;
+mod released;
 mod shape;
 mod time;
 mod write;
@@ -38,13 +38,13 @@ use std::io::BufRead;
 
 pub use self::error::ReadError;
 use self::event::{Event, Members};
-pub use self::names::Names;
 use self::pairing::Pairing;
 pub use self::pairing::Recorded;
 use self::records::Records;
 pub use self::write::write_edn;
 use crate::json::parser::Parser;
 use crate::workbench::history::Invocation;
+pub use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::text_file;
 use crate::workbench::workload::Workload;

@@ -6,13 +6,12 @@ use std::mem;
 use foldhash::fast::RandomState;
 
 use super::error::{Misfit, ReadError, misfit};
-use super::event::{Event, Process};
-use super::names::Names;
+use super::event::{Event, Process, error_kind};
 use super::shape;
 use super::time::{BILLION, Notation};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
-use crate::workbench::collect::sort_few;
+use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, Invocation, NO_ANSWER, Outcome};
 use crate::workbench::workload::Workload;
@@ -106,7 +105,9 @@ impl<'a> Pairing<'a> {
         self.times.push(event.time.map_or(0, |time| time.billionths));
         let process = match &event.process {
             Process::Number(process) => Some(*process),
-            Process::Named(name) => usize::try_from(self.names.number(&Data::Text(name.clone()))).ok(),
+            Process::Named(name) => {
+                usize::try_from(shape::number(&Data::Text(name.clone()), &mut self.names)).ok()
+            }
             Process::Unknown | Process::Nemesis => None,
         };
         match event.end {
@@ -163,7 +164,7 @@ impl<'a> Pairing<'a> {
 
     /// The name of a process in the file.
     fn name(&self, process: Option<usize>) -> String {
-        self.names.sentence(&process.unwrap_or_default().to_string())
+        self.names.value(process.unwrap_or_default().try_into().unwrap_or(i64::MAX))
     }
 
     /// Adds an operation, and returns its place in the history.
@@ -185,6 +186,7 @@ impl<'a> Pairing<'a> {
             operation,
             interval: Interval { invoked: Instant::START, completed: Instant::END },
             outcome: Outcome::Info("it was still open at the end of the file".into()),
+            error: None,
             is_final: event.is_final,
             is_probe: event.is_probe,
         });
@@ -214,6 +216,9 @@ impl<'a> Pairing<'a> {
             return misfit("time not to be before the time of the invocation", "an earlier time");
         }
         record.completed = Some(place);
+        if completion != Completion::Ok {
+            self.history[invocation].error = error.as_deref().and_then(error_kind);
+        }
         let is_silence = error.as_deref() == Some(NO_ANSWER);
         let reason = error.unwrap_or_else(|| "no reason is given".into());
         let outcome = match completion {
@@ -351,7 +356,7 @@ fn sort_events(events: &mut [(u64, Option<i64>)]) -> Vec<Instant> {
     }
     let place = |event: &(u64, Option<i64>)| indices.partition_point(|index| Some(*index) < event.1);
     let instants = events.iter().map(place).map(at).collect();
-    sort_few(events, |event| event.1);
+    events.sort_by_key(|event| event.1);
     instants
 }
 
@@ -378,7 +383,7 @@ fn clock(times: &[i128], has_decimals: bool, notation: Option<Notation>) -> Opti
     let nanos = |time: i128| if is_seconds { time } else { time / BILLION };
     let start = if nanos(first) > YEAR { first } else { 0 };
     let mut order: Vec<usize> = (0..times.len()).collect();
-    sort_few(&mut order, |&place| times[place]);
+    order.sort_by_key(|&place| times[place]);
     let (mut instants, mut next) = (vec![Instant::START; times.len()], 0);
     for places in order.chunk_by(|&one, &other| times[one] == times[other]) {
         let micros = u64::try_from(nanos(times[places[0]] - start) / 1_000).unwrap_or_default().max(next);

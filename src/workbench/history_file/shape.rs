@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use super::error::{Misfit, misfit};
-use super::names::Names;
+use super::event::integer;
+use crate::workbench::history::Names;
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
 use crate::workbench::workload::Workload;
@@ -59,7 +60,7 @@ pub(super) fn operation(
     names: &mut Names,
 ) -> Result<Keyed<Operation>, Misfit> {
     if let (Form::Object { .. }, Some((key, Data::Null))) = (Form::of(workload), pair(&value)) {
-        return Ok((Some(names.number(&key)), Operation { f, value: Data::Null }));
+        return Ok((Some(number(&key, names)), Operation { f, value: Data::Null }));
     }
     let operation = Operation { f, value };
     let Some(expected) = workload.misfit(&operation, None) else { return Ok((None, operation)) };
@@ -139,7 +140,7 @@ fn others(
         Form::Object { has_elements } => {
             let keyed = pair(value)
                 .filter(|(_, of)| asked.is_none_or(|_| of.item_count().is_some() || !has_elements));
-            let keyed = keyed.map(|(key, of)| (Some(names.number(&key)), of));
+            let keyed = keyed.map(|(key, of)| (Some(number(&key, names)), of));
             let forms = keyed.into_iter().chain([(None, value.clone())]);
             let mut own = |of: &Data| if has_elements { numbers(of, names) } else { integers(of) };
             forms.map(|(key, of)| (key, own(&of))).collect()
@@ -161,7 +162,7 @@ fn numbers(value: &Data, names: &mut Names) -> Data {
     match value {
         Data::Null | Data::Int(_) | Data::Ints(_) | Data::Beginning(..) | Data::Pairs(_) => value.clone(),
         Data::List(items) => Data::list(items.iter().map(|item| numbers(item, names))),
-        name => Data::Int(names.number(name)),
+        name => Data::Int(number(name, names)),
     }
 }
 
@@ -186,9 +187,14 @@ fn transaction(value: &Data, names: &mut Names) -> Option<Data> {
             "write" | "put" => "w",
             other => other,
         };
-        let key = Data::Int(names.number(&*of.item(1).filter(|key| **key != Data::Null)?));
+        let key = Data::Int(number(&*of.item(1).filter(|key| **key != Data::Null)?, names));
         let value = numbers(&of.item(2).unwrap_or_default(), names);
         (of.item_count() <= Some(3)).then(|| Data::List(vec![f.into(), key, value]))
     };
     value.items().map(micro_operation).collect::<Option<Vec<_>>>().map(Data::list)
+}
+
+/// Returns the value if it is an integer, or the number that replaces it.
+pub(super) fn number(value: &Data, names: &mut Names) -> i64 {
+    names.number(value, integer(value))
 }

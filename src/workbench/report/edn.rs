@@ -3,7 +3,6 @@
 use serde_json::{Map, Value, json};
 
 use crate::workbench::checker::Verdict;
-use crate::workbench::collect::{CollectEach as _, sort_few};
 
 /// The line that Maelstrom prints last.
 pub const fn last_line(verdict: Verdict) -> &'static str {
@@ -36,11 +35,11 @@ pub(super) fn results(results: &Value) -> String {
         json!({"valid?": *ok != 0, "count": count(counts), "ok-count": ok, "fail-count": fail, "info-count": info})
     };
     let by_f = stats["by_kind"].as_object().into_iter().flatten();
-    let by_f: Map<_, _> = by_f.map(|(f, counts)| (f.clone(), counted(counts))).collect_each();
+    let by_f: Map<_, _> = by_f.map(|(f, counts)| (f.clone(), counted(counts))).collect();
     let mut all = counted(&stats["all"]);
     (all["valid?"], all["by-f"]) = (stats["valid"].clone(), by_f.into());
     let details = workload["details"].as_object().into_iter().flatten().map(detail);
-    let details: Map<_, _> = details.chain([("valid?".to_owned(), workload["valid"].clone())]).collect_each();
+    let details: Map<_, _> = details.chain([("valid?".to_owned(), workload["valid"].clone())]).collect();
     let availability = &results["availability"];
     let whole = json!({
         "stats": all,
@@ -65,7 +64,7 @@ fn detail((name, value): (&String, &Value)) -> (String, Value) {
         let floor = |ms: &Value| ms.as_f64().unwrap_or_default().floor().into();
         let quantiles = value.as_object().into_iter().flatten();
         let quantiles = quantiles.map(|(quantile, ms)| (quantile.clone(), floor(ms)));
-        return (format!("{name}-latencies"), Value::Object(quantiles.collect_each()));
+        return (format!("{name}-latencies"), Value::Object(quantiles.collect()));
     }
     let name = match value {
         Value::Number(_) if name == "attempts" => "attempt-count".to_owned(),
@@ -94,7 +93,7 @@ fn edn(value: &Value, column: usize) -> String {
             };
             let mut members: Vec<_> = members.iter().map(member).collect();
             // The verdict comes last, as in Jepsen.
-            sort_few(&mut members, |member| member.starts_with(":valid? "));
+            members.sort_by_key(|member| member.starts_with(":valid? "));
             let flat = format!("{{{}}}", members.join(", "));
             if column + flat.len() <= WIDTH && !flat.contains('\n') {
                 return flat;

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use super::finished::Report;
 use crate::time::Instant;
 use crate::workbench::checker::{Quantiles, Verdict, stats};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::text::format::millis;
 use crate::workbench::world::Failure;
@@ -82,6 +81,6 @@ fn stats_json(report: &stats::Stats) -> Value {
         })
     };
     let kinds: serde_json::Map<_, _> =
-        report.kinds.iter().map(|(kind, counted)| (kind.clone(), counts(counted))).collect_each();
+        report.kinds.iter().map(|(kind, counted)| (kind.clone(), counts(counted))).collect();
     json!({"valid": verdict_json(report.verdict), "all": counts(&report.all), "by_kind": kinds})
 }

@@ -163,20 +163,18 @@ pub fn write_recorded(
     names: &Names,
 ) -> io::Result<()> {
     fs::create_dir_all(folder)?;
-    let mut json = judgement.json();
-    names.json(&mut json);
+    let judgement = judgement.renamed(history, workload, names);
+    let json = judgement.json();
     let world = World::recorded(workload, names.history(history)).map_err(io::Error::other)?;
     let results = Results::with(&world, judgement);
     let report = Report::new(&world, &results, title);
     let mut pictures = report.pictures();
     for (number, picture) in pictures.found.iter_mut().enumerate() {
-        // `names.page` replaces numbers by the names of the history, also in links. It does not change these file
-        // names.
+        // The usual name of a file can contain a key, and the key of a recorded history can be any text.
         picture.file = format!("picture-{}.svg", number + 1);
     }
-    let page = names.page(&page::page(&report, &pictures, &[]));
-    let drawn =
-        pictures.all().map(|picture| write_texts(folder, [(&*picture.file, &*names.page(&picture.svg))]));
+    let page = page::page(&report, &pictures, &[]);
+    let drawn = pictures.all().map(|picture| write_texts(folder, [(&*picture.file, &*picture.svg)]));
     drawn
         .fold(Ok(()), io::Result::and)
         .and(write_texts(folder, [("results.json", &*format!("{json:#}\n")), ("index.html", &page)]))

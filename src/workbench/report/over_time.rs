@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::history::Invocation;
 use crate::workbench::text::drawing::{COLOURS, Chart, Scale, float, micros};
 use crate::workbench::workload::Picture;
@@ -28,8 +27,8 @@ pub fn draw(world: &World) -> Vec<Picture> {
     if completed.len() < OPERATIONS_MIN {
         return Vec::new();
     }
-    let kinds: BTreeSet<&str> = completed.iter().map(|of| of.operation.f).collect_each();
-    let kinds: BTreeMap<&str, &str> = kinds.into_iter().zip(COLOURS).collect_each();
+    let kinds: BTreeSet<&str> = completed.iter().map(|of| of.operation.f).collect();
+    let kinds: BTreeMap<&str, &str> = kinds.into_iter().zip(COLOURS).collect();
     let end = completed.iter().map(|of| of.interval.completed).max().unwrap_or_default();
     let charts = Charts { world, completed, kinds, end };
     charts.latency().into_iter().chain([charts.rate()]).collect()
@@ -76,7 +75,7 @@ impl Charts<'_> {
         let highest = (power + 1..12).find(|power| 10_f64.powi(*power) >= high).unwrap_or(12);
         let mut chart = self.chart("latency of operations", " ms", Scale::Decades(power, highest));
         let dot = |of: &&Invocation| (self.colour(of), chart.cell(of.interval.invoked, millis(took(of))));
-        let dots: BTreeSet<_> = self.completed.iter().map(dot).collect_each();
+        let dots: BTreeSet<_> = self.completed.iter().map(dot).collect();
         for (colour, cell) in dots {
             chart.dot(cell, colour);
         }

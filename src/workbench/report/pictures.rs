@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::finished::Report;
 use super::over_time;
 use crate::time::Instant;
-use crate::workbench::text::format::{Escaped, counted, thousands, with_clients};
+use crate::workbench::text::format::{Escaped, counted, thousands};
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::workload::Picture;
 
@@ -41,10 +41,7 @@ impl Report<'_> {
             let svg = diagram(&journal.transfers(range), Instant::START, MESSAGES_DRAWN);
             Picture { file: MESSAGES.to_owned(), caption, svg }
         });
-        let number = |process| self.world.clients().get(&process).copied();
-        let found = self.results.finding.pictures(self.world.history()).into_iter();
-        let found =
-            found.map(|picture| Picture { svg: with_clients(&picture.svg, number), ..picture }).collect();
+        let found = self.results.finding.pictures(self.world.history());
         Pictures { found, over_time: over_time::draw(self.world), messages }
     }
 

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::page::write_head;
 use crate::json::text::beginning;
-use crate::workbench::collect::sort_few;
 use crate::workbench::text::format::{Escaped, brief, counted, thousands, with_path};
 
 /// Maximum tests in the list.
@@ -30,7 +29,7 @@ const RESULTS_MAX: u64 = 4 << 20;
 pub fn write_index(store: &Path) -> io::Result<()> {
     let workloads = folders(store)?;
     let mut tests: Vec<_> = workloads.iter().flat_map(|of| folders(of).unwrap_or_default()).collect();
-    sort_few(&mut tests, |folder| Reverse(order(folder)));
+    tests.sort_by_key(|folder| Reverse(order(folder)));
     let mut rows = tests.iter().filter_map(|folder| row(store, folder));
     let listed: Vec<String> = rows.by_ref().take(RUNS_MAX).collect();
     let more = if listed.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };

@@ -16,7 +16,6 @@ use crate::json::value::Value;
 use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Outcome};
@@ -168,13 +167,13 @@ fn data(report: &Report<'_>, lanes: &Lanes<'_>) -> String {
         Address::Service(service) => Some(service.name()),
         _ => None,
     });
-    let mut kinds: BTreeSet<_> = history.iter().map(|of| of.operation.f).collect_each();
+    let mut kinds: BTreeSet<_> = history.iter().map(|of| of.operation.f).collect();
     kinds.retain(|f| world.workload().writes_once(f));
     let offending = report.results.offending(history);
     json!({
         "nodes": nodes.map(|node| Address::Node(node).to_string()).collect::<Vec<_>>(),
         "workers": lanes.count,
-        "services": services.collect_each::<BTreeSet<&str>>(),
+        "services": services.collect::<BTreeSet<&str>>(),
         "faults": faults,
         "offending": offending.into_iter().filter(|index| *index < OPERATIONS_MAX).collect::<Vec<_>>(),
         "once": kinds,

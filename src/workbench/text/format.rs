@@ -68,38 +68,6 @@ pub(crate) fn list(names: impl IntoIterator<Item = impl ToString>) -> String {
     }
 }
 
-/// Replaces process numbers by client names: `process 7`, `client 7` and `c7` become `c12` if `number` returns 12 for 7.
-pub(crate) fn with_clients(text: &str, number: impl Fn(usize) -> Option<usize>) -> String {
-    replace_numbers(text, |before, digits, _| {
-        let start = ["process ", "client ", "c"].into_iter().find_map(|word| before.strip_suffix(word))?;
-        let is_name = !start.ends_with(|c: char| c.is_alphanumeric() || c == '#');
-        let number = number(digits.parse().ok()?).filter(|_| is_name)?;
-        let length = start.len();
-        before.truncate(length);
-        Some((format!("c{number}"), 0))
-    })
-}
-
-/// Calls `replace` for each number of a text, with the text before the number, its digits, and the text after it.
-///
-/// `replace` can shorten the text before the number. It returns the replacement, and the number of bytes after the
-/// digits that the replacement also replaces. `None` keeps the number.
-pub(crate) fn replace_numbers(
-    text: &str,
-    mut replace: impl FnMut(&mut String, &str, &str) -> Option<(String, usize)>,
-) -> String {
-    let (mut out, mut rest) = (String::with_capacity(text.len()), text);
-    while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
-        let length = rest[start..].find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len() - start);
-        let (digits, after) = rest[start..].split_at(length);
-        out += &rest[..start];
-        let (number, more) = replace(&mut out, digits, after).unwrap_or_else(|| (digits.to_owned(), 0));
-        out += &number;
-        rest = &after[more..];
-    }
-    out + rest
-}
-
 /// Returns a function that puts the path of a file before the text of an error.
 pub(crate) fn with_path(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
@@ -130,18 +98,4 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     }
     let shown = |c: char| if is_bad(c) { c.escape_default().to_string() } else { c.to_string() };
     text.chars().map(shown).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn clients_have_the_names_of_their_messages() {
-        let text = "process 7 read 2, client 1 and c7 did not; color #c71 of abc7 and process 8 stay";
-        let named = with_clients(text, |process| {
-            [Some(3), Some(12)][usize::from(process == 7)].filter(|_| process < 8)
-        });
-        assert_eq!(named, "c12 read 2, c3 and c12 did not; color #c71 of abc7 and process 8 stay");
-    }
 }

@@ -12,7 +12,6 @@ use std::fmt::{self, Write};
 use super::transfer::{Transfer, events};
 use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::text::drawing::open;
 use crate::workbench::text::format::{Escaped, counted, printable, seconds, thousands};
 
@@ -72,7 +71,7 @@ struct Arrow {
 impl<'a> Diagram<'a> {
     fn new(transfers: &'a [Transfer], start: Instant) -> Self {
         let names = transfers.iter().flat_map(|Transfer { src, dest, .. }| [src, dest]);
-        let mut columns: BTreeMap<_, _> = names.map(|name| (participant(name), 0)).collect_each();
+        let mut columns: BTreeMap<_, _> = names.map(|name| (participant(name), 0)).collect();
         let spaces = columns.len().saturating_sub(1);
         let column_width = (WIDTH_MIN / spaces.max(1)).clamp(88, 260);
         let needed = TIMES_WIDTH + 2 * MARGIN + spaces * column_width;

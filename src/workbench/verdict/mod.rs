@@ -4,19 +4,19 @@
 pub mod why;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use self::why::Why;
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::stats::{self, Excuse};
 use crate::workbench::checker::{Interval, Verdict};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{Invocation, Outcome};
-use crate::workbench::text::format::{Seconds, counted, with_clients};
+use crate::workbench::history::{Invocation, Names, Outcome};
+use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::workload::{Finding, Workload, reason_prefix};
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
@@ -72,8 +72,7 @@ pub struct Results {
     pub cut_short: Option<(String, Instant)>,
     /// Nodes that polled without waiting in virtual time, and when each node was first seen to do this.
     pub polling: BTreeMap<usize, Instant>,
-    /// The number of the client of each process.
-    numbers: BTreeMap<usize, usize>,
+    pub(crate) names: Arc<Names>,
     is_test: bool,
 }
 
@@ -103,6 +102,8 @@ pub struct Judgement {
     pub notes: Vec<String>,
     /// The workload's name.
     pub workload: &'static str,
+    settings: Settings,
+    names: Arc<Names>,
 }
 
 impl Judgement {
@@ -113,7 +114,18 @@ impl Judgement {
         settings: &Settings,
         faults: Option<&[Window]>,
     ) -> Self {
-        let finding = workload.check(history, settings);
+        Self::with_names(history, workload, settings, faults, Arc::default())
+    }
+
+    /// Checks a history as [`of`](Self::of) does. The explanations use these names.
+    pub(crate) fn with_names(
+        history: &[Invocation],
+        workload: &dyn Workload,
+        settings: &Settings,
+        faults: Option<&[Window]>,
+        names: Arc<Names>,
+    ) -> Self {
+        let finding = workload.check_with_names(history, settings, &names);
         let recovery = settings.stretched(RECOVERY);
         let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
         let elected = if workload.may_need_a_leader() { began + recovery } else { began };
@@ -138,12 +150,29 @@ impl Judgement {
             stats = stats::check(&operations, settings.availability);
         }
         let notes = workload.notes(history);
-        Self { verdict: finding.verdict(), finding, stats, notes, workload: workload.name() }
+        Self {
+            verdict: finding.verdict(),
+            finding,
+            stats,
+            notes,
+            workload: workload.name(),
+            settings: settings.clone(),
+            names,
+        }
+    }
+
+    /// Checks the history again if the explanations lack the names of its file.
+    pub(crate) fn renamed(self, history: &[Invocation], workload: &dyn Workload, names: &Names) -> Self {
+        if names.is_empty() || !self.names.is_empty() {
+            return self;
+        }
+        let names = Arc::new(names.clone());
+        Self { finding: workload.check_with_names(history, &self.settings, &names), names, ..self }
     }
 
     /// The reasons for the verdict, the most important first.
     pub fn explain(&self) -> Vec<String> {
-        let mut sentences = named(&self.finding.explain(), Some);
+        let mut sentences = self.finding.explain();
         sentences.extend(self.notes.iter().cloned());
         sentences
     }
@@ -155,13 +184,15 @@ impl Judgement {
             Verdict::Invalid => serde_json::Value::Bool(false),
             Verdict::Unknown => "unknown".into(),
         };
+        let mut details = self.finding.json();
+        self.names.restore(&mut details);
         serde_json::json!({
             "valid": valid,
             "workload": self.workload,
             "anomalies": self.finding.anomalies(),
             "not": self.finding.refuted(),
             "explanations": self.explain(),
-            "details": self.finding.json(),
+            "details": details,
         })
     }
 }
@@ -215,7 +246,11 @@ impl Results {
     /// Checks a completed test.
     pub fn of(world: &World) -> Self {
         let faults = Some(world.faults());
-        Self::with(world, Judgement::of(world.history(), world.workload(), world.settings(), faults))
+        let names = Arc::new(Names::of_clients(world.clients().clone()));
+        Self::with(
+            world,
+            Judgement::with_names(world.history(), world.workload(), world.settings(), faults, names),
+        )
     }
 
     /// The results of a test or a recorded history. `judgement` is the result of checking its history.
@@ -223,7 +258,7 @@ impl Results {
     pub(crate) fn with(world: &World, judgement: Judgement) -> Self {
         let history = world.history();
         let (workload, settings) = (world.workload(), world.settings());
-        let Judgement { finding, stats, mut notes, .. } = judgement;
+        let Judgement { finding, stats, mut notes, names, .. } = judgement;
         let failure = world.failure().cloned();
         let silent: Vec<_> =
             world.silent_nodes().iter().filter_map(|&node| SilentNode::of(node, history)).collect();
@@ -284,7 +319,7 @@ impl Results {
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),
             cut_short: world.cut_short().map(|(bound, at)| (bound.to_owned(), at)),
             polling: world.polling().clone(),
-            numbers: world.clients().clone(),
+            names,
             is_test: !world.is_recorded(),
         }
     }
@@ -346,7 +381,7 @@ impl Results {
         }
         // The isolation of the nodes already explains all missing values.
         if !is_isolated || !self.finding.is_mere_lack() {
-            sentences.extend(named(&self.finding.explain(), |process| self.numbers.get(&process).copied()));
+            sentences.extend(self.finding.explain());
             sentences.extend(self.why.iter().map(|why| format!("why: {}", why.sentence)));
         }
         if self.is_test {
@@ -420,11 +455,6 @@ impl Results {
     }
 }
 
-/// Replaces processes by their clients in the sentences of a checker.
-fn named(sentences: &[String], number: impl Fn(usize) -> Option<usize> + Copy) -> Vec<String> {
-    sentences.iter().map(|sentence| with_clients(sentence, number)).collect()
-}
-
 #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
 fn operations_per_second(world: &World) -> f64 {
     let operations = world.history().iter().filter(|invocation| !invocation.is_final).count();
@@ -437,8 +467,7 @@ fn unsupported(history: &[Invocation]) -> Vec<&'static str> {
     let prefix = reason_prefix(ErrorCode::NOT_SUPPORTED);
     let is_refused =
         |of: &Invocation| matches!(&of.outcome, Outcome::Fail(reason) if reason.starts_with(&prefix));
-    let kinds: BTreeSet<_> =
-        history.iter().filter(|of| is_refused(of)).map(|of| of.operation.f).collect_each();
+    let kinds: BTreeSet<_> = history.iter().filter(|of| is_refused(of)).map(|of| of.operation.f).collect();
     kinds.into_iter().filter(|f| history.iter().filter(|of| of.operation.f == *f).all(is_refused)).collect()
 }
 

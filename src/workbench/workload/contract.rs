@@ -1,6 +1,7 @@
 //! The traits of a workload, the types that they exchange, and the client that most workloads have.
 
 use std::fmt;
+use std::sync::Arc;
 
 use fastrand::Rng;
 use serde_json::Value as Json;
@@ -12,10 +13,9 @@ use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::{Data, for_each_integer};
-use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 use crate::workbench::text::format::thousands;
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
@@ -120,6 +120,18 @@ pub trait Workload: fmt::Debug + Send + Sync {
 
     /// Checks a history, whose operations are in the order of their invocations.
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding>;
+
+    /// Like [`check`](Self::check), with the names that the texts of the finding use for clients, values and times. Tests
+    /// call this method. By default, it ignores the names.
+    fn check_with_names(
+        &self,
+        history: &[Invocation],
+        settings: &Settings,
+        names: &Arc<Names>,
+    ) -> Box<dyn Finding> {
+        let _ = names;
+        self.check(history, settings)
+    }
 }
 
 /// Generates operations. The same calls must return the same operations: all random numbers come from the context.
@@ -333,9 +345,7 @@ pub trait Finding: fmt::Debug {
 
     /// The `details` for `results.json`.
     fn json(&self) -> Json {
-        Json::Object(
-            self.details().into_iter().map(|detail| (detail.key.to_owned(), detail.value)).collect_each(),
-        )
+        Json::Object(self.details().into_iter().map(|detail| (detail.key.to_owned(), detail.value)).collect())
     }
 
     /// The `details` for the report page.

@@ -113,7 +113,7 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
-        pictures::set::draw(self, history).into_iter().collect()
+        pictures::set::draw(self, history, &crate::workbench::history::Names::default()).into_iter().collect()
     }
 
     fn summary(&self) -> Vec<String> {

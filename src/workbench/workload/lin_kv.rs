@@ -330,7 +330,11 @@ impl Finding for linearizable::LinearizableResults {
             places.map(|(place, of)| ((of.process as u64, of.interval), (place, of.node))).collect();
         let place = |of: &RegisterOperation| places.get(&(of.process, of.interval)).copied();
         let anomalies = self.anomalies.listed.iter().take(PICTURES);
-        anomalies.map(|anomaly| pictures::register::draw(anomaly, place)).collect()
+        anomalies
+            .map(|anomaly| {
+                pictures::register::draw(anomaly, &crate::workbench::history::Names::default(), place)
+            })
+            .collect()
     }
 
     fn details(&self) -> Vec<Detail> {

@@ -43,7 +43,7 @@ pub use self::contract::{
 };
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;
-pub use crate::workbench::history::{Invocation, Operation, Outcome};
+pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 
 /// Every workload of this crate: first Maelstrom's workloads, in its order, then others.
 pub static ALL: [&dyn Workload; 13] = [

@@ -7,7 +7,7 @@ use crate::time::Duration;
 use crate::workbench::checker::object::{self, Dequeue, Enqueue};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
 
 static ENQUEUE: Rpc = Rpc::new("enqueue", "enqueue_ok", "Adds an element to the queue").takes(&[Field::new(
     "element",
@@ -87,10 +87,7 @@ impl Workload for Queue {
                 }
                 (_, Some(Data::Null)) => (Vec::new(), true),
                 (_, Some(taken)) => (vec![taken.to_string()], false),
-                // Jepsen's clients report an empty queue as a failure with this reason.
-                (Outcome::Fail(reason), _) => {
-                    (Vec::new(), reason.contains("empty") || reason.contains("exhausted"))
-                }
+                (Outcome::Fail(_), _) => (Vec::new(), of.error == Some(ErrorKind::QueueEmpty)),
                 _ => (Vec::new(), false),
             };
             dequeues.push(Dequeue { operation, elements, is_empty, interval, completion });

@@ -17,7 +17,6 @@ use crate::workbench::checker::models::{Anomaly, Model};
 use crate::workbench::checker::question::{Mark, Missed, Question};
 use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Verdict};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Operation};
@@ -223,7 +222,7 @@ pub fn initial_value(history: &[Invocation]) -> Option<i64> {
         let micro_ops = txns.flat_map(Data::items).filter(move |micro_op| is_read(micro_op) == of_reads);
         micro_ops.filter_map(|micro_op| micro_op.item(2)?.as_int()).filter(|value| *value <= 0)
     };
-    let written: BTreeSet<i64> = values(false).collect_each();
+    let written: BTreeSet<i64> = values(false).collect();
     values(true).find(|value| !written.contains(value))
 }
 
@@ -335,7 +334,7 @@ impl Finding for IsolationResults {
             let of = json!({"forbidden": finding.is_forbidden, "count": finding.total, "examples": examples});
             (finding.anomaly.name().to_owned(), of)
         };
-        let anomalies: serde_json::Map<_, _> = self.findings.iter().map(anomaly).collect_each();
+        let anomalies: serde_json::Map<_, _> = self.findings.iter().map(anomaly).collect();
         let undecided: Vec<_> = self.undecided.iter().map(|anomaly| anomaly.name()).collect();
         let transactions = json!({"ok": self.ok, "info": self.info, "fail": self.failed});
         let strongest = self.strongest_left.map(Model::name);
@@ -356,11 +355,15 @@ impl Finding for IsolationResults {
         let cycles = forbidden(self).filter(|finding| matches!(finding.anomaly, Anomaly::Cycle(..)));
         let cycles = cycles.take(PICTURES).filter_map(|finding| {
             let cycle = finding.examples.iter().find_map(|example| example.cycle.as_ref())?;
-            Some(pictures::cycle::draw(finding.anomaly, cycle))
+            Some(pictures::cycle::draw(finding.anomaly, cycle, &crate::workbench::history::Names::default()))
         });
         let orders =
             forbidden(self).flat_map(|finding| &finding.examples).find_map(|example| example.orders.as_ref());
-        orders.map(pictures::order::draw).into_iter().chain(cycles).collect()
+        orders
+            .map(|orders| pictures::order::draw(orders, &crate::workbench::history::Names::default()))
+            .into_iter()
+            .chain(cycles)
+            .collect()
     }
 }
 

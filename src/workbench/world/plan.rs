@@ -33,7 +33,6 @@ use crate::json::parser::Parser;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
-use crate::workbench::collect::sort_few;
 use crate::workbench::environment::fault::{PlannedFault, Time, parse_time};
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
@@ -162,7 +161,7 @@ impl Plan {
         let mut operations = operations.transpose()?;
         // The file can list operations in any order. Operations with the same time keep their order.
         if let Some(operations) = &mut operations {
-            sort_few(operations, |operation| operation.at);
+            operations.sort_by_key(|operation| operation.at);
         }
         Ok(Self { workload, settings, operations })
     }

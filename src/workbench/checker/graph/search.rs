@@ -8,7 +8,6 @@
 use super::{Graph, Target, kind, order_kinds, plain_kinds, split};
 use crate::workbench::checker::models::{Class, Order};
 use crate::workbench::checker::transactions::NONE;
-use crate::workbench::collect::sort_few;
 
 /// A cycle of transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +43,7 @@ pub fn search(graph: &Graph, orders: &[Order], weight: Weight<'_>, mut budget: u
     let mut found = Found::default();
     let mut numbers = vec![NONE; graph.vertices()];
     let mut components = graph.components(Class::G2, all);
-    sort_few(&mut components, |component| component.iter().min().copied());
+    components.sort_by_key(|component| component.iter().min().copied());
     for component in components {
         let (whole, names) = graph.induced(component, kind::DATA | kind::HUB | all, &mut numbers);
         let mut local = vec![NONE; whole.vertices()];

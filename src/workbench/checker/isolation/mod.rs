@@ -24,7 +24,6 @@ use super::models::{Anomaly, Model, Order, Refuted};
 use super::transactions::{Action, NONE, Transactions, number};
 use super::{Completion, Verdict};
 use crate::time::Instant;
-use crate::workbench::collect::{CollectEach as _, sort_few};
 
 /// Searches for cycles, with client order and real-time order if the models need them. Returns all results.
 pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Notes) -> IsolationResults {
@@ -73,7 +72,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
             )
         });
     }
-    sort_few(&mut found.cycles, |cycle| {
+    found.cycles.sort_by_key(|cycle| {
         (cycle.order, cycle.class, cycle.steps.len(), weight(&mut cycle.steps.iter().map(|step| step.0)))
     });
     for cycle in found.cycles {
@@ -98,7 +97,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     let is_forbidden = |anomaly: Anomaly| models.iter().any(|model| model.forbids(anomaly));
     let findings = notes.by_anomaly.into_values();
     report.findings = findings.map(|of| Finding { is_forbidden: is_forbidden(of.anomaly), ..of }).collect();
-    sort_few(&mut report.findings, |finding| {
+    report.findings.sort_by_key(|finding| {
         let order = match finding.anomaly {
             Anomaly::Cycle(_, order) => order,
             _ => Order::Data,
@@ -107,7 +106,7 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     });
     let undecided = found.undecided.into_iter().map(|(class, order)| Anomaly::Cycle(class, order));
     let undecided: BTreeSet<Anomaly> =
-        undecided.filter(|&anomaly| is_forbidden(anomaly) && !report.has(anomaly)).collect_each();
+        undecided.filter(|&anomaly| is_forbidden(anomaly) && !report.has(anomaly)).collect();
     report.undecided = undecided.into_iter().collect();
     let forbidden = report.findings.iter().filter(|finding| finding.is_forbidden);
     report.refuted = Refuted::by(&forbidden.map(|finding| finding.anomaly).collect::<Vec<_>>());

@@ -16,7 +16,6 @@ use crate::workbench::checker::graph::search::{self, LimitReached};
 use crate::workbench::checker::graph::{Edge, Graph, Target, kind, order_kinds, plain_kinds, split};
 use crate::workbench::checker::models::{Class, Order};
 use crate::workbench::checker::transactions::{NONE, number};
-use crate::workbench::collect::sort_few;
 use crate::workbench::text::format::list;
 
 /// Maximum steps of a search. Each copied word of a table and each tried order of two writes is a step.
@@ -166,7 +165,7 @@ impl Search<'_> {
                         cycle.steps.len() == 2 && cycle.steps.iter().all(|step| step.1 != kind::RW);
                     (is_plain, is_late(pair), example)
                 });
-                sort_few(&mut examples, |&(is_plain, is_late, _)| (is_plain, is_late));
+                examples.sort_by_key(|&(is_plain, is_late, _)| (is_plain, is_late));
                 let [(_, _, mut example), (is_plain, _, opposite)] = examples;
                 if !is_plain {
                     let proof = opposite.sentences.join("; ");

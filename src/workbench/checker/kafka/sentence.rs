@@ -11,7 +11,6 @@ use super::kind::Kind;
 use super::logs::Logs;
 use super::{Anomaly, Cause};
 use crate::workbench::checker::{Completion, Findings, Place};
-use crate::workbench::collect::sort_few;
 use crate::workbench::text::format::Seconds;
 
 /// Maximum number of anomalies of a kind that are reported with their cause.
@@ -24,7 +23,7 @@ impl Logs<'_> {
         cases: &mut BTreeMap<Kind, Vec<Case>>,
     ) -> BTreeMap<Kind, Findings<Anomaly>> {
         let describe = |(&kind, cases): (&Kind, &mut Vec<Case>)| {
-            sort_few(cases, |case| {
+            cases.sort_by_key(|case| {
                 let at = self.operation(case.spot).interval.completed;
                 (Reverse(case.weight), at, case.key, case.spot.offset)
             });

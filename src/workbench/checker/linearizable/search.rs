@@ -17,7 +17,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::operation::{Action, RegisterOperation};
 use crate::workbench::checker::Completion;
-use crate::workbench::collect::CollectEach as _;
 
 /// Number of operations in a word of a bitmap.
 const WORD: usize = u64::BITS as usize;
@@ -290,7 +289,7 @@ fn needed<'a>(
 ) -> (Vec<&'a RegisterOperation>, Vec<&'a RegisterOperation>) {
     let mut unneeded = Vec::new();
     loop {
-        let values: BTreeSet<_> = sure.iter().chain(&open).filter_map(|of| of.needs()).collect_each();
+        let values: BTreeSet<_> = sure.iter().chain(&open).filter_map(|of| of.needs()).collect();
         let before = unneeded.len();
         unneeded.extend(open.extract_if(.., |of| of.writes().is_none_or(|value| !values.contains(&value))));
         if unneeded.len() == before {

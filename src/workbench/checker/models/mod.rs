@@ -3,7 +3,6 @@
 //! A model forbids an anomaly if it implies one of the weakest models that the anomaly refutes. The tables are from Elle
 //! (Kingsbury and Alvaro, 2020), and follow Adya's thesis (1999) and Cerone et al. (2015).
 
-use crate::workbench::collect::sort_few;
 use std::fmt;
 
 /// A consistency model that a history of transactions can violate. Weaker models come first.
@@ -388,7 +387,7 @@ impl Refuted {
         let has_others = all().any(|anomaly| anomaly != Anomaly::GarbageRead);
         let telling = |anomaly: &Anomaly| !has_others || *anomaly != Anomaly::GarbageRead;
         let mut weakest: Vec<Model> = all().filter(telling).flat_map(Anomaly::refutes).copied().collect();
-        sort_few(&mut weakest, |model| model.name());
+        weakest.sort_by_key(|model| model.name());
         weakest.dedup();
         let is_minimal =
             |model: &&Model| !weakest.iter().any(|&other| other != **model && model.implies(other));
@@ -396,7 +395,7 @@ impl Refuted {
         let is_refuted = |model: &Model| all().any(|anomaly| model.forbids(anomaly));
         let mut also_not: Vec<Model> =
             Model::all().filter(|model| is_refuted(model) && !not.contains(model)).collect();
-        sort_few(&mut also_not, |model| model.name());
+        also_not.sort_by_key(|model| model.name());
         Self { not, also_not }
     }
 }

@@ -8,7 +8,6 @@ use super::evidence::{Evidence, first, is_there, numbers};
 use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::checker::question::Missed;
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
 use crate::workbench::text::format::{Seconds, counted, list};
@@ -201,7 +200,7 @@ impl<'a> Reader<'a> {
             Some(_) => return None,
         };
         if let Some(example) = carrying.first() {
-            let others: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect_each();
+            let others: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect();
             let what = match &mark.key {
                 Some(key) => format!("key {key} and {}", mark.value),
                 None => mark.value.to_string(),

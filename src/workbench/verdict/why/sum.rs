@@ -6,7 +6,6 @@ use std::fmt::Write as _;
 use super::evidence::{Evidence, first, is_there, numbers};
 use super::reason::Why;
 use crate::time::Instant;
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{Seconds, counted, list};
 
@@ -42,7 +41,7 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
             format!("no message of another node reached n{node}, so {missing} is missing{}", of_itself());
         return is_its_own.then(|| Why::new(sentence, &[], &[read]));
     };
-    let nodes: BTreeSet<Address> = missed.iter().map(|of| Address::Node(of.1)).collect_each();
+    let nodes: BTreeSet<Address> = missed.iter().map(|of| Address::Node(of.1)).collect();
     let mut sentence = format!(
         "{} that {} acknowledged from {} on cannot have reached n{node}: no message that could include them arrived there \
          before the read",

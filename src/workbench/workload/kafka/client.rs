@@ -6,7 +6,6 @@ use super::messages::{COMMIT, LIST, POLL, SEND};
 use super::polls::Polls;
 use super::value::{assign, assigned, highest, keys_of, sent};
 use crate::workbench::checker::kafka::Start;
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{NO_ANSWER, Operation, Outcome};
 use crate::workbench::workload::contract::{CallFailure, Client, Step};
@@ -36,7 +35,7 @@ impl Client for Consumer {
             "assign" => {
                 let (keys, start) = assigned(&operation.value);
                 if start == Start::Rewind {
-                    self.offsets = keys.into_iter().map(|key| (key, 0)).collect_each();
+                    self.offsets = keys.into_iter().map(|key| (key, 0)).collect();
                     return Step::ok(operation.value.clone());
                 }
                 request.call(&LIST).field("keys", keys_of(&operation.value));
@@ -66,7 +65,7 @@ impl Client for Consumer {
                 let (keys, _) = assigned(&operation.value);
                 let mut offsets = std::mem::take(&mut self.offsets);
                 let mut next = |key: &str| offsets.remove(key).unwrap_or(0);
-                self.offsets = keys.into_iter().map(|key| (key.clone(), next(&key))).collect_each();
+                self.offsets = keys.into_iter().map(|key| (key.clone(), next(&key))).collect();
                 Step::ok(assign(keys_of(&operation.value).clone(), "zero", Some(reply.data("offsets"))))
             }
             // The response to the commit.

@@ -198,6 +198,6 @@ impl Finding for kafka::KafkaResults {
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
         let history = if self.broken.is_empty() { kafka::History::default() } else { compact(history) };
-        draw(&history, self)
+        draw(&history, self, &crate::workbench::history::Names::default())
     }
 }

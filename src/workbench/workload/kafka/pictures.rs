@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use crate::time::Instant;
 use crate::workbench::checker::kafka::{Action, History, KafkaResults, Key, Lag, Message};
-use crate::workbench::collect::{CollectEach as _, sort_few};
+use crate::workbench::history::Names;
 use crate::workbench::text::drawing::{
     COLOURS, Chart, FAINT, INK, SERIES_MAX, Scale, file_name, float, micros, open, rectangle, short, text,
 };
@@ -30,7 +30,7 @@ const LABELS: usize = 236;
 const WRITTEN: &str = "#dbeafe";
 const READ: &str = "#dcfce7";
 
-pub(super) fn draw(history: &History, report: &KafkaResults) -> Vec<Picture> {
+pub(super) fn draw(history: &History, report: &KafkaResults, _names: &Names) -> Vec<Picture> {
     let grids = report.broken.iter().take(GRIDS_MAX).enumerate().filter_map(|(place, &(key, offset))| {
         let svg = Grid::of(history, key, offset)?.svg();
         let name = history.key_name(key);
@@ -102,7 +102,7 @@ impl<'a> Grid<'a> {
             let label = format!("{}  process {}{node}: {what}", Seconds(at), operation.process);
             rows.push((at, Row { label, is_write, cells }));
         }
-        sort_few(&mut rows, |(at, _)| *at);
+        rows.sort_by_key(|(at, _)| *at);
         let mut rows: Vec<Row> = rows.into_iter().map(|(_, row)| row).collect();
         let left_out = rows.len().saturating_sub(ROWS_MAX);
         if left_out > 0 {
@@ -194,7 +194,7 @@ fn unseen(report: &KafkaResults) -> Option<Picture> {
     }
     let peak = |row: &[Option<usize>]| row.iter().flatten().copied().max();
     let mut keys: Vec<Key> = counts.keys().copied().collect();
-    sort_few(&mut keys, |key| Reverse(peak(&counts[key])));
+    keys.sort_by_key(|key| Reverse(peak(&counts[key])));
     let mut series: Vec<(String, Vec<f64>)> = Vec::new();
     for (place, key) in keys.iter().enumerate() {
         let mut last = 0;
@@ -238,7 +238,7 @@ fn lags(lags: &[Lag], name: &dyn Fn(&Lag) -> String) -> Option<String> {
     }
     let most = worst.values().copied().max()?.max(1);
     let mut names: Vec<String> = worst.keys().cloned().collect();
-    sort_few(&mut names, |name| Reverse(worst[name]));
+    names.sort_by_key(|name| Reverse(worst[name]));
     if names.len() > SERIES_MAX {
         names.truncate(SERIES_MAX);
         names.push("others".to_owned());
@@ -246,12 +246,12 @@ fn lags(lags: &[Lag], name: &dyn Fn(&Lag) -> String) -> Option<String> {
     let names: Vec<_> = names.into_iter().zip(COLOURS).collect();
     let seconds = |lag: u64| micros(Instant::from_micros(lag)) / 1e6;
     let mut chart = Chart::new("behind", " s", Scale::up_to(seconds(most)), end, &names);
-    let colours: BTreeMap<&str, &str> = names.iter().map(|(name, colour)| (&**name, *colour)).collect_each();
+    let colours: BTreeMap<&str, &str> = names.iter().map(|(name, colour)| (&**name, *colour)).collect();
     let dot = |lag: &Lag| {
         let colour = colours.get(&*name(lag)).copied().unwrap_or(COLOURS[SERIES_MAX]);
         (colour, chart.cell(lag.at, seconds(lag.lag.as_micros())))
     };
-    let dots: BTreeSet<_> = lags.iter().map(dot).collect_each();
+    let dots: BTreeSet<_> = lags.iter().map(dot).collect();
     for (colour, cell) in dots {
         chart.dot(cell, colour);
     }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::isolation::{Cycle, Member, Step, meaning};
 use crate::workbench::checker::models::Anomaly;
-use crate::workbench::collect::{CollectEach as _, sort_few};
+use crate::workbench::history::Names;
 use crate::workbench::text::drawing::{FAINT, INK, LINE, open, rectangle, text};
 use crate::workbench::text::format::Seconds;
 use crate::workbench::workload::contract::Picture;
@@ -24,7 +24,7 @@ const LINE_HEIGHT: usize = 20;
 /// Maximum micro-operations that are drawn for a transaction, in addition to the micro-operations of the cycle.
 const CELLS_MAX: usize = 12;
 
-pub fn draw(anomaly: Anomaly, cycle: &Cycle) -> Picture {
+pub fn draw(anomaly: Anomaly, cycle: &Cycle, _names: &Names) -> Picture {
     Picture {
         file: format!("{}.svg", anomaly.name()),
         caption: format!(
@@ -64,12 +64,12 @@ impl<'a> Drawing<'a> {
     fn of(cycle: &'a Cycle) -> Self {
         let members = &cycle.members;
         let lanes: BTreeMap<Option<usize>, String> =
-            members.iter().rev().map(|member| (member.process, lane_name(member))).collect_each();
+            members.iter().rev().map(|member| (member.process, lane_name(member))).collect();
         let y = |member: &Member| MARGIN + 40 + lanes.range(..member.process).count() * LANE;
         let mut boxes: Vec<Placed> =
             members.iter().map(|member| Placed { x: 0, y: y(member), width: 0, cells: Vec::new() }).collect();
         let mut in_time: Vec<usize> = (0..members.len()).collect();
-        sort_few(&mut in_time, |&index| (members[index].interval.invoked, index));
+        in_time.sort_by_key(|&index| (members[index].interval.invoked, index));
         let mut x = MARGIN + LANE_NAME;
         for index in in_time {
             let placed = &mut boxes[index];

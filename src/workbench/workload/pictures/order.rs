@@ -1,6 +1,7 @@
 //! The picture of reads that contradict each other: a row for each read, a column for each place in the list.
 
 use crate::workbench::checker::isolation::Orders;
+use crate::workbench::history::Names;
 use crate::workbench::text::drawing::{FAINT, INK, WRONG, open, rectangle, text};
 use crate::workbench::workload::contract::Picture;
 
@@ -17,7 +18,7 @@ const CHARACTER: usize = 6;
 const COLOURS: [&str; 8] =
     ["#bfdbfe", "#fecaca", "#bbf7d0", "#fde68a", "#ddd6fe", "#a5f3fc", "#fbcfe8", "#d9f99d"];
 
-pub fn draw(orders: &Orders) -> Picture {
+pub fn draw(orders: &Orders, _names: &Names) -> Picture {
     let Orders { key, agree, reads } = orders;
     let first = agree.saturating_sub(BEFORE);
     let longest = reads.iter().map(|(_, list)| list).max_by_key(|list| list.len());

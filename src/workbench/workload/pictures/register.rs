@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::time::Instant;
 use crate::workbench::checker::linearizable::{Action, Anomaly, RegisterOperation};
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
-use crate::workbench::collect::CollectEach as _;
+use crate::workbench::history::Names;
 use crate::workbench::text::drawing::{FAINT, INK, LINE, WRONG, end_link, link, open, rectangle, text};
 use crate::workbench::workload::contract::Picture;
 
@@ -21,7 +21,11 @@ const BAR: usize = 24;
 const TOP: usize = 40;
 
 /// Draws the last operations of a key's order. `place` returns an operation's place in the history, and its node.
-pub fn draw(anomaly: &Anomaly, place: impl Fn(&RegisterOperation) -> Option<(usize, usize)>) -> Picture {
+pub fn draw(
+    anomaly: &Anomaly,
+    _names: &Names,
+    place: impl Fn(&RegisterOperation) -> Option<(usize, usize)>,
+) -> Picture {
     let Anomaly { operation, order, .. } = anomaly;
     let cut = order.len().saturating_sub(SHOWN);
     let (before, shown) = order.split_at(cut);
@@ -92,8 +96,7 @@ impl<'a> Drawing<'a> {
         for (column, &(_, event, number)) in events.iter().enumerate() {
             bars[number].columns[event as usize] = Some(column);
         }
-        let mut lanes: BTreeMap<u64, usize> =
-            all.iter().map(|operation| (operation.process, 0)).collect_each();
+        let mut lanes: BTreeMap<u64, usize> = all.iter().map(|operation| (operation.process, 0)).collect();
         lanes.values_mut().enumerate().for_each(|(number, lane)| *lane = number);
         Self { anomaly, bars, lanes, columns: events.len() }
     }

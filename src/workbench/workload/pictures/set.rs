@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::set_full::{Missing, SetFullResults};
 use crate::workbench::history::Invocation;
+use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::drawing::{FAINT, INK, LINE, WRONG, end_link, link, open, rectangle, text};
 use crate::workbench::text::format::Seconds;
@@ -26,7 +27,7 @@ const TOP: usize = 52;
 const SHOWN: &str = "#bbf7d0";
 
 /// Draws which elements were missing from which reads; `None` if no element was missing.
-pub fn draw(report: &SetFullResults, history: &[Invocation]) -> Option<Picture> {
+pub fn draw(report: &SetFullResults, history: &[Invocation], _names: &Names) -> Option<Picture> {
     let rows: Vec<&Missing> = report.lost.listed.iter().chain(&report.stale.listed).take(ROWS_MAX).collect();
     let reads = history.iter().enumerate();
     let mut reads: Vec<(usize, &Invocation, &[i64])> =

@@ -20,7 +20,6 @@ use super::plan::{PlannedOperation, Script};
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
 use crate::workbench::cluster::{self, Breach, ToClient};
-use crate::workbench::collect::CollectEach as _;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Invocation;
 use crate::workbench::workload::{Client, RequestBody, Rpc, Workload};
@@ -188,7 +187,7 @@ impl Clients {
 
     /// Replaces the operations by the operations of a recorded history.
     pub fn record(&mut self, history: Vec<Invocation>) {
-        self.client_of = history.iter().map(|of| (of.process, of.process)).collect_each();
+        self.client_of = history.iter().map(|of| (of.process, of.process)).collect();
         self.operations.history = history;
     }
 

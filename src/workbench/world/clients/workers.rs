@@ -91,6 +91,7 @@ impl Clients {
             outcome: unfinished.take().unwrap_or_else(|| Outcome::Info("the test ended".into())),
             is_final: matches!(self.phase, Phase::Final | Phase::Probing),
             is_probe: self.phase == Phase::Probing,
+            error: None,
         });
         self.take_step(cluster, place, invocation, step);
     }

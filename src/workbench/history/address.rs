@@ -1,0 +1,100 @@
+//! The names of nodes, clients and services in messages.
+
+use std::fmt;
+
+use crate::json::write::WriteJson;
+
+/// A sender or receiver of messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Address {
+    /// `n0`, `n1` and so on.
+    Node(usize),
+    /// `c0`, `c1` and so on.
+    Client(usize),
+    /// One of Maelstrom's services.
+    Service(Service),
+}
+
+impl Address {
+    /// Parses a name. The node or client need not exist.
+    #[inline]
+    pub fn parse(name: &str) -> Option<Self> {
+        let number = |digits: &[u8]| match digits {
+            [] | [b'0', _, ..] => None,
+            _ => digits.iter().try_fold(0_usize, |number, &digit| {
+                number.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)? as usize)
+            }),
+        };
+        match name.as_bytes() {
+            [b'n', digits @ ..] => number(digits).map(Self::Node),
+            [b'c', digits @ ..] => number(digits).map(Self::Client),
+            _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
+        }
+    }
+
+    /// The number of the node, if the address is a node.
+    pub const fn node(self) -> Option<usize> {
+        match self {
+            Self::Node(node) => Some(node),
+            _ => None,
+        }
+    }
+
+    /// Whether the address is a client.
+    pub const fn is_client(self) -> bool {
+        matches!(self, Self::Client(_))
+    }
+}
+
+impl WriteJson for Address {
+    fn write_json(&self, out: &mut Vec<u8>) {
+        let (start, number) = match self {
+            Self::Node(number) => (b"\"n", number),
+            Self::Client(number) => (b"\"c", number),
+            Self::Service(service) => return service.name().write_json(out),
+        };
+        out.extend_from_slice(start);
+        number.write_json(out);
+        out.push(b'"');
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(number) => write!(f, "n{number}"),
+            Self::Client(number) => write!(f, "c{number}"),
+            Self::Service(service) => f.write_str(service.name()),
+        }
+    }
+}
+
+/// A service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Service {
+    /// Linearizable key-value store.
+    LinKv,
+    /// Sequentially consistent key-value store: reads can be stale.
+    SeqKv,
+    /// Key-value store in which the last of several writes wins.
+    LwwKv,
+    /// Timestamps that count up from 0.
+    LinTso,
+}
+
+impl Service {
+    /// All services.
+    pub const ALL: [Self; 4] = [Self::LinKv, Self::SeqKv, Self::LwwKv, Self::LinTso];
+
+    /// The service's name in messages.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::LinKv => "lin-kv",
+            Self::SeqKv => "seq-kv",
+            Self::LwwKv => "lww-kv",
+            Self::LinTso => "lin-tso",
+        }
+    }
+}

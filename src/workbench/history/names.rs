@@ -1,0 +1,165 @@
+//! How a report names the clients, values and times of a history.
+
+use std::collections::{BTreeMap, HashMap};
+
+use serde_json::Value as Json;
+
+use super::data::Data;
+use super::interval::{Place, UNKNOWN_NODE};
+use super::{Invocation, Outcome};
+use crate::time::Instant;
+use crate::workbench::text::format::Seconds;
+
+/// The names of the clients, values and times of a history, for the texts of a report.
+///
+/// Checkers work with numbers. In a test, each process has a client with another number. In a recorded history, numbers
+/// replace the keys, values and processes that are no integers, and the order of the lines can replace the times.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Names {
+    /// The number of the client of each process of a test.
+    clients: BTreeMap<usize, usize>,
+    /// The values that numbers replace. The first value has the number [`FIRST`].
+    values: Vec<Data>,
+    /// The number of each value. The key is the value as JSON.
+    numbers: HashMap<String, i64>,
+    /// The line and `:index` of each event, if the file has no times. The index of an event is its time in milliseconds.
+    pub(crate) events: Vec<(u64, Option<i64>)>,
+}
+
+/// Values of a file are never NaN.
+impl Eq for Names {}
+
+/// The number of the first name. Integers of at least this size are treated as names.
+const FIRST: i64 = 7_310_000_000_000_000;
+
+impl Names {
+    pub(crate) fn of_clients(clients: BTreeMap<usize, usize>) -> Self {
+        Self { clients, ..Self::default() }
+    }
+
+    /// The client of a process: `c12`, or its name in a recorded history.
+    pub fn client(&self, process: usize) -> String {
+        match i64::try_from(process) {
+            Ok(number) if self.replaced(number).is_some() => self.value(number),
+            _ => format!("c{}", self.clients.get(&process).unwrap_or(&process)),
+        }
+    }
+
+    /// A key or value: the number itself, or the value that it replaces. A string has no quotes.
+    pub fn value(&self, number: i64) -> String {
+        match self.replaced(number) {
+            Some(Data::Text(text)) => text.to_string(),
+            Some(other) => other.to_string(),
+            None => number.to_string(),
+        }
+    }
+
+    /// A time: `1.203 s`, or `line 48 (index 107)` if the history has no times.
+    pub fn time(&self, at: Instant) -> String {
+        match usize::try_from(at.as_micros() / 1_000).ok().and_then(|event| self.events.get(event)) {
+            Some((line, Some(index))) => format!("line {line} (index {index})"),
+            Some((line, None)) => format!("line {line}"),
+            None => Seconds(at).to_string(),
+        }
+    }
+
+    /// A node and a time: `n2 at 1.203 s`.
+    pub fn place(&self, place: Place) -> String {
+        match place.node {
+            UNKNOWN_NODE => format!("a node at {}", self.time(place.at)),
+            node => format!("n{node} at {}", self.time(place.at)),
+        }
+    }
+
+    /// Whether the history has the numbers and times of the file, unchanged.
+    pub const fn is_empty(&self) -> bool {
+        self.values.is_empty() && self.events.is_empty()
+    }
+
+    /// Returns the operations with their values in place of numbers.
+    pub fn history(&self, history: &[Invocation]) -> Vec<Invocation> {
+        let mut named = history.to_vec();
+        for Invocation { operation, outcome, .. } in &mut named {
+            operation.value = self.data(&operation.value);
+            if let Outcome::Ok(value) = outcome {
+                *value = self.data(value);
+            }
+        }
+        named
+    }
+
+    /// Returns data with its values in place of numbers.
+    pub(crate) fn data(&self, data: &Data) -> Data {
+        match data {
+            Data::Int(number) => self.replaced(*number).unwrap_or(data).clone(),
+            list if list.item_count().is_some() => Data::list(list.items().map(|item| self.data(&item))),
+            other => other.clone(),
+        }
+    }
+
+    /// Puts the values in place of the numbers of a JSON value. Strings stay as they are.
+    pub(crate) fn restore(&self, json: &mut Json) {
+        match json {
+            Json::Array(items) => items.iter_mut().for_each(|item| self.restore(item)),
+            Json::Object(members) => members.values_mut().for_each(|member| self.restore(member)),
+            other => {
+                if let Some(value) = other.as_i64().and_then(|number| self.replaced(number)) {
+                    *other = value.to_string().parse().unwrap_or_default();
+                }
+            }
+        }
+    }
+
+    /// Returns the number for a value of a file. `integer` is the value as an integer, if it is one.
+    pub(crate) fn number(&mut self, value: &Data, integer: Option<i64>) -> i64 {
+        if let Some(integer) = integer.filter(|integer| *integer < FIRST) {
+            return integer;
+        }
+        let next = FIRST + i64::try_from(self.values.len()).unwrap_or(i64::MAX - FIRST);
+        *self.numbers.entry(value.to_string()).or_insert_with(|| {
+            self.values.push(value.clone());
+            next
+        })
+    }
+
+    /// Whether a number replaces this value.
+    pub(crate) fn has(&self, value: &Data) -> bool {
+        self.numbers.contains_key(&value.to_string())
+    }
+
+    /// The value that a number replaces.
+    pub(crate) fn replaced(&self, number: i64) -> Option<&Data> {
+        self.values.get(usize::try_from(number.checked_sub(FIRST)?).ok()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_has_the_number_of_its_client() {
+        let names = Names::of_clients([(7, 12)].into());
+        assert_eq!([names.client(7), names.client(8)], ["c12", "c8"]);
+    }
+
+    #[test]
+    fn a_number_replaces_a_name_or_a_large_integer() {
+        let mut names = Names::default();
+        let key = names.number(&"a key".into(), None);
+        assert_eq!(names.number(&"a key".into(), None), key);
+        assert_eq!(names.number(&Data::Int(5), Some(5)), 5);
+        let large = names.number(&Data::Int(key), Some(key));
+
+        assert_eq!([key, 5, large].map(|number| names.value(number)), ["a key", "5", &key.to_string()]);
+        assert_eq!(names.client(key.try_into().unwrap()), "a key");
+        assert_eq!(names.data(&Data::Ints(vec![1, key])), Data::list([1.into(), "a key".into()]));
+    }
+
+    #[test]
+    fn a_history_without_times_has_lines() {
+        let names = Names { events: vec![(7, None), (9, Some(20))], ..Names::default() };
+        let times = [0, 1_000, 2_000].map(|micros| names.time(Instant::from_micros(micros)));
+        assert_eq!(times, ["line 7", "line 9 (index 20)", "0.002 s"]);
+    }
+}
