@@ -39,6 +39,19 @@ enum Request<'a> {
 type Refusal = (ErrorCode, String);
 
 impl Services {
+    /// The old name of [`respond`](Self::respond).
+    #[doc(hidden)]
+    pub fn answer(
+        &mut self,
+        service: Service,
+        src: &str,
+        body: &Body<'_>,
+        rng: &mut Rng,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        self.respond(service, src, body, rng, out)
+    }
+
     /// Appends the members of the response's body without `in_reply_to`. Returns `false` if there is no response.
     pub fn respond(
         &mut self,

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::data::Data;
 use super::interval::{Place, UNKNOWN_NODE};
-use super::{Invocation, Outcome};
+use super::operation::{Invocation, Outcome};
 use crate::time::Instant;
 use crate::workbench::text::format::Seconds;
 
