@@ -1,7 +1,7 @@
 //! A workload outside the crate works in the workbench.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use messenger::Duration;
 use messenger::workbench::checker::Verdict;
@@ -14,7 +14,7 @@ use messenger::workbench::world::World;
 use serde_json::{Value, json};
 
 use self::workload::Lock;
-use crate::support::folder;
+use crate::support::{folder, python};
 
 #[path = "../nodes/lock/workload.rs"]
 mod workload;
@@ -55,12 +55,14 @@ fn simulate(each: bool) -> Results {
 }
 
 /// Tests `tests/nodes/lock.py` as processes. Returns the results and the folder of the report.
-fn run(name: &str, args: &[&str]) -> (Results, PathBuf) {
+fn run(name: &str, args: &[&str]) -> Option<(Results, PathBuf)> {
     let folder = folder(name);
+    let path = folder.join("lock.py");
+    python(&path, include_str!("../nodes/lock.py"))?;
     fs::create_dir(folder.join("node-logs")).unwrap();
     let mut world = World::new(&Lock, settings()).unwrap();
     let program = Program {
-        path: Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/nodes/lock.py"),
+        path,
         args: args.iter().map(Into::into).collect(),
         logs: folder.join("node-logs"),
         data: folder.join("node-data"),
@@ -69,12 +71,13 @@ fn run(name: &str, args: &[&str]) -> (Results, PathBuf) {
     processes::run(&mut world, &program, |_, _| {}).unwrap();
     let results = Results::of(&world);
     Report::new(&world, &results, "tests/nodes/lock.py").write(&folder).unwrap();
-    (results, folder)
+    Some((results, folder))
 }
 
 #[test]
 fn a_correct_lock_is_valid() {
-    for results in [simulate(false), run("one-lock", &[]).0] {
+    let Some((run, _)) = run("one-lock", &[]) else { return };
+    for results in [simulate(false), run] {
         assert_eq!(results.verdict, Verdict::Valid, "{:?}", results.explain());
         assert!(results.finding.json()["held"].as_u64().unwrap() > 10);
     }
@@ -82,7 +85,7 @@ fn a_correct_lock_is_valid() {
 
 #[test]
 fn a_separate_lock_for_each_node_is_invalid() {
-    let (run, folder) = run("separate-locks", &["--each"]);
+    let Some((run, folder)) = run("separate-locks", &["--each"]) else { return };
     for results in [simulate(true), run] {
         assert_eq!(results.verdict, Verdict::Invalid);
         let explanation = results.explain().join("\n");

@@ -14,6 +14,8 @@ use messenger::workbench::verdict::Results;
 use messenger::workbench::workload::lin_kv::LinKv;
 use messenger::workbench::world::World;
 
+use crate::support::sample;
+
 const ALL: [Fault; 5] = [Fault::Partition, Fault::Kill, Fault::Pause, Fault::Loss, Fault::Duplicate];
 
 /// Three or five nodes, all faults, random latencies.
@@ -98,11 +100,16 @@ fn is_valid(results: &Results) -> bool {
 
 #[test]
 fn is_linearizable_under_partition_kill_pause_loss_and_duplication() {
-    let seeds = std::env::var("SEEDS").unwrap_or_else(|_| "0..200".to_owned());
-    let (first, last) = seeds.split_once("..").expect("SEEDS has the form 0..200");
-    let (first, last): (u64, u64) = (first.parse().unwrap(), last.parse().unwrap());
-    let (mut invoked, mut succeeded) = (0, 0);
-    for seed in first..last {
+    let seeds: Vec<u64> = match std::env::var("SEEDS") {
+        Ok(range) => {
+            let (first, last) = range.split_once("..").expect("SEEDS has the form 0..200");
+            (first.parse().unwrap()..last.parse().unwrap()).collect()
+        }
+        Err(_) => sample(0..200).collect(),
+    };
+    let mut invoked = 0;
+    let mut succeeded = 0;
+    for seed in seeds {
         let results = run(all_faults(seed), None, false);
         assert!(is_valid(&results), "seed {seed}: {:#?}", results.explain());
         // The verdict can be unknown, because some kinds of operations fail if there is rarely a majority.
@@ -119,7 +126,7 @@ fn is_linearizable_under_partition_kill_pause_loss_and_duplication() {
 /// With the settings that find the planted bugs.
 #[test]
 fn is_linearizable_with_kills_and_voter_restarts() {
-    for seed in 0..40 {
+    for seed in sample(0..40) {
         for settings in [kills(seed), voter_restarts(seed)] {
             let results = run(settings, None, false);
             assert!(is_valid(&results), "seed {seed}: {:#?}", results.explain());

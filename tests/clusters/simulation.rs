@@ -18,7 +18,7 @@ use messenger::workbench::workload::{self, Workload};
 use messenger::workbench::world::World;
 use messenger::{Duration, Instant};
 
-use crate::support::folder;
+use crate::support::{folder, sample};
 
 /// Random settings: one to seven nodes, latencies, and the time between faults.
 fn settings(seed: u64, faults: &[Fault]) -> Settings {
@@ -54,7 +54,7 @@ fn with_own_nodes() -> impl Iterator<Item = &'static dyn Workload> {
 }
 
 fn all_valid(workload: &'static dyn Workload, seeds: std::ops::Range<u64>, faults: &[Fault]) {
-    seeds.for_each(|seed| assert_valid(workload, settings(seed, faults)));
+    sample(seeds).for_each(|seed| assert_valid(workload, settings(seed, faults)));
 }
 
 fn assert_valid(workload: &'static dyn Workload, mut settings: Settings) {
@@ -141,7 +141,7 @@ fn with_kills(seed: u64, faults: &[Fault]) -> Settings {
 #[test]
 fn every_workload_is_valid_with_kills() {
     for workload in with_own_nodes() {
-        for seed in 300..400 {
+        for seed in sample(300..400) {
             assert_valid(workload, with_kills(seed, &[Fault::Kill, Fault::Partition]));
         }
     }
@@ -150,7 +150,7 @@ fn every_workload_is_valid_with_kills() {
 #[test]
 fn every_workload_is_valid_with_all_faults() {
     for workload in with_own_nodes() {
-        for seed in 700..800 {
+        for seed in sample(700..800) {
             assert_valid(workload, with_kills(seed, &Fault::ALL));
         }
     }
@@ -159,7 +159,7 @@ fn every_workload_is_valid_with_all_faults() {
 /// Exercise 4 of Gossip Glomers. Reads of `seq-kv` can be stale.
 #[test]
 fn a_counter_over_seq_kv_is_valid_with_all_faults() {
-    for seed in 0..100 {
+    for seed in sample(0..100) {
         for faults in [&[][..], &[Fault::Partition], &Fault::ALL] {
             let mut world = World::new(&GCounter, with_kills(seed, faults)).unwrap();
             assert!(own::simulate_named(&mut world, "g-counter-over-seq-kv"));

@@ -1,6 +1,7 @@
 //! Reads random, mutated and fuzzed lines, and compares the results with those of `serde_json`.
 
 use crate::oracle::{check_similar_lines, check_stream};
+use crate::support::sample;
 use messenger::json::text::MAX_DEPTH;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -223,7 +224,7 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
         br#"{"src":"","dest":"n","body":{"a":[-1],"type":"","b":{"c":[true]}}}"#,
     ] {
         let mut stream = [line, b"\n"].concat();
-        for at in 0..line.len() {
+        for at in sample(0..line.len()) {
             for byte in 0..=255 {
                 stream.truncate(line.len() + 1);
                 stream.extend_from_slice(line);

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
 use crate::one_node::{OneNode as _, message, n1};
-use crate::support::{INIT, Node as Process, answers, echo, kill, messenger, run};
+use crate::support::{INIT, Node as Process, answers, echo, kill, messenger, run, sample};
 use messenger::boundary::chaos::{ChaosConfig, ChaosError};
 use messenger::boundary::dedup::DedupConfig;
 use messenger::node::Config;
@@ -413,7 +413,7 @@ fn with_dedup_and_retries_each_relay_is_handled_once() {
     const RELAYS: u64 = 1000;
     const LATENCY: Duration = Duration::from_millis(1);
     const TIMEOUT: Duration = Duration::from_secs(1);
-    for seed in 0..200 {
+    for seed in sample(0..200) {
         let config = |node| Config {
             seed,
             dedup: Some(DedupConfig::default()),

@@ -26,6 +26,27 @@ const LAYERS: [&str; 18] = [
     "guide",
 ];
 
+/// The folders of `src/workbench`, from the bottom up.
+const WORKBENCH: [&str; 17] = [
+    "text",
+    "history",
+    "checker",
+    "trace",
+    "environment",
+    "cluster",
+    "workload",
+    "history_file",
+    "world",
+    "verdict",
+    "tracer",
+    "driver",
+    "report",
+    "explore",
+    "test_cluster",
+    "grade",
+    "bench",
+];
+
 /// Finds the code of all files of a folder, without tests, comments and strings, by module path.
 fn sources(folder: &Path, module: &str, found: &mut BTreeMap<String, String>) {
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
@@ -181,28 +202,39 @@ fn layers_import_downward_only_and_without_cycles() {
 }
 
 #[test]
-fn the_architecture_page_lists_the_layers_from_the_bottom_up() {
-    let page = include_str!("../../docs/architecture.md");
-    let (_, table) = page.split_once("## Modules").unwrap();
-    let (table, _) = table.split_once("\n## ").unwrap();
-    let rows = table.lines().filter_map(|line| line.strip_prefix("| `"));
-    let listed: Vec<_> = rows.map(|row| row.split('`').next().unwrap()).collect();
-    assert_eq!(listed, LAYERS);
+fn the_folders_of_the_workbench_import_downward_only() {
+    let mut files = BTreeMap::new();
+    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
+    let level = |module: &str| {
+        let folder = module.strip_prefix("workbench::")?.split("::").next()?;
+        let level = WORKBENCH.iter().position(|known| *known == folder);
+        Some(level.unwrap_or_else(|| panic!("{module} is in no folder of the workbench")))
+    };
+
+    let mut checked = 0;
+    for (module, code) in &files {
+        let Some(own) = level(module) else { continue };
+        for import in imports(module, code, &files) {
+            assert!(
+                level(&import).is_none_or(|other| other <= own),
+                "{module} imports {import}, which is above it"
+            );
+            checked += 1;
+        }
+    }
+    assert!(checked > 500, "too few imports were found");
 }
 
 #[test]
-fn the_cluster_of_a_test_does_not_depend_on_clients() {
-    let mut files = BTreeMap::new();
-    sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), "", &mut files);
-    let of_cluster = |module: &&String| module.starts_with("workbench::cluster");
-    assert!(files.keys().filter(of_cluster).count() > 3, "too few files were found");
-    for module in files.keys().filter(of_cluster) {
-        for import in imports(module, &files[module], &files) {
-            let above = ["workload", "world", "driver", "test_cluster"];
-            let is_above = above.iter().any(|module| import.starts_with(&format!("workbench::{module}")));
-            assert!(!is_above, "{module} imports {import}");
-        }
-    }
+fn the_architecture_page_lists_the_layers_from_the_bottom_up() {
+    let listed = |heading: &str| -> Vec<&str> {
+        let (_, section) = include_str!("../../docs/architecture.md").split_once(heading).unwrap();
+        let (table, _) = section.split_once("\n## ").unwrap();
+        let rows = table.lines().filter_map(|line| line.strip_prefix("| `"));
+        rows.map(|row| row.split('`').next().unwrap()).collect()
+    };
+    assert_eq!(listed("## Modules"), LAYERS);
+    assert_eq!(listed("## Folders of the workbench"), WORKBENCH);
 }
 
 /// The core, the simulator and the checkers compile on other systems, which `.ci/run` also checks with a compiler.

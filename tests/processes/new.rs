@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
-use crate::support::{example, folder, messenger, python, run, skip};
+use crate::support::{example, folder, installed, messenger, python, run};
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
@@ -65,13 +65,6 @@ fn assert_readme_commands_work(folder: &Path, program: &Path) {
     });
 }
 
-/// Returns whether the program is installed.
-fn has(program: &str) -> bool {
-    let version = if program == "go" { "version" } else { "--version" };
-    Command::new(program).arg(version).output().is_ok()
-        || skip::<()>(&format!("there is no {program}")).is_some()
-}
-
 #[test]
 fn a_node_in_python_is_valid() {
     let folder = create(&folder("python"), "python");
@@ -89,7 +82,7 @@ fn a_node_in_python_is_valid() {
 
 #[test]
 fn a_node_in_javascript_is_valid() {
-    if has("node") {
+    if installed(&["node"]).is_some() {
         let folder = create(&folder("js"), "js");
         let (program, retrying) = (folder.join("node.js"), folder.join("retrying.js"));
         assert_readme_commands_work(&folder, &program);
@@ -101,7 +94,7 @@ fn a_node_in_javascript_is_valid() {
 
 #[test]
 fn a_node_in_go_is_valid() {
-    if has("go") {
+    if installed(&["go"]).is_some() {
         let folder = create(&folder("go"), "go");
         let build = |name: &str| {
             let build = ["build", "-buildvcs=false", "-o", name];

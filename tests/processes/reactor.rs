@@ -90,6 +90,7 @@ fn an_echo_of_8_mib_is_answered() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn memory_is_limited_by_the_maximum_length_of_a_line() {
     for (args, bound) in [(&[][..], 80 << 20), (&["--max-line", "1MiB"][..], 8 << 20)] {
         let mut node = Node::spawn(&mut messenger(args));
@@ -111,6 +112,7 @@ fn memory_is_limited_by_the_maximum_length_of_a_line() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn with_a_full_stdout_a_node_stops_reading() {
     const COUNT: u64 = 400_000;
     let mut node = Node::initialised();
@@ -148,6 +150,7 @@ fn wait_until_it_stops_reading(node: &Node) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_waiting_node_takes_no_processor_time() {
     let ticks = |node: &Node| -> u64 {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.child.id())).unwrap();

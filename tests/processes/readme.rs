@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::support::{example, folder, message, messenger, run};
+use crate::support::{example, folder, message, messenger, python, run};
 use messenger::workbench::workload;
 use serde_json::Value;
 
@@ -147,8 +146,8 @@ fn the_python_nodes_of_the_exercises_are_valid() {
         }
         let (_, code) = before.rsplit_once("```python\n").unwrap();
         let node = folder.join("node.py");
-        fs::write(&node, format!("#!/usr/bin/env python3\n{}", code.split_once("```").unwrap().0)).unwrap();
-        fs::set_permissions(&node, fs::Permissions::from_mode(0o755)).unwrap();
+        let (code, _) = code.split_once("```").unwrap();
+        let Some(()) = python(&node, &format!("#!\n{code}")) else { return };
         let is_traceable = cfg!(all(target_os = "linux", target_arch = "x86_64"));
         let words = command.split(' ').chain(["--time-limit", "3", "--rate", "50"]);
         let mut process = messenger(&["test"]);

@@ -301,6 +301,7 @@ fn shell(folder: &Path, script: &str) -> (Option<i32>, String) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn exit_statuses_are_right_with_a_closed_stdout_and_a_full_disk() {
     let folder = folder("full");
     let invalid = "(sleep 0.2; $0 test -w broadcast --sim --planted --seed 1 --time-limit 5 --rate 50 \

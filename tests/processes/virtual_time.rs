@@ -6,15 +6,15 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{folder, messenger, run, skip};
+use crate::support::{folder, installed, interpreter, messenger, run};
 use crate::workbench::{outcome, test};
 
 const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/gossip");
 
 /// Runs a seed with faults five times, and compares the journals and histories.
 fn assert_repeats(language: &str, program: &[&str]) {
-    if Command::new(program[0]).arg("--version").output().is_err() {
-        return skip::<()>(&format!("{} is not installed", program[0])).unwrap_or_default();
+    if installed(&program[..1]).is_none() {
+        return;
     }
     let folder = folder(&format!("virtual-{language}"));
     let options = "-w broadcast --sim --node-count 3 --time-limit 4 --rate 10 --latency 20 --seed 7 --nemesis-interval 1 \
@@ -41,7 +41,8 @@ fn script(name: &str) -> String {
 
 #[test]
 fn python_repeats() {
-    assert_repeats("python", &["python3", &script("node.py")]);
+    let Some(python) = interpreter() else { return };
+    assert_repeats("python", &[python, &script("node.py")]);
 }
 
 #[test]
@@ -61,22 +62,18 @@ fn elixir_repeats() {
 
 #[test]
 fn java_repeats() {
+    let Some(javac) = installed(&["javac"]) else { return };
     let folder = folder("virtual-java-classes");
     let classes = folder.to_str().unwrap();
-    let compiled = Command::new("javac").args(["-d", classes, &script("Node.java")]).status();
-    if compiled.is_ok_and(|status| status.success()) {
-        assert_repeats("java", &["java", "-cp", classes, "Node"]);
-    } else {
-        skip::<()>("javac is not installed");
-    }
+    let compiled = Command::new(javac).args(["-d", classes, &script("Node.java")]).output().unwrap();
+    assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
+    assert_repeats("java", &["java", "-cp", classes, "Node"]);
 }
 
 /// Builds a Go program in a folder. Returns its path, or `None` if Go is not installed.
 fn build_go(folder: &str, source: &str) -> Option<String> {
     let program = crate::support::folder(folder).join("node").to_str().unwrap().to_owned();
-    let Ok(status) = Command::new("go").args(["build", "-o", &program, source]).status() else {
-        return skip("go is not installed");
-    };
+    let status = Command::new(installed(&["go"])?).args(["build", "-o", &program, source]).status().unwrap();
     assert!(status.success());
     Some(program)
 }
@@ -117,15 +114,16 @@ fn echo(folder: &Path, begin: &str) -> PathBuf {
 }
 
 /// Tests a node for one second of virtual time.
-fn test_echo(folder: &Path, begin: &str) -> (Option<i32>, String) {
+fn test_echo(folder: &Path, begin: &str) -> Option<(Option<i32>, String)> {
     let path = echo(folder, begin);
-    let args = ["-w", "echo", "--sim", "--node-count", "1", "--time-limit", "1", "--bin", "python3", "--"];
-    outcome(&test(folder, &[&args[..], &[path.to_str().unwrap()]].concat()))
+    let args =
+        ["-w", "echo", "--sim", "--node-count", "1", "--time-limit", "1", "--bin", interpreter()?, "--"];
+    Some(outcome(&test(folder, &[&args[..], &[path.to_str().unwrap()]].concat())))
 }
 
 #[track_caller]
 fn assert_valid_echo(name: &str, begin: &str) {
-    let (status, stdout) = test_echo(&folder(name), begin);
+    let Some((status, stdout)) = test_echo(&folder(name), begin) else { return };
     assert_eq!(status, Some(0), "{stdout}");
 }
 
@@ -208,12 +206,13 @@ threading.Thread(target=spin, daemon=True).start()";
 
 #[test]
 fn a_program_sees_the_date_from_its_start() {
+    let Some(python) = interpreter() else { return };
     let folder = folder("virtual-date");
     let node = echo(&folder, "");
-    let script = "test $(date +%Y) = 2026 && exec python3 \"$0\"";
+    let script = "test $(date +%Y) = 2026 && exec \"$0\" \"$1\"";
     let args =
         ["-w", "echo", "--sim", "--node-count", "1", "--time-limit", "1", "--bin", "sh", "--", "-c", script];
-    let (status, stdout) = outcome(&test(&folder, &[&args[..], &[node.to_str().unwrap()]].concat()));
+    let (status, stdout) = outcome(&test(&folder, &[&args[..], &[python, node.to_str().unwrap()]].concat()));
     assert_eq!(status, Some(0), "{stdout}");
 }
 
@@ -235,7 +234,7 @@ for number in range(3000):
 fn an_unsupported_system_call_ends_a_test() {
     // SIGEV_THREAD starts a thread when the timer expires.
     let begin = "ctypes.CDLL(None).syscall(222, 1, (ctypes.c_int * 16)(0, 0, 32, 2), (ctypes.c_int * 1)())";
-    let (status, stdout) = test_echo(&folder("virtual-unsupported"), begin);
+    let Some((status, stdout)) = test_echo(&folder("virtual-unsupported"), begin) else { return };
     assert_eq!(status, Some(255), "{stdout}");
     assert!(stdout.contains("n0 used timer_create with SIGEV_THREAD, which virtual time"), "{stdout}");
 }
@@ -260,6 +259,7 @@ fn marked(variable: &str) -> usize {
 
 #[test]
 fn no_process_outlives_a_test_that_is_killed() {
+    let Some(python) = interpreter() else { return };
     let folder = folder("virtual-killed");
     let started = folder.join("started");
     let begin = format!(
@@ -269,7 +269,7 @@ fn no_process_outlives_a_test_that_is_killed() {
     let path = echo(&folder, &begin);
     let mut command =
         messenger(&["test", "-w", "echo", "--sim", "--node-count", "1", "--time-limit", "80000"]);
-    command.args(["--store", folder.to_str().unwrap(), "--bin", "python3", "--", path.to_str().unwrap()]);
+    command.args(["--store", folder.to_str().unwrap(), "--bin", python, "--", path.to_str().unwrap()]);
     let (name, value) = ("MESSENGER_TEST_MARK", std::process::id().to_string());
     let mut test = command.env(name, &value).spawn().unwrap();
     let variable = format!("{name}={value}");
@@ -288,6 +288,7 @@ fn no_process_outlives_a_test_that_is_killed() {
 
 #[test]
 fn explore_reports_a_failure_that_does_not_recur() {
+    let Some(python) = interpreter() else { return };
     let folder = folder("virtual-once");
     let begin = format!(
         "
@@ -301,8 +302,8 @@ if is_third:
     );
     let node = echo(&folder, &begin);
     let mut explore = messenger(&["explore", "--store", folder.to_str().unwrap()]);
-    let words = "-w echo --seeds 4 --jobs 1 --node-count 1 --time-limit 1 --shrink 1 --bin python3 --";
-    explore.args(words.split(' ')).arg(node);
+    let words = "-w echo --seeds 4 --jobs 1 --node-count 1 --time-limit 1 --shrink 1 --bin";
+    explore.args(words.split(' ')).args([python, "--"]).arg(node);
     let (status, stdout) = outcome(&run(explore, b""));
     assert_eq!(status, Some(2), "{stdout}");
     let results = fs::read_to_string(folder.join("latest/results.json")).unwrap();
@@ -311,12 +312,14 @@ if is_third:
 
 #[test]
 fn explore_finds_a_bug_in_a_program_and_its_plan_repeats_it() {
+    let Some(python) = interpreter() else { return };
     let folder = folder("virtual-explore");
     let path = PathBuf::from(script("../broadcast_once.py"));
     let store = folder.to_str().unwrap();
     let mut explore = messenger(&["explore", "--store", store]);
-    let words = "-w broadcast --seeds 20 --jobs 1 --check-determinism --node-count 5 --nemesis partition --bin python3 --";
-    explore.args(words.split(' ')).arg(&path);
+    let words =
+        "-w broadcast --seeds 20 --jobs 1 --check-determinism --node-count 5 --nemesis partition --bin";
+    explore.args(words.split(' ')).args([python, "--"]).arg(&path);
     let (status, stdout) = outcome(&run(explore, b""));
     assert_eq!(status, Some(1), "{stdout}");
     let after = stdout.lines().find_map(|line| line.strip_prefix("  after:  ")).unwrap();
@@ -324,6 +327,6 @@ fn explore_finds_a_bug_in_a_program_and_its_plan_repeats_it() {
     // The numbers of nodes, clients, operations and faults.
     assert!(counts[2] <= 3 && counts[3] <= 2, "{stdout}");
     let plan = folder.join("latest/plan.json");
-    let args = ["--plan", plan.to_str().unwrap(), "--sim", "--bin", "python3", "--", path.to_str().unwrap()];
+    let args = ["--plan", plan.to_str().unwrap(), "--sim", "--bin", python, "--", path.to_str().unwrap()];
     assert_eq!(outcome(&test(&folder, &args)).0, Some(1));
 }

@@ -1,6 +1,7 @@
 //! A node as a process, over real pipes.
 #![allow(dead_code, reason = "each test program uses a part of this")]
 
+use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -159,26 +160,51 @@ pub fn example(name: &str) -> Command {
     Command::new(Path::new(env!("CARGO_BIN_EXE_messenger")).with_file_name("examples").join(name))
 }
 
-/// Writes a Python program. Skips the test if there is no Python.
-///
-/// The first line has the path of the interpreter, because `python3` can be a slow wrapper script.
+/// Writes a Python program. Returns `None` if Python is [missing].
 pub fn python(program: &Path, text: &str) -> Option<()> {
-    static INTERPRETER: LazyLock<Option<PathBuf>> = LazyLock::new(|| {
-        let mut python = Command::new("python3");
-        let output = python.args(["-c", "import sys; print(sys.executable, end='')"]).output().ok()?;
-        output.status.success().then(|| PathBuf::from(String::from_utf8(output.stdout).unwrap()))
-    });
-    let Some(interpreter) = INTERPRETER.as_ref() else { return skip("there is no python3") };
     let (_, code) = text.split_once('\n').unwrap();
-    fs::write(program, format!("#!{}\n{code}", interpreter.display())).unwrap();
+    fs::write(program, format!("#!{}\n{code}", interpreter()?)).unwrap();
     fs::set_permissions(program, PermissionsExt::from_mode(0o755)).unwrap();
     Some(())
 }
 
-/// Reports why a test is skipped. The test harness captures `eprintln!`, but not this.
-pub fn skip<T>(reason: &str) -> Option<T> {
-    let _ = writeln!(io::stderr(), "skipped: {reason}");
+/// The path of Python's interpreter, because `python3` can be a slow wrapper script. `None` if Python is [missing].
+pub fn interpreter() -> Option<&'static str> {
+    static PATH: LazyLock<Option<String>> = LazyLock::new(|| {
+        let mut python = Command::new("python3");
+        let output = python.args(["-c", "import sys; print(sys.executable, end='')"]).output().ok()?;
+        output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+    });
+    PATH.as_deref().or_else(|| missing("python3"))
+}
+
+/// Returns the first of these programs that is on the path, or `None` if all are [missing].
+pub fn installed(names: &[&str]) -> Option<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let mut files =
+        env::split_paths(&path).flat_map(|folder| names.iter().map(move |name| folder.join(name)));
+    files.find(|file| file.is_file()).or_else(|| missing(names[0]))
+}
+
+/// Skips a test that needs a program. With `CI=true`, the test fails.
+fn missing<T>(program: &str) -> Option<T> {
+    assert!(!is_ci(), "{program} is not installed, and CI=true allows no skipped test");
+    skip(&format!("{program} is not installed"));
     None
+}
+
+/// Reports what is skipped. The test harness captures `eprintln!`, but not this.
+fn skip(reason: &str) {
+    let _ = writeln!(io::stderr(), "skipped in {}: {reason}", thread::current().name().unwrap_or("a test"));
+}
+
+pub fn is_ci() -> bool {
+    env::var_os("CI").is_some_and(|value| value == "true")
+}
+
+/// The seeds or cases of a long search: all with `CI=true`, otherwise every tenth.
+pub fn sample<T>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+    all.step_by(if is_ci() { 1 } else { 10 })
 }
 
 /// Kills the process after `PROCESS_TIMEOUT`, unless the returned sender is dropped earlier.
@@ -210,14 +236,15 @@ pub fn kill(pid: u32, signal: &str) {
 }
 
 /// The signals that end a node. Without SIGHUP if this process ignores it, as under `nohup`: its children inherit that.
+/// Only Linux shows whether it is ignored.
 pub fn ending_signals() -> Vec<&'static str> {
-    let status = fs::read_to_string("/proc/self/status").unwrap();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     // SIGHUP is signal 1, so it has the lowest bit.
-    if u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 0 {
+    if ignored.is_some_and(|ignored| u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 0) {
         return vec!["HUP", "TERM", "INT"];
     }
-    skip::<()>("SIGHUP is ignored");
+    skip("SIGHUP may be ignored");
     vec!["TERM", "INT"]
 }
 
