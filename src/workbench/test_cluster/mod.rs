@@ -65,7 +65,7 @@
 
 #![allow(clippy::missing_panics_doc, reason = "the text above says when the methods panic")]
 
-mod around;
+mod environment;
 
 use std::any::{self, Any};
 use std::mem;
@@ -73,8 +73,8 @@ use std::mem;
 use serde::Serialize;
 pub use serde_json::{Value, json};
 
-pub use self::around::Said;
-use self::around::{Around, Delivery};
+pub use self::environment::Said;
+use self::environment::{Around, Delivery};
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
 use crate::time::{Duration, Instant};

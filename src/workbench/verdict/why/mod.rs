@@ -9,8 +9,8 @@ mod doubled;
 mod evidence;
 mod missed;
 mod reason;
-mod silence;
 mod sum;
+mod unresponsive;
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ use crate::workbench::world::World;
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
     let Some(evidence) = Evidence::of(world) else { return Vec::new() };
     let of_silence =
-        silent.iter().take(SILENT_MAX).filter_map(|&(node, since)| silence::why(evidence, node, since));
+        silent.iter().take(SILENT_MAX).filter_map(|&(node, since)| unresponsive::why(evidence, node, since));
     let of_questions = questions.iter().filter_map(|question| match question {
         Question::Missed(missed) => missed::why(evidence, missed),
         Question::Doubled { write, what: (name, mark), read } => {

@@ -2,9 +2,10 @@
 
 mod ending;
 mod operations;
+mod probes;
 mod requests;
 mod schedule;
-mod silence;
+mod script;
 mod unexpected;
 mod workers;
 
@@ -13,10 +14,11 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 
 pub use self::operations::Operations;
+pub use self::probes::Silence;
 use self::schedule::{Schedule, TICK};
-pub use self::silence::Silence;
+use self::script::Script;
 pub use self::unexpected::Unexpected;
-use super::plan::{PlannedOperation, Script};
+use super::plan::PlannedOperation;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
 use crate::workbench::cluster::{self, Breach, ToClient};

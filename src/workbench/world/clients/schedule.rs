@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use fastrand::Rng;
 
+use super::script::Script;
 use crate::time::{Duration, Instant};
-use crate::workbench::world::plan::Script;
 
 /// The shortest pause. A process starts no operation in the microsecond in which its last operation ended, because the
 /// checkers would treat the two operations as concurrent.

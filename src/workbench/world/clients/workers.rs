@@ -4,13 +4,13 @@ use std::mem;
 
 use super::operations::Operations;
 use super::schedule::{Free, TICK};
+use super::script::Script;
 use super::{Clients, Cluster, Phase, Reminder, Role, Worker, go_soon, next_soon};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Operation, Outcome};
 use crate::workbench::workload::{GeneratorContext, Step};
-use crate::workbench::world::plan::Script;
 
 impl Clients {
     /// Starts the operation that is due.
