@@ -7,7 +7,7 @@ use std::mem::{replace, take};
 
 use super::Completion;
 use super::graph::{Edge, Graph, kind};
-use super::isolation::versions::{Source, Versions};
+use super::isolation::versions::{Precedence, Source, Versions};
 use super::isolation::{Example, IsolationResults, Notes, Orders, conclude};
 use super::models::{Anomaly, Model};
 use super::transactions::{Action, NONE, Transactions, number};
@@ -16,7 +16,7 @@ use super::transactions::{Action, NONE, Transactions, number};
 ///
 /// Time and memory are proportional to the history. The search for cycles has a limit.
 pub fn check(transactions: &mut Transactions, models: &[Model]) -> IsolationResults {
-    let mut versions = Versions::of(transactions);
+    let mut versions = Versions::new(transactions);
     let mut notes = Notes::default();
     versions.note_reads(&mut notes);
     versions.note_lost_updates(&versions.accesses(), &mut notes);
@@ -28,93 +28,152 @@ pub fn check(transactions: &mut Transactions, models: &[Model]) -> IsolationResu
 fn order_elements(versions: &mut Versions<'_>, notes: &mut Notes) {
     let history = versions.history;
     let mut is_listed = vec![false; history.versions.len()];
-    // For each transaction: its newest append in the order so far.
-    let mut newest = vec![NONE; history.len()];
-    let mut before = Vec::with_capacity(history.versions.len());
+    let mut newest_append = vec![NONE; history.len()];
+    let mut edges = Vec::with_capacity(history.versions.len());
+
     for key in 0..number(history.keys.len()) {
-        let name = history.keys[key as usize].name;
-        let lists = || history.keys[key as usize].lists.iter().map(|&list| &history.lists[list as usize][..]);
-        let longest = lists().rev().max_by_key(|list| list.len()).unwrap_or_default();
-        // Several lists can have the maximum length, and their orders can differ.
-        let rivals = lists().filter(|list| list.len() == longest.len());
-        let undisputed = rivals.map(|list| common(list, longest)).min().unwrap_or_default();
-        for list in lists().filter(|list| common(list, longest) < list.len()) {
-            notes.note_example(Anomaly::IncompatibleOrder, || {
-                different_orders(history, name, [longest, list])
-            });
-        }
-        let order: Vec<u32> = longest
+        let (longest, undisputed) = longest_list(history, key, notes);
+        // A duplicate element keeps its first position.
+        let listed: Vec<u32> = longest
             .iter()
             .copied()
             .filter(|&element| !replace(&mut is_listed[element as usize], true))
             .collect();
-        let mut open = take(&mut versions.open[key as usize]);
-        open.retain(|&element| !is_listed[element as usize]);
+        let mut unlisted = take(&mut versions.unordered[key as usize]);
+        unlisted.retain(|&element| !is_listed[element as usize]);
+        let order = KeyOrder { key, listed, unlisted, undisputed };
 
-        note_order(versions, &order, &open, &mut newest, notes);
+        note_swapped_appends(versions, &order, &mut newest_append, notes);
+        note_dirty_updates(versions, &order.listed, notes);
+        add_edges(versions, &order, &mut edges);
 
-        let (mut last, mut last_ok) = (versions.initial(key), versions.initial(key));
-        for (place, &element) in order.iter().chain(&open).enumerate() {
-            if versions.writer(element).is_none() {
-                continue;
-            }
-            let is_listed = place < order.len();
-            let source = match (is_listed, history.versions[element as usize].is_observed) {
-                (true, _) => Source::Shown,
-                (false, true) => Source::Unlisted,
-                (false, false) => Source::Unread,
-            };
-            let is_undisputed = place < undisputed || undisputed == longest.len();
-            let is_ok = history.completion_of_writer(element) == Some(Completion::Ok);
-            // An order through indeterminate appends assumes no dirty reads. So also order the successful appends directly.
-            let kind = if is_undisputed && is_ok { kind::WW } else { kind::READ_WW };
-            before.push(Edge(last_ok, element, (source, kind)));
-            if last != last_ok {
-                before.push(Edge(last, element, (source, kind::READ_WW)));
-            }
-            if is_listed {
-                last = element;
-                last_ok = if is_ok { element } else { last_ok };
-            }
-        }
         // The last append of a transaction represents its other appends to the key.
-        open.retain(|&element| !history.versions[element as usize].is_intermediate);
-        versions.open[key as usize] = open;
+        let mut unordered = order.unlisted;
+        unordered.retain(|&element| !history.versions[element as usize].is_intermediate);
+        versions.unordered[key as usize] = unordered;
     }
-    versions.before = Graph::new(versions.count(), 0, &before);
+    versions.before = Graph::new(versions.count(), 0, &edges);
 }
 
-/// Records appends in the wrong order, and appends after an append of a failed transaction. `order` has the elements of the
-/// longest list, `open` the other appends, and `newest` the last append of each transaction.
-fn note_order(versions: &Versions<'_>, order: &[u32], open: &[u32], newest: &mut [u32], notes: &mut Notes) {
+/// What reads show about the order of a key's elements.
+struct KeyOrder {
+    key: u32,
+    /// The elements of the longest list that was read.
+    listed: Vec<u32>,
+    /// The other committed appends.
+    unlisted: Vec<u32>,
+    /// Number of elements on which all lists of the maximum length agree. `None` if they agree on all elements.
+    undisputed: Option<usize>,
+}
+
+impl KeyOrder {
+    fn elements(&self) -> impl Iterator<Item = u32> {
+        self.listed.iter().chain(&self.unlisted).copied()
+    }
+}
+
+/// Returns the longest list of a key, and [`KeyOrder::undisputed`]. Records the lists that contradict it.
+fn longest_list<'a>(history: &'a Transactions, key: u32, notes: &mut Notes) -> (&'a [u32], Option<usize>) {
+    let key = &history.keys[key as usize];
+    let lists = key.lists.iter().map(|&list| &history.lists[list as usize][..]);
+    let longest = lists.clone().rev().max_by_key(|list| list.len()).unwrap_or_default();
+
+    let mut undisputed = None;
+    for list in lists {
+        let common = common_prefix_len(list, longest);
+        if common == list.len() {
+            continue;
+        }
+        notes.note_example(Anomaly::IncompatibleOrder, || {
+            different_orders(history, key.name, [longest, list])
+        });
+        if list.len() == longest.len() && undisputed.is_none_or(|count| common < count) {
+            undisputed = Some(common);
+        }
+    }
+    (longest, undisputed)
+}
+
+/// Adds an edge to each committed element from the listed element before it.
+fn add_edges(versions: &Versions<'_>, order: &KeyOrder, edges: &mut Vec<Edge<Precedence>>) {
     let history = versions.history;
-    for &element in order.iter().chain(open) {
+    let mut last = versions.initial(order.key);
+    let mut last_ok = last;
+
+    for (index, element) in order.elements().enumerate() {
+        if versions.writer(element).is_none() {
+            continue;
+        }
+        let is_listed = index < order.listed.len();
+        let is_undisputed = order.undisputed.is_none_or(|count| index < count);
+        let is_ok = history.completion_of_writer(element) == Some(Completion::Ok);
+        let source = match (is_listed, history.versions[element as usize].is_observed) {
+            (true, _) => Source::Shown,
+            (false, true) => Source::Unlisted,
+            (false, false) => Source::Unread,
+        };
+
+        // An order through indeterminate appends assumes no dirty reads. So also order the successful appends directly.
+        let kind = if is_undisputed && is_ok { kind::WW } else { kind::READ_WW };
+        edges.push(Edge::new(last_ok, element, Precedence { source, kind }));
+        if last != last_ok {
+            edges.push(Edge::new(last, element, Precedence { source, kind: kind::READ_WW }));
+        }
+
+        if is_listed {
+            last = element;
+            if is_ok {
+                last_ok = element;
+            }
+        }
+    }
+}
+
+/// Records appends of one transaction that a list has in the wrong order.
+///
+/// `newest_append` has, for each transaction, the micro-operation of its last element so far.
+fn note_swapped_appends(
+    versions: &Versions<'_>,
+    order: &KeyOrder,
+    newest_append: &mut [u32],
+    notes: &mut Notes,
+) {
+    let history = versions.history;
+    for element in order.elements() {
         let version = &history.versions[element as usize];
-        let Some(newest) = newest.get_mut(version.writer as usize) else { continue };
-        let earlier = replace(newest, version.op);
-        if let Some(op) = history.ops.get(earlier as usize).filter(|op| op.key == version.key)
+        let Some(newest) = newest_append.get_mut(version.writer as usize) else { continue };
+        let previous = replace(newest, version.op);
+
+        if let Some(op) = history.ops.get(previous as usize)
+            && op.key == version.key
             && let Action::Write(later) = op.action
-            && earlier > version.op
+            && previous > version.op
         {
             notes.note(Anomaly::IncompatibleOrder, || {
-                let (writer, later) = (history.who(version.writer), versions.value(later));
+                let key = versions.key_name(element);
+                let writer = history.client_and_time(version.writer);
+                let earlier = versions.value(element);
+                let later = versions.value(later);
                 format!(
-                    "incompatible order of key {}: {writer} appended {} before {later}, but a read returned {later} without \
-                     it or before it",
-                    versions.key_name(element),
-                    version.value
+                    "incompatible order of key {key}: {writer} appended {earlier} before {later}, but a read returned \
+                     {later} without it or before it"
                 )
             });
         }
     }
-    let mut failed = None;
-    for &element in order {
-        match history.completion_of_writer(element) {
-            Some(Completion::Fail) => failed = failed.or(Some(element)),
+}
+
+/// Records successful appends that follow an append of a failed transaction.
+fn note_dirty_updates(versions: &Versions<'_>, list: &[u32], notes: &mut Notes) {
+    let mut first_failed = None;
+    for &element in list {
+        match versions.history.completion_of_writer(element) {
+            Some(Completion::Fail) => first_failed = first_failed.or(Some(element)),
             Some(Completion::Ok) => {
-                let Some(failed) = failed.take() else { continue };
+                let Some(failed) = first_failed.take() else { continue };
                 notes.note(Anomaly::DirtyUpdate, || {
-                    let (key, failed) = (versions.key_name(element), versions.value(failed));
+                    let key = versions.key_name(element);
+                    let failed = versions.value(failed);
                     let later = versions.value(element);
                     format!("dirty update of key {key}: {failed} is in the list before {later}, but its transaction failed")
                 });
@@ -124,23 +183,104 @@ fn note_order(versions: &Versions<'_>, order: &[u32], open: &[u32], newest: &mut
     }
 }
 
-/// Returns the length of the common prefix of two lists.
-fn common(one: &[u32], other: &[u32]) -> usize {
+fn common_prefix_len(one: &[u32], other: &[u32]) -> usize {
     one.iter().zip(other).take_while(|(a, b)| a == b).count()
 }
 
 /// Describes two lists of a key, neither of which is a prefix of the other.
 fn different_orders(history: &Transactions, key: i64, lists: [&[u32]; 2]) -> Example {
-    let agree = common(lists[0], lists[1]);
-    let readers = lists.map(|list| {
-        let has_list = |op: usize| history.elements(op) == Some(list);
-        let reader = history.successful().find(|(_, ops)| ops.clone().any(has_list));
-        history.who(reader.map_or(NONE, |(reader, _)| reader))
-    });
-    let [one, other] = [0, 1].map(|at| format!("{} read {}", readers[at], history.shown(lists[at], agree)));
-    let values =
-        lists.map(|list| list.iter().map(|&element| history.versions[element as usize].value).collect());
-    let orders = Orders { key, agree, reads: readers.into_iter().zip(values).collect() };
-    let sentence = format!("incompatible order of key {key}: {one}, and {other}");
-    Example { sentences: vec![sentence], cycle: None, orders: Some(orders) }
+    let agree = common_prefix_len(lists[0], lists[1]);
+    let mut clauses = Vec::new();
+    let mut reads = Vec::new();
+    for list in lists {
+        let reader = history.client_and_time(first_reader(history, list));
+        clauses.push(format!("{reader} read {}", history.format_elements(list, agree)));
+        let values = list.iter().map(|&element| history.versions[element as usize].value).collect();
+        reads.push((reader, values));
+    }
+
+    let sentence =
+        format!("incompatible order of key {}: {}", history.names.value(key), clauses.join(", and "));
+    Example { sentences: vec![sentence], cycle: None, orders: Some(Orders { key, agree, reads }) }
+}
+
+/// Returns the first successful transaction that read exactly this list, or [`NONE`].
+fn first_reader(history: &Transactions, list: &[u32]) -> u32 {
+    for (transaction, mut ops) in history.successful() {
+        if ops.any(|op| history.elements(op) == Some(list)) {
+            return transaction;
+        }
+    }
+    NONE
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn results(history: &[&str]) -> IsolationResults {
+        check(&mut Transactions::over_lists().with(history), &[Model::Serializable])
+    }
+
+    /// Returns the first example of an anomaly.
+    fn example(anomaly: Anomaly, history: &[&str]) -> Option<Example> {
+        let finding = results(history).findings.into_iter().find(|finding| finding.anomaly == anomaly)?;
+        finding.examples.into_iter().next()
+    }
+
+    #[test]
+    fn of_two_reads_one_is_a_prefix_of_the_other() {
+        let found = example(Anomaly::IncompatibleOrder, &["w 9 1", "w 9 2", "w 9 3", "r 9 1 3", "r 9 1 2 3"])
+            .unwrap();
+        let sentence =
+            "incompatible order of key 9: c4 at 0.000 s read [1 2 3], and c3 at 0.000 s read [1 3]";
+        assert_eq!(found.sentences, [sentence]);
+        let reads =
+            vec![("c4 at 0.000 s".to_owned(), vec![1, 2, 3]), ("c3 at 0.000 s".to_owned(), vec![1, 3])];
+        assert_eq!(found.orders, Some(Orders { key: 9, agree: 1, reads }));
+
+        assert_eq!(results(&["w 9 1", "w 9 2", "w 9 3", "r 9 1 2", "r 9 1 2 3"]).findings, []);
+    }
+
+    #[test]
+    fn the_appends_of_a_transaction_keep_their_order() {
+        let sentence = "incompatible order of key 9: c0 at 0.000 s appended 1 before 2, but a read returned 2 without it \
+                        or before it";
+        for read in ["r 9 2 1", "r 9 2"] {
+            let found = example(Anomaly::IncompatibleOrder, &["w 9 1, w 9 2", read]).unwrap();
+            assert_eq!(found.sentences, [sentence]);
+        }
+
+        assert_eq!(results(&["w 9 1, w 8 1, w 9 2", "r 9 1 2, r 8 1"]).findings, []);
+    }
+
+    #[test]
+    fn a_dirty_update_follows_an_append_that_failed() {
+        let found = example(Anomaly::DirtyUpdate, &["fail: w 9 1", "w 9 2", "r 9 1 2"]).unwrap();
+        assert_eq!(
+            found.sentences,
+            ["dirty update of key 9: 1 is in the list before 2, but its transaction failed"]
+        );
+
+        assert_eq!(example(Anomaly::DirtyUpdate, &["fail: w 9 1", "w 9 2", "r 9 2 1"]), None);
+        assert_eq!(results(&["info: w 9 1", "w 9 2", "r 9 1 2"]).findings, []);
+    }
+
+    #[test]
+    fn an_append_that_no_read_returned_follows_the_longest_list() {
+        let explanation = results(&["w 9 1, r 8 2", "w 9 2, w 8 2", "r 9 1"]).explain();
+        assert!(explanation[0].contains("c0 appended 1 to key 9 before c1 appended 2 (no read returned it)"));
+
+        assert_eq!(results(&["w 9 1, r 8 2", "w 9 2, w 8 2", "r 9 2"]).findings, []);
+    }
+
+    #[test]
+    fn an_order_that_equally_long_lists_dispute_makes_no_write_cycle() {
+        let has_write_cycle = |last_read| {
+            let results = results(&["w 8 1, w 9 1", "w 8 2, w 9 2", "r 8 1 2, r 9 2 1", last_read]);
+            results.findings.iter().any(|finding| finding.anomaly.name() == "G0")
+        };
+        assert!(!has_write_cycle("r 9 1 2"));
+        assert!(has_write_cycle("r 9 1"));
+    }
 }

@@ -5,11 +5,13 @@
 
 use std::collections::HashMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use foldhash::fast::FixedState;
 
 use super::{Completion, Interval};
 use crate::time::Instant;
+use crate::workbench::history::Names;
 
 /// Marks a missing transaction, version, micro-operation or other number.
 pub(super) const NONE: u32 = u32::MAX;
@@ -26,7 +28,10 @@ pub struct Transactions {
     pub(super) lists: Vec<Vec<u32>>,
     /// Whether the keys hold lists. If false, they hold registers.
     pub(super) has_lists: bool,
-    numbers: HashMap<i64, u32, FixedState>,
+    /// The names of clients, values and times in the texts of the results.
+    pub(super) names: Arc<Names>,
+    /// The index in `keys` for the name of each key.
+    key_indices: HashMap<i64, u32, FixedState>,
     /// The versions of each key in blocks of eight values.
     blocks: HashMap<(u32, i64), [u32; 8], FixedState>,
     repeated: Option<(i64, i64)>,
@@ -38,13 +43,13 @@ pub(super) struct Transaction {
     pub process: u32,
     pub node: u32,
     /// The first micro-operation. The transaction ends before the first micro-operation of the next transaction.
-    ops: u32,
+    first_op: u32,
     pub completion: Completion,
 }
 
 impl Transaction {
     /// Estimates when the transaction took effect: at its completion, or at its invocation if it did not succeed.
-    pub fn took_effect(&self) -> Instant {
+    pub(super) fn took_effect(&self) -> Instant {
         if self.completion == Completion::Ok { self.interval.completed } else { self.interval.invoked }
     }
 }
@@ -71,7 +76,7 @@ pub(super) enum Action {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Key {
     pub name: i64,
-    /// The lists that were read, as places in [`Transactions::lists`].
+    /// The lists that were read, as indices in [`Transactions::lists`].
     pub lists: Vec<u32>,
     /// The micro-operation that last wrote the key.
     last_write: Option<u32>,
@@ -108,6 +113,11 @@ impl Transactions {
         Self::default()
     }
 
+    /// Sets the names that the results use for clients, values and times.
+    pub(crate) fn with_names(self, names: &Arc<Names>) -> Self {
+        Self { names: Arc::clone(names), ..self }
+    }
+
     /// Number of transactions.
     pub fn len(&self) -> usize {
         self.all.len()
@@ -128,24 +138,30 @@ impl Transactions {
             interval,
             process: u32::try_from(process).unwrap_or(NONE),
             node: u32::try_from(node).unwrap_or(NONE),
-            ops: number(self.ops.len()),
+            first_op: number(self.ops.len()),
             completion,
         });
     }
 
     /// Adds an append to a list, or a write to a register.
     pub fn write(&mut self, key: i64, value: i64) {
-        let (name, key, op) = (key, self.key(key), number(self.ops.len()));
-        let (transaction, version) = (self.all.len() - 1, self.version(key, value));
-        let known = &mut self.versions[version as usize];
-        if known.writer == NONE {
-            (known.writer, known.op) = (number(transaction), op);
+        let name = key;
+        let key = self.key(name);
+        let version = self.version(key, value);
+        let transaction = self.all.len() - 1;
+        let op = number(self.ops.len());
+
+        let written = &mut self.versions[version as usize];
+        if written.writer == NONE {
+            written.writer = number(transaction);
+            written.op = op;
         } else {
             self.repeated.get_or_insert((name, value));
         }
-        if let Some(last) = self.keys[key as usize].last_write.replace(op)
-            && last >= self.all[transaction].ops
-            && let Action::Write(earlier) = self.ops[last as usize].action
+
+        if let Some(last_write) = self.keys[key as usize].last_write.replace(op)
+            && last_write >= self.all[transaction].first_op
+            && let Action::Write(earlier) = self.ops[last_write as usize].action
         {
             self.versions[earlier as usize].is_intermediate = true;
         }
@@ -178,18 +194,20 @@ impl Transactions {
         self.repeated
     }
 
-    /// The micro-operations of a transaction, as places in [`Transactions::ops`].
+    /// The micro-operations of a transaction, as indices in [`Transactions::ops`].
     pub(super) fn ops_of(&self, transaction: u32) -> Range<usize> {
-        let start = self.all[transaction as usize].ops as usize;
-        let end = self.all.get(transaction as usize + 1).map_or(self.ops.len(), |next| next.ops as usize);
-        start..end
+        let start = self.all[transaction as usize].first_op as usize;
+        match self.all.get(transaction as usize + 1) {
+            Some(next) => start..next.first_op as usize,
+            None => start..self.ops.len(),
+        }
     }
 
     /// The successful transactions, each with its micro-operations.
     pub(super) fn successful(&self) -> impl Iterator<Item = (u32, Range<usize>)> + '_ {
-        let successful = (0..number(self.len()))
-            .filter(|&transaction| self.all[transaction as usize].completion == Completion::Ok);
-        successful.map(|transaction| (transaction, self.ops_of(transaction)))
+        (0..number(self.len()))
+            .filter(|&transaction| self.all[transaction as usize].completion == Completion::Ok)
+            .map(|transaction| (transaction, self.ops_of(transaction)))
     }
 
     /// The elements of the list that a read returned, or the value of the register. `None` if there is no result.
@@ -204,17 +222,21 @@ impl Transactions {
 
     /// Returns the result of the transaction that wrote a version, or `None` if no transaction wrote it.
     pub(super) fn completion_of_writer(&self, version: u32) -> Option<Completion> {
-        let writer = self.versions[version as usize].writer;
-        (writer != NONE).then(|| self.all[writer as usize].completion)
+        match self.versions[version as usize].writer {
+            NONE => None,
+            writer => Some(self.all[writer as usize].completion),
+        }
     }
 
+    /// Returns the index of a key. Adds the key if it is new.
     fn key(&mut self, name: i64) -> u32 {
-        *self.numbers.entry(name).or_insert_with(|| {
+        *self.key_indices.entry(name).or_insert_with(|| {
             self.keys.push(Key { name, ..Key::default() });
             number(self.keys.len() - 1)
         })
     }
 
+    /// Returns the index of a version. Adds the version if it is new.
     fn version(&mut self, key: u32, value: i64) -> u32 {
         // Most reads return the latest version.
         let latest = &mut self.keys[key as usize].latest;
@@ -224,16 +246,16 @@ impl Transactions {
         {
             return *latest;
         }
+
         let block = self.blocks.entry((key, value >> 3)).or_insert([NONE; 8]);
         let version = &mut block[usize::from(value.to_le_bytes()[0] % 8)];
         if *version == NONE {
             *version = number(self.versions.len());
-            let (writer, op) = (NONE, NONE);
             self.versions.push(Version {
                 value,
                 key,
-                writer,
-                op,
+                writer: NONE,
+                op: NONE,
                 is_intermediate: false,
                 is_observed: false,
             });
@@ -242,6 +264,7 @@ impl Transactions {
         *version
     }
 
+    /// Returns the index of a version that a read returned.
     fn observed(&mut self, key: u32, value: i64) -> u32 {
         let version = self.version(key, value);
         self.versions[version as usize].is_observed = true;
@@ -250,38 +273,101 @@ impl Transactions {
 
     /// Returns a list that begins with these values. Extends a stored list if possible.
     fn list(&mut self, key: u32, values: &[i64]) -> u32 {
-        let fits = |list: &u32| {
-            for (&version, &value) in self.lists[*list as usize].iter().zip(values) {
-                if self.versions[version as usize].value != value {
-                    return false;
-                }
-            }
-            true
+        let mut candidates = self.keys[key as usize].lists.iter().copied().take(LISTS_COMPARED);
+        let list = match candidates.find(|&list| self.agrees(list, values)) {
+            Some(list) => list,
+            None => self.add_list(key),
         };
-        let lists = &self.keys[key as usize].lists;
-        let known = lists[..lists.len().min(LISTS_COMPARED)].iter().copied().find(fits);
-        let list = known.unwrap_or_else(|| {
-            let list = number(self.lists.len());
-            self.lists.push(Vec::new());
-            self.keys[key as usize].lists.push(list);
-            list
-        });
+
         for &value in values.get(self.lists[list as usize].len()..).unwrap_or_default() {
             let version = self.observed(key, value);
             self.lists[list as usize].push(version);
         }
         list
     }
+
+    /// Whether a stored list is a prefix of these values, or the values are a prefix of the list.
+    fn agrees(&self, list: u32, values: &[i64]) -> bool {
+        let mut pairs = self.lists[list as usize].iter().zip(values);
+        pairs.all(|(&version, &value)| self.versions[version as usize].value == value)
+    }
+
+    fn add_list(&mut self, key: u32) -> u32 {
+        let list = number(self.lists.len());
+        self.lists.push(Vec::new());
+        self.keys[key as usize].lists.push(list);
+        list
+    }
 }
 
-/// Converts a place in a table to `u32`. Memory does not suffice for 2³² rows.
+/// Converts an index of a table to `u32`. Memory does not suffice for 2³² rows.
 pub(super) fn number(index: usize) -> u32 {
     u32::try_from(index).expect("fewer than 2^32 rows")
 }
 
 #[cfg(test)]
+impl Transactions {
+    /// Adds transactions in the notation of tests: `c0 5-7 info: w 9 3, r 9 1 2`.
+    ///
+    /// `w 9 3` writes or appends 3 to key 9. `r 9 1 2` reads the list `[1 2]`, and `r 9` reads no value. The words before the
+    /// colon are optional: the client, the times in milliseconds, and `fail` or `info`. By default, each transaction has its
+    /// own client, runs from 0 to 100 ms and succeeds.
+    pub(super) fn with(mut self, lines: &[&str]) -> Self {
+        for line in lines {
+            let (header, ops) = line.split_once(": ").unwrap_or(("", line));
+            self.begin_with_header(header);
+
+            for op in ops.split(", ") {
+                let (function, numbers) = op.split_once(' ').unwrap();
+                let numbers: Vec<i64> = numbers.split(' ').map(|number| number.parse().unwrap()).collect();
+                let (&key, values) = numbers.split_first().unwrap();
+                match function {
+                    "w" => self.write(key, values[0]),
+                    _ if self.has_lists => self.read_list(key, values),
+                    _ => self.read(key, values.first().copied()),
+                }
+            }
+        }
+        self
+    }
+
+    fn begin_with_header(&mut self, header: &str) {
+        let mut process = self.len();
+        let mut millis = [0, 100];
+        let mut completion = Completion::Ok;
+        for word in header.split_whitespace() {
+            match (word, word.split_once('-')) {
+                ("fail", _) => completion = Completion::Fail,
+                ("info", _) => completion = Completion::Info,
+                (_, Some((from, to))) => millis = [from, to].map(|time| time.parse().unwrap()),
+                (client, None) => process = client[1..].parse().unwrap(),
+            }
+        }
+
+        let [invoked, completed] = millis.map(|millis: u64| Instant::from_micros(1_000 * millis));
+        self.begin(process, 0, Interval { invoked, completed }, completion);
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_later_write_of_the_same_transaction_makes_a_version_intermediate() {
+        let transactions = Transactions::over_registers().with(&["w 9 1, w 8 1, w 9 2", "w 9 3"]);
+        let flags: Vec<bool> = transactions.versions.iter().map(|version| version.is_intermediate).collect();
+        assert_eq!(flags, [true, false, false, false]);
+    }
+
+    #[test]
+    fn each_value_of_a_key_has_one_version() {
+        let mut transactions = Transactions::over_registers().with(&["r 8 0"]);
+        for value in (-20..20).chain(-20..20) {
+            transactions.read(9, Some(value));
+        }
+        assert_eq!(transactions.versions.len(), 41);
+    }
 
     #[test]
     fn lists_share_what_they_have_in_common() {
@@ -292,6 +378,7 @@ mod tests {
         for list in lists {
             transactions.read_list(9, list);
         }
+
         assert_eq!(transactions.lists.len(), 3);
         for (op, list) in lists.into_iter().enumerate() {
             let elements = transactions.elements(op).unwrap().iter();

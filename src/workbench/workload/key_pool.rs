@@ -7,6 +7,7 @@ use fastrand::Rng;
 #[derive(Debug)]
 pub(super) struct KeyPool {
     keys: Vec<PoolKey>,
+    /// The name of the next new key.
     next: i64,
     /// Maximum writes to each key. With `None`, each key has a random maximum from 1 to 256, by Zipf's law.
     writes_max: Option<usize>,
@@ -27,18 +28,18 @@ impl PoolKey {
 }
 
 impl KeyPool {
-    pub fn new(keys: usize, writes_max: Option<usize>) -> Self {
+    pub(super) fn new(keys: usize, writes_max: Option<usize>) -> Self {
         let keys: Vec<_> = (0..).take(keys.max(1)).map(PoolKey::new).collect();
         Self { next: i64::try_from(keys.len()).unwrap_or(i64::MAX), keys, writes_max }
     }
 
     /// Number of keys so far. Their names are the numbers from 0 on.
-    pub const fn count(&self) -> i64 {
+    pub(super) const fn count(&self) -> i64 {
         self.next
     }
 
     /// A random index: the last index with probability 1/2, the index before it with 1/4, and so on.
-    fn place(&self, rng: &mut Rng) -> usize {
+    fn random_index(&self, rng: &mut Rng) -> usize {
         loop {
             let back = rng.u64(..).leading_zeros() as usize;
             if back < self.keys.len() {
@@ -47,12 +48,13 @@ impl KeyPool {
         }
     }
 
-    pub fn key(&self, rng: &mut Rng) -> i64 {
-        self.keys[self.place(rng)].name
+    /// A random key.
+    pub(super) fn key(&self, rng: &mut Rng) -> i64 {
+        self.keys[self.random_index(rng)].name
     }
 
     /// A random key, and in half of the calls the value to write to it.
-    pub fn draw(&mut self, rng: &mut Rng) -> (i64, Option<i64>) {
+    pub(super) fn draw(&mut self, rng: &mut Rng) -> (i64, Option<i64>) {
         loop {
             if rng.bool() {
                 return (self.key(rng), None);
@@ -65,15 +67,19 @@ impl KeyPool {
 
     /// A random key and the value to write; `None` if the key had its last write and was replaced by a new key.
     fn try_write(&mut self, rng: &mut Rng) -> Option<(i64, i64)> {
-        let place = self.place(rng);
-        let key = &mut self.keys[place];
-        let limit =
-            *key.limit.get_or_insert_with(|| self.writes_max.map_or_else(|| zipf(rng), |max| max.max(1)));
+        let index = self.random_index(rng);
+        let key = &mut self.keys[index];
+        let limit = *key.limit.get_or_insert_with(|| match self.writes_max {
+            Some(max) => max.max(1),
+            None => zipf(rng),
+        });
+
         if key.writes == limit {
             *key = PoolKey::new(self.next);
             self.next += 1;
             return None;
         }
+
         key.writes += 1;
         Some((key.name, i64::try_from(key.writes).unwrap_or(i64::MAX)))
     }
@@ -86,7 +92,7 @@ const WRITES_MAX: f64 = 256.0;
 #[allow(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "it is from 1 to a little more than the most"
+    reason = "the number is at least 1 and below 257"
 )]
 fn zipf(rng: &mut Rng) -> usize {
     (rng.f64() * (WRITES_MAX + 1.0).ln()).exp() as usize
@@ -100,7 +106,8 @@ mod tests {
 
     #[test]
     fn the_last_key_gets_half_and_a_full_one_is_replaced() {
-        let (mut pool, mut rng) = (KeyPool::new(10, Some(1_000_000)), Rng::with_seed(1));
+        let mut pool = KeyPool::new(10, Some(1_000_000));
+        let mut rng = Rng::with_seed(1);
         let mut counts = BTreeMap::<i64, usize>::new();
         for _ in 0..100_000 {
             *counts.entry(pool.key(&mut rng)).or_default() += 1;

@@ -1,5 +1,7 @@
 //! `txn-list-append`: transactions that read lists and append to them.
 
+use std::sync::Arc;
+
 use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, OneOf, Tuple, Word};
@@ -9,20 +11,20 @@ use crate::time::Duration;
 use crate::workbench::checker::list_append;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
-const F: Shape = Word(&["r", "append"]);
+const FUNCTION: Shape = Word(&["r", "append"]);
 
 static TXN: Rpc = Rpc::new("txn", "txn_ok", "Runs a transaction of reads and appends")
     .takes(&[Field::new(
         "txn",
-        List(&Tuple(&[F, Integer, Nullable(&Integer)])),
+        List(&Tuple(&[FUNCTION, Integer, Nullable(&Integer)])),
         "micro-operations: [\"r\", key, null] reads a list, [\"append\", key, element] appends to it",
         "[[\"r\",3,null],[\"append\",3,2]]",
     )])
     .returns(&[Field::new(
         "txn",
-        List(&Tuple(&[F, Integer, OneOf(&[Nullable(&Integer), List(&Integer)])])),
+        List(&Tuple(&[FUNCTION, Integer, OneOf(&[Nullable(&Integer), List(&Integer)])])),
         "the same micro-operations, each read with its list; null or [] for a missing key",
         "[[\"r\",3,[1]],[\"append\",3,2]]",
     )])
@@ -65,12 +67,21 @@ impl Workload for ListAppend {
         transactions::facts(settings)
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        transactions::misfit(operation, answer, true)
+    fn misfit(&self, operation: &Operation, response: Option<&Data>) -> Option<&'static str> {
+        transactions::expected_shape(operation, response, true)
     }
 
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
-        let mut transactions = transactions::transactions(history, true);
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(
+        &self,
+        history: &[Invocation],
+        settings: &Settings,
+        names: &Arc<Names>,
+    ) -> Box<dyn Finding> {
+        let mut transactions = transactions::from_history(history, true).with_names(names);
         Box::new(list_append::check(&mut transactions, &settings.transactions.models))
     }
 }

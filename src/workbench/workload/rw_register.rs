@@ -1,5 +1,7 @@
 //! `txn-rw-register`: transactions that read and write registers.
 
+use std::sync::Arc;
+
 use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, Tuple, Word};
@@ -9,11 +11,11 @@ use crate::time::Duration;
 use crate::workbench::checker::rw_register::{self, Assumptions};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
-const F: Shape = Word(&["r", "w"]);
+const FUNCTION: Shape = Word(&["r", "w"]);
 
-const MICRO_OPS: Shape = List(&Tuple(&[F, Integer, Nullable(&Integer)]));
+const MICRO_OPS: Shape = List(&Tuple(&[FUNCTION, Integer, Nullable(&Integer)]));
 
 static TXN: Rpc = Rpc::new("txn", "txn_ok", "Runs a transaction of reads and writes")
     .takes(&[Field::new(
@@ -67,17 +69,30 @@ impl Workload for RwRegister {
         transactions::facts(settings)
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        transactions::misfit(operation, answer, false)
+    fn misfit(&self, operation: &Operation, response: Option<&Data>) -> Option<&'static str> {
+        transactions::expected_shape(operation, response, false)
     }
 
     fn notes(&self, history: &[Invocation]) -> Vec<String> {
-        let note = |value| format!("a read of a missing key returned {value}; the protocol documents null");
-        transactions::initial_value(history).map(note).into_iter().collect()
+        match transactions::initial_value(history) {
+            Some(value) => {
+                vec![format!("a read of a missing key returned {value}; the protocol documents null")]
+            }
+            None => Vec::new(),
+        }
     }
 
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
-        let mut transactions = transactions::transactions(history, false);
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(
+        &self,
+        history: &[Invocation],
+        settings: &Settings,
+        names: &Arc<Names>,
+    ) -> Box<dyn Finding> {
+        let mut transactions = transactions::from_history(history, false).with_names(names);
         let models = &settings.transactions.models;
         Box::new(rw_register::check(&mut transactions, models, Assumptions::default()))
     }

@@ -1,6 +1,5 @@
 //! Shared parts of `txn-list-append` and `txn-rw-register`: the generator, the client and the report.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use serde_json::json;
@@ -19,9 +18,9 @@ use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
-pub const TXN: &str = "txn";
+pub(super) const TXN: &str = "txn";
 
 /// Number of keys in use at a time, as in Maelstrom.
 const KEYS: usize = 10;
@@ -30,40 +29,54 @@ const KEYS: usize = 10;
 const FINAL_READS: usize = 8;
 
 /// Maximum attempts of a final transaction.
-const FINAL_TRIES: u32 = 3;
+const FINAL_ATTEMPTS: u32 = 3;
 
-pub const ERRORS: &[(ErrorCode, &str)] = &[(ErrorCode::TXN_CONFLICT, "the transaction was aborted")];
+/// Maximum cycles with a picture.
+const PICTURES_MAX: usize = 4;
+
+pub(super) const ERRORS: &[(ErrorCode, &str)] = &[(ErrorCode::TXN_CONFLICT, "the transaction was aborted")];
 
 /// Generates transactions, with as many reads as writes. No value is written to a key twice.
 #[derive(Debug)]
-pub struct TransactionGenerator {
+pub(super) struct TransactionGenerator {
+    /// The name of a write: `append` or `w`.
     write: &'static str,
     max_length: usize,
     keys: KeyPool,
-    /// Final transactions that have not succeeded, with the number of attempts.
-    last_reads: Option<Vec<(Vec<i64>, u32)>>,
-    /// The final read that each worker has in progress, with the number of attempts.
-    doing: Vec<Option<(Vec<i64>, u32)>>,
-    /// Attempts that each worker has left for a successful final read of its own node.
-    own_tries: Vec<u32>,
+    /// The final reads that have not succeeded and are not in progress. `None` before the final phase.
+    queued_reads: Option<Vec<FinalRead>>,
+    /// The final read that each client has in progress.
+    running_reads: Vec<Option<FinalRead>>,
+    /// Attempts that each client has left for a successful final read of its own node.
+    attempts_left: Vec<u32>,
+}
+
+/// A transaction of the final phase.
+#[derive(Clone, Debug)]
+struct FinalRead {
+    keys: Vec<i64>,
+    attempts: u32,
 }
 
 impl TransactionGenerator {
-    pub fn new(write: &'static str, settings: &Settings) -> Self {
-        let writes_max = (!settings.transactions.zipf_writes).then_some(settings.max_writes_per_key);
+    pub(super) fn new(write: &'static str, settings: &Settings) -> Self {
+        let writes_max =
+            if settings.transactions.zipf_writes { None } else { Some(settings.max_writes_per_key) };
         Self {
             write,
             max_length: settings.max_txn_length.max(1),
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), writes_max),
-            last_reads: None,
-            doing: vec![None; settings.workers],
-            own_tries: vec![FINAL_TRIES; settings.workers],
+            queued_reads: None,
+            running_reads: vec![None; settings.workers],
+            attempts_left: vec![FINAL_ATTEMPTS; settings.workers],
         }
     }
 
     fn micro_op(&mut self, rng: &mut fastrand::Rng) -> Data {
-        let (key, value) = self.keys.draw(rng);
-        value.map_or_else(|| read(key), |value| Data::List(vec![self.write.into(), key.into(), value.into()]))
+        match self.keys.draw(rng) {
+            (key, Some(value)) => Data::List(vec![self.write.into(), key.into(), value.into()]),
+            (key, None) => read(key),
+        }
     }
 }
 
@@ -75,6 +88,12 @@ fn reads(keys: &[i64]) -> Operation {
     Operation::new(TXN, Data::List(keys.iter().copied().map(read).collect()))
 }
 
+/// Returns final reads for all keys. The read of the lowest keys is the last one.
+fn final_reads(key_count: i64) -> Vec<FinalRead> {
+    let keys: Vec<i64> = (0..key_count).collect();
+    keys.chunks(FINAL_READS).rev().map(|keys| FinalRead { keys: keys.to_vec(), attempts: 0 }).collect()
+}
+
 impl Generator for TransactionGenerator {
     fn next(&mut self, _: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         let length = cx.rng.usize(1..=self.max_length);
@@ -82,41 +101,43 @@ impl Generator for TransactionGenerator {
         Operation::new(TXN, Data::List(micro_ops))
     }
 
-    fn completed(&mut self, worker: usize, invocation: &Invocation) {
-        if invocation.is_final && invocation.outcome.completion() == Completion::Ok {
-            self.own_tries[worker] = 0;
+    fn completed(&mut self, client: usize, invocation: &Invocation) {
+        let is_ok = invocation.outcome.completion() == Completion::Ok;
+        if invocation.is_final && is_ok {
+            self.attempts_left[client] = 0;
         }
-        if let Some((keys, tries)) = self.doing.get_mut(worker).and_then(Option::take)
-            && invocation.outcome.completion() != Completion::Ok
-            && tries < FINAL_TRIES
-            && let Some(left) = &mut self.last_reads
+
+        if let Some(read) = self.running_reads.get_mut(client).and_then(Option::take)
+            && !is_ok
+            && read.attempts < FINAL_ATTEMPTS
+            && let Some(queued) = &mut self.queued_reads
         {
-            left.push((keys, tries));
+            queued.push(read);
         }
     }
 
-    /// Reads all keys, to check the last acknowledged writes. Each worker does at least one read of its node.
-    fn final_step(&mut self, worker: usize, _: &mut GeneratorContext<'_>) -> FinalStep {
-        let keys = self.keys.count();
-        let left = self.last_reads.get_or_insert_with(|| {
-            let all: Vec<i64> = (0..keys).collect();
-            all.chunks(FINAL_READS).rev().map(|keys| (keys.to_vec(), 0)).collect()
-        });
-        match left.pop() {
-            Some((keys, tries)) => {
-                let operation = reads(&keys);
-                self.doing[worker] = Some((keys, tries + 1));
-                FinalStep::Do(operation)
-            }
-            None if self.own_tries[worker] > 0 => {
-                self.own_tries[worker] -= 1;
-                let newest: Vec<i64> = (0..keys).rev().take(FINAL_READS).collect();
-                FinalStep::Do(reads(&newest))
-            }
-            // Wait, because the transaction of another worker can fail and need another attempt.
-            None if self.doing.iter().any(Option::is_some) => FinalStep::Wait(Duration::from_millis(100)),
-            None => FinalStep::Done,
+    /// Reads all keys, to check the last acknowledged writes. Each client does at least one read of its node.
+    fn final_step(&mut self, client: usize, _: &mut GeneratorContext<'_>) -> FinalStep {
+        let key_count = self.keys.count();
+        let queued = self.queued_reads.get_or_insert_with(|| final_reads(key_count));
+        if let Some(mut read) = queued.pop() {
+            let operation = reads(&read.keys);
+            read.attempts += 1;
+            self.running_reads[client] = Some(read);
+            return FinalStep::Do(operation);
         }
+
+        if self.attempts_left[client] > 0 {
+            self.attempts_left[client] -= 1;
+            let newest: Vec<i64> = (0..key_count).rev().take(FINAL_READS).collect();
+            return FinalStep::Do(reads(&newest));
+        }
+
+        // Wait, because the transaction of another client can fail and need another attempt.
+        if self.running_reads.iter().any(Option::is_some) {
+            return FinalStep::Wait(Duration::from_millis(100));
+        }
+        FinalStep::Done
     }
 
     fn probe(&mut self, _: usize, _: &mut GeneratorContext<'_>) -> Operation {
@@ -126,7 +147,7 @@ impl Generator for TransactionGenerator {
 
 /// Sends a transaction. The response has the same micro-operations in any order, and the values of the reads.
 #[derive(Debug)]
-pub struct TransactionClient {
+pub(super) struct TransactionClient {
     pub rpc: &'static Rpc,
     /// Whether reads return lists.
     pub has_lists: bool,
@@ -144,25 +165,40 @@ impl Client for TransactionClient {
         reply: Reply<'_>,
         _: &mut RequestBody,
     ) -> Result<Step, MalformedReply> {
-        let answer = reply.data(TXN);
-        let mut asked: Vec<_> = operation.value.items().collect();
-        for (place, answered) in answer.items().enumerate() {
-            let Some(found) = asked.iter().position(|asked| self.answers(asked, &answered)) else {
+        let response = reply.data(TXN);
+        let mut unmatched: Vec<_> = operation.value.items().collect();
+        for (index, returned) in response.items().enumerate() {
+            let Some(found) = unmatched.iter().position(|requested| self.matches(requested, &returned))
+            else {
                 return Err(MalformedReply(format!(
-                    "txn[{place}]: expected a micro-operation of the request, a read with {} or null; found {}",
+                    "txn[{index}]: expected a micro-operation of the request, a read with {} or null; found {}",
                     if self.has_lists { "a list of integers" } else { "an integer" },
-                    excerpt(&answered.to_string())
+                    excerpt(&returned.to_string())
                 )));
             };
-            asked.remove(found);
+            unmatched.remove(found);
         }
-        if let Some(missing) = asked.first() {
-            let found = excerpt(&answer.to_string()).into_owned();
+
+        if let Some(missing) = unmatched.first() {
+            let found = excerpt(&response.to_string()).into_owned();
             return Err(MalformedReply(format!(
                 "txn: expected all micro-operations; {missing} is missing from {found}"
             )));
         }
-        Ok(Step::ok(answer))
+        Ok(Step::ok(response))
+    }
+}
+
+impl TransactionClient {
+    /// Whether a micro-operation of a response belongs to a micro-operation of the request.
+    fn matches(&self, requested: &Data, returned: &Data) -> bool {
+        if !is_read(requested) {
+            return requested == returned;
+        }
+        returned.item_count() == Some(3)
+            && requested.item(0) == returned.item(0)
+            && requested.item(1) == returned.item(1)
+            && returned.item(2).is_some_and(|value| is_result(&value, self.has_lists))
     }
 }
 
@@ -180,68 +216,81 @@ const fn is_result(value: &Data, has_lists: bool) -> bool {
     }
 }
 
-impl TransactionClient {
-    fn answers(&self, asked: &Data, answered: &Data) -> bool {
-        if !is_read(asked) {
-            return asked == answered;
-        }
-        answered.item_count() == Some(3)
-            && [0, 1].into_iter().all(|place| asked.item(place) == answered.item(place))
-            && answered.item(2).is_some_and(|value| is_result(&value, self.has_lists))
+/// Returns what was expected if the value of an operation is not a transaction.
+pub(super) fn expected_shape(
+    operation: &Operation,
+    response: Option<&Data>,
+    has_lists: bool,
+) -> Option<&'static str> {
+    let value = response.unwrap_or(&operation.value);
+    if value.item_count().is_some()
+        && value.items().all(|item| is_micro_op(&item, response.is_some(), has_lists))
+    {
+        return None;
+    }
+
+    Some(if has_lists {
+        "the value to be a list of [\"append\", key, element] and [\"r\", key, list or null], of integers of 64 bits"
+    } else {
+        "the value to be a list of [\"w\", key, value] and [\"r\", key, value or null], of integers of 64 bits"
+    })
+}
+
+fn is_micro_op(data: &Data, is_response: bool, has_lists: bool) -> bool {
+    let [Some(function), Some(key), Some(value)] = [0, 1, 2].map(|index| data.item(index)) else {
+        return false;
+    };
+    if data.item_count() != Some(3) || key.as_int().is_none() {
+        return false;
+    }
+
+    let write = if has_lists { "append" } else { "w" };
+    match function.as_text() {
+        Some("r") => !is_response || is_result(&value, has_lists),
+        function => function == Some(write) && value.as_int().is_some(),
     }
 }
 
-/// Returns what was expected if the value of an operation is not a transaction.
-pub fn misfit(operation: &Operation, answer: Option<&Data>, has_lists: bool) -> Option<&'static str> {
-    let (write, expected) = if has_lists {
-        let expected = "the value to be a list of [\"append\", key, element] and [\"r\", key, list or null], of integers of 64 bits";
-        ("append", expected)
-    } else {
-        let expected = "the value to be a list of [\"w\", key, value] and [\"r\", key, value or null], of integers of 64 bits";
-        ("w", expected)
-    };
-    let fits = |micro_op: Cow<'_, Data>| {
-        let [Some(f), Some(key), Some(value)] = [0, 1, 2].map(|place| micro_op.item(place)) else {
-            return false;
-        };
-        let fits = match f.as_text() {
-            Some("r") => answer.is_none() || is_result(&value, has_lists),
-            f => f == Some(write) && value.as_int().is_some(),
-        };
-        fits && key.as_int().is_some() && micro_op.item_count() == Some(3)
-    };
-    let value = answer.unwrap_or(&operation.value);
-    let is_txn = value.item_count().is_some() && value.items().all(fits);
-    (!is_txn).then_some(expected)
+/// The micro-operations of the response, or of the request if the transaction did not succeed.
+fn micro_ops(invocation: &Invocation) -> &Data {
+    invocation.answer().unwrap_or(&invocation.operation.value)
 }
 
 /// The value that nodes return for a missing key instead of null: at most 0, such as -1, and written by no client.
-pub fn initial_value(history: &[Invocation]) -> Option<i64> {
-    let values = |of_reads: bool| {
-        let txns = history.iter().map(|of| of.answer().unwrap_or(&of.operation.value));
-        let micro_ops = txns.flat_map(Data::items).filter(move |micro_op| is_read(micro_op) == of_reads);
-        micro_ops.filter_map(|micro_op| micro_op.item(2)?.as_int()).filter(|value| *value <= 0)
-    };
-    let written: BTreeSet<i64> = values(false).collect();
-    values(true).find(|value| !written.contains(value))
+pub(super) fn initial_value(history: &[Invocation]) -> Option<i64> {
+    let mut read = Vec::new();
+    let mut written = BTreeSet::new();
+    for invocation in history {
+        for micro_op in micro_ops(invocation).items() {
+            let Some(value @ ..=0) = micro_op.item(2).and_then(|value| value.as_int()) else { continue };
+            if is_read(&micro_op) {
+                read.push(value);
+            } else {
+                written.insert(value);
+            }
+        }
+    }
+    read.into_iter().find(|value| !written.contains(value))
 }
 
-pub fn transactions(history: &[Invocation], has_lists: bool) -> Transactions {
+/// Converts a history to the input of the checkers.
+pub(super) fn from_history(history: &[Invocation], has_lists: bool) -> Transactions {
     let mut transactions =
         if has_lists { Transactions::over_lists() } else { Transactions::over_registers() };
     let initial = initial_value(history);
+
     for invocation in history.iter().filter(|invocation| invocation.operation.f == TXN) {
         let completion = invocation.outcome.completion();
         transactions.begin(invocation.process, invocation.node, invocation.interval, completion);
-        let answer = invocation.answer();
-        for micro_op in answer.unwrap_or(&invocation.operation.value).items() {
+
+        for micro_op in micro_ops(invocation).items() {
             let Some(key) = micro_op.item(1).and_then(|key| key.as_int()) else { continue };
             let value = micro_op.item(2).unwrap_or_default();
             if !is_read(&micro_op) {
                 if let Some(value) = value.as_int() {
                     transactions.write(key, value);
                 }
-            } else if answer.is_none() {
+            } else if invocation.answer().is_none() {
                 transactions.read_unknown(key);
             } else if has_lists {
                 transactions.read_list(key, value.as_ints().unwrap_or_default());
@@ -253,50 +302,86 @@ pub fn transactions(history: &[Invocation], has_lists: bool) -> Transactions {
     transactions
 }
 
-pub fn facts(settings: &Settings) -> Vec<Fact> {
+pub(super) fn facts(settings: &Settings) -> Vec<Fact> {
     vec![
-        ("consistency models", names(&settings.transactions.models).join(", ")),
+        ("consistency models", model_names(&settings.transactions.models).join(", ")),
         ("keys in use", settings.key_count.unwrap_or(KEYS).to_string()),
         ("longest transaction", settings.max_txn_length.to_string()),
     ]
 }
 
-fn place_of(member: &Member, history: &[Invocation]) -> Option<usize> {
-    let is_it = |of: &Invocation| (Some(of.process), of.interval) == (member.process, member.interval);
-    history.iter().position(is_it)
-}
-
-fn client(member: &Member) -> String {
-    member.process.map_or_else(|| "a client".to_owned(), |process| format!("c{process}"))
-}
-
-/// Creates questions about unseen acknowledged writes, or about two transactions that did not see each other.
-fn questions(cycle: &Cycle, history: &[Invocation]) -> Vec<Question> {
-    let question = |(without, step): (usize, &isolation::Step)| {
-        let writer = (without + 1) % cycle.members.len();
-        let (reader, of_writer) = (&cycle.members[without], &cycle.members[writer]);
-        let (read, write) = (place_of(reader, history)?, place_of(of_writer, history)?);
-        if cycle.members.len() == 2 && cycle.steps[writer].kind == "rw" {
-            let names = [reader, of_writer].map(client);
-            return (without == 0).then_some(Question::Crossed { one: read, other: write, names });
-        }
-        let was_before =
-            of_writer.completion == Completion::Ok && of_writer.interval.completed < reader.interval.invoked;
-        let op = &of_writer.ops[step.to_op.filter(|_| was_before)?];
-        let mut words = op.split(' ').skip(1);
-        let mark = Mark::of(&words.next()?, &words.next()?);
-        Some(Question::Missed(Missed::new(write, format!("{op} of {}", client(of_writer)), mark, read)))
-    };
-    cycle.steps.iter().enumerate().filter(|(_, step)| step.kind == "rw").filter_map(question).collect()
-}
-
-fn names(models: &[Model]) -> Vec<&'static str> {
+fn model_names(models: &[Model]) -> Vec<&'static str> {
     models.iter().map(|model| model.name()).collect()
 }
 
-/// The anomalies that the requested models forbid.
-fn forbidden(results: &IsolationResults) -> impl Iterator<Item = &isolation::Finding> {
-    results.findings.iter().filter(|finding| finding.is_forbidden)
+/// Returns the index of a cycle's transaction in the history.
+fn index_of(member: &Member, history: &[Invocation]) -> Option<usize> {
+    history.iter().position(|invocation| {
+        Some(invocation.process) == member.process && invocation.interval == member.interval
+    })
+}
+
+fn client(member: &Member, names: &Names) -> String {
+    match member.process {
+        Some(process) => names.client(process),
+        None => "a client".to_owned(),
+    }
+}
+
+/// Creates questions about unseen acknowledged writes, or about two transactions that did not see each other.
+fn questions(cycle: &Cycle, history: &[Invocation], names: &Names) -> Vec<Question> {
+    if let [one, other] = &cycle.members[..]
+        && cycle.steps.iter().all(|step| step.kind == "rw")
+    {
+        return crossed(one, other, history, names).into_iter().collect();
+    }
+
+    let mut questions = Vec::new();
+    for (index, step) in cycle.steps.iter().enumerate() {
+        let reader = &cycle.members[index];
+        let writer = &cycle.members[(index + 1) % cycle.members.len()];
+        let was_acknowledged =
+            writer.completion == Completion::Ok && writer.interval.completed < reader.interval.invoked;
+        if step.kind == "rw"
+            && was_acknowledged
+            && let Some(op) = step.to_op
+        {
+            questions.extend(missed(reader, writer, op, history, names));
+        }
+    }
+    questions
+}
+
+fn crossed(one: &Member, other: &Member, history: &[Invocation], names: &Names) -> Option<Question> {
+    Some(Question::Crossed {
+        one: index_of(one, history)?,
+        other: index_of(other, history)?,
+        names: [client(one, names), client(other, names)],
+    })
+}
+
+/// Creates the question why `reader` missed the micro-operation of `writer` with the index `op`.
+fn missed(
+    reader: &Member,
+    writer: &Member,
+    op: usize,
+    history: &[Invocation],
+    names: &Names,
+) -> Option<Question> {
+    let read = index_of(reader, history)?;
+    let write = index_of(writer, history)?;
+
+    let micro_op = micro_ops(&history[write]).item(op)?;
+    let key = micro_op.item(1)?.as_int()?;
+    let value = micro_op.item(2)?.as_int()?;
+
+    let name = format!("{} of {}", writer.ops[op], client(writer, names));
+    Some(Question::Missed(Missed::new(write, name, Mark::of(&key, &value), read)))
+}
+
+fn finding_json(finding: &isolation::Finding) -> serde_json::Value {
+    let examples: Vec<String> = finding.examples.iter().map(|example| example.sentences.join("\n")).collect();
+    json!({"forbidden": finding.is_forbidden, "count": finding.total, "examples": examples})
 }
 
 impl Finding for IsolationResults {
@@ -309,18 +394,17 @@ impl Finding for IsolationResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let cycle = forbidden(self).flat_map(|of| &of.examples).find_map(|example| example.cycle.as_ref());
-        let members = cycle.into_iter().flat_map(|cycle| &cycle.members);
-        members.filter_map(|member| place_of(member, history)).collect()
+        let Some(cycle) = self.forbidden().find_map(isolation::Finding::cycle) else { return Vec::new() };
+        cycle.members.iter().filter_map(|member| index_of(member, history)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let cycle = self.cycle().filter(|(finding, _)| finding.is_forbidden);
-        cycle.map(|(_, cycle)| questions(cycle, history)).unwrap_or_default()
+        let Some(cycle) = self.forbidden().find_map(isolation::Finding::cycle) else { return Vec::new() };
+        questions(cycle, history, &self.names)
     }
 
     fn anomalies(&self) -> Vec<String> {
-        forbidden(self).map(|finding| finding.anomaly.name().to_owned()).collect()
+        self.forbidden().map(|finding| finding.anomaly.name().to_owned()).collect()
     }
 
     fn refuted(&self) -> Vec<String> {
@@ -328,20 +412,19 @@ impl Finding for IsolationResults {
     }
 
     fn details(&self) -> Vec<Detail> {
-        let anomaly = |finding: &isolation::Finding| {
-            let examples = finding.examples.iter().map(|example| example.sentences.join("\n"));
-            let examples: Vec<String> = examples.collect();
-            let of = json!({"forbidden": finding.is_forbidden, "count": finding.total, "examples": examples});
-            (finding.anomaly.name().to_owned(), of)
-        };
-        let anomalies: serde_json::Map<_, _> = self.findings.iter().map(anomaly).collect();
+        let anomalies: serde_json::Map<_, _> = self
+            .findings
+            .iter()
+            .map(|finding| (finding.anomaly.name().to_owned(), finding_json(finding)))
+            .collect();
         let undecided: Vec<_> = self.undecided.iter().map(|anomaly| anomaly.name()).collect();
         let transactions = json!({"ok": self.ok, "info": self.info, "fail": self.failed});
         let strongest = self.strongest_left.map(Model::name);
+
         vec![
-            Detail::new("consistency-models", "", names(&self.models)),
-            Detail::new("not", "violated models", names(&self.refuted.not)),
-            Detail::new("also-not", "", names(&self.refuted.also_not)),
+            Detail::new("consistency-models", "", model_names(&self.models)),
+            Detail::new("not", "violated models", model_names(&self.refuted.not)),
+            Detail::new("also-not", "", model_names(&self.refuted.also_not)),
             Detail::new("strongest-left", "strongest model without a violation", strongest),
             Detail::new("anomaly-types", "anomalies", self.anomalies()),
             Detail::new("anomalies", "", anomalies),
@@ -352,20 +435,18 @@ impl Finding for IsolationResults {
     }
 
     fn pictures(&self, _: &[Invocation]) -> Vec<Picture> {
-        let cycles = forbidden(self).filter(|finding| matches!(finding.anomaly, Anomaly::Cycle(..)));
-        let cycles = cycles.take(PICTURES).filter_map(|finding| {
-            let cycle = finding.examples.iter().find_map(|example| example.cycle.as_ref())?;
-            Some(pictures::cycle::draw(finding.anomaly, cycle, &crate::workbench::history::Names::default()))
-        });
-        let orders =
-            forbidden(self).flat_map(|finding| &finding.examples).find_map(|example| example.orders.as_ref());
-        orders
-            .map(|orders| pictures::order::draw(orders, &crate::workbench::history::Names::default()))
-            .into_iter()
-            .chain(cycles)
-            .collect()
+        let mut drawn = Vec::new();
+        let mut examples = self.forbidden().flat_map(|finding| &finding.examples);
+        if let Some(orders) = examples.find_map(|example| example.orders.as_ref()) {
+            drawn.push(pictures::order::draw(orders, &self.names));
+        }
+
+        let cycle_findings = self.forbidden().filter(|finding| matches!(finding.anomaly, Anomaly::Cycle(..)));
+        for finding in cycle_findings.take(PICTURES_MAX) {
+            if let Some(cycle) = finding.cycle() {
+                drawn.push(pictures::cycle::draw(finding.anomaly, cycle, &self.names));
+            }
+        }
+        drawn
     }
 }
-
-/// Maximum cycles with a picture.
-const PICTURES: usize = 4;

@@ -5,6 +5,7 @@
 //! step with the kinds of its first edge.
 
 pub(super) mod search;
+mod tarjan;
 
 use super::models::{Class, Order};
 use super::transactions::{NONE, number};
@@ -12,21 +13,21 @@ use super::transactions::{NONE, number};
 /// Kinds of edges. Each kind is one bit.
 pub(super) mod kind {
     /// Write to write: the second transaction replaced or followed a write of the first one.
-    pub const WW: u8 = 1;
+    pub(crate) const WW: u8 = 1;
     /// Write to read: the second transaction read a write of the first one.
-    pub const WR: u8 = 2;
+    pub(crate) const WR: u8 = 2;
     /// Read to write (anti-dependency): the second transaction replaced a version that the first one read.
-    pub const RW: u8 = 4;
+    pub(crate) const RW: u8 = 4;
     /// The same client sent the first transaction, then the second one.
-    pub const PROCESS: u8 = 8;
+    pub(crate) const PROCESS: u8 = 8;
     /// The first transaction completed before the second one was invoked.
-    pub const REALTIME: u8 = 16;
+    pub(crate) const REALTIME: u8 = 16;
     /// An edge from a hub.
-    pub const HUB: u8 = 32;
+    pub(crate) const HUB: u8 = 32;
     /// Write to write, known only if reads return committed writes. Models that allow dirty reads ignore this kind.
-    pub const READ_WW: u8 = 64;
+    pub(crate) const READ_WW: u8 = 64;
     /// All dependencies, without the order of each client and the order in real time.
-    pub const DATA: u8 = WW | WR | RW | READ_WW;
+    pub(crate) const DATA: u8 = WW | WR | RW | READ_WW;
 }
 
 /// The kinds of edges that an order adds. Real time includes the order of each client.
@@ -46,50 +47,77 @@ pub(super) const fn plain_kinds(class: Class) -> u8 {
     }
 }
 
-/// The start of an edge, its target, and a label: its kinds in most graphs. Packed, because a history has millions of edges.
-#[derive(Clone, Copy, Debug)]
-#[repr(Rust, packed)]
-pub(super) struct Edge<L: Copy = u8>(pub u32, pub u32, pub L);
+/// Number of bits that a state adds to its vertex: 1 if the class forbids two consecutive anti-dependencies, otherwise 0.
+///
+/// With one bit, vertex `v` has two states: `2v + 1` after an anti-dependency, and `2v` after another edge.
+pub(super) fn state_bits(class: Class) -> u32 {
+    u32::from(matches!(class, Class::GSingle | Class::GNonadjacent))
+}
 
-/// The target of an edge and its label.
+/// An edge. In most graphs, the label has its [kinds](kind). Packed, because a history has millions of edges.
 #[derive(Clone, Copy, Debug)]
 #[repr(Rust, packed)]
-pub(super) struct Target<L: Copy = u8>(pub u32, pub L);
+pub(crate) struct Edge<L: Copy = u8> {
+    pub from: u32,
+    pub to: u32,
+    pub label: L,
+}
+
+impl<L: Copy> Edge<L> {
+    pub(super) const fn new(from: u32, to: u32, label: L) -> Self {
+        Self { from, to, label }
+    }
+}
+
+/// An edge from a known vertex.
+#[derive(Clone, Copy, Debug)]
+#[repr(Rust, packed)]
+pub(crate) struct OutEdge<L: Copy = u8> {
+    pub to: u32,
+    pub label: L,
+}
 
 /// A graph with its edges sorted by their first vertex.
 #[derive(Debug)]
-pub(super) struct Graph<L: Copy = u8> {
+pub(crate) struct Graph<L: Copy = u8> {
     /// Number of transactions. Vertices from this number on are hubs.
     pub transactions: u32,
+    /// The index of each vertex's first edge, and then the number of edges.
     starts: Vec<u32>,
-    edges: Vec<Target<L>>,
+    edges: Vec<OutEdge<L>>,
 }
 
 impl<L: Copy> Graph<L> {
-    /// Builds the graph. Vertices from `transactions` on are hubs.
-    pub fn new(vertices: u32, transactions: u32, edges: &[Edge<L>]) -> Self {
-        // The start of each vertex is one place later until its edges are sorted.
+    /// Builds the graph with a counting sort. Vertices from `transactions` on are hubs.
+    pub(super) fn new(vertices: u32, transactions: u32, edges: &[Edge<L>]) -> Self {
+        // Until the edges are sorted, the start of vertex `v` is at index `v + 1`.
         let mut starts = vec![0_u32; vertices as usize + 2];
-        for &Edge(from, ..) in edges {
-            starts[from as usize + 2] += 1;
+        for edge in edges {
+            starts[edge.from as usize + 2] += 1;
         }
         for vertex in 0..vertices as usize {
             starts[vertex + 2] += starts[vertex + 1];
         }
-        let mut sorted = edges.first().map_or_else(Vec::new, |of| vec![Target(of.1, of.2); edges.len()]);
-        for &Edge(from, to, label) in edges {
+
+        let mut sorted = match edges.first() {
+            Some(&Edge { to, label, .. }) => vec![OutEdge { to, label }; edges.len()],
+            None => Vec::new(),
+        };
+        for &Edge { from, to, label } in edges {
             let slot = &mut starts[from as usize + 1];
-            sorted[*slot as usize] = Target(to, label);
+            sorted[*slot as usize] = OutEdge { to, label };
             *slot += 1;
         }
+
         starts.pop();
         Self { transactions, starts, edges: sorted }
     }
 
-    /// This graph with more edges.
-    pub fn with(&self, more: &[Edge<L>]) -> Self {
-        let (vertices, transactions) = (number(self.vertices()), self.transactions);
-        let more = Self::new(vertices, transactions, more);
+    /// Returns a copy of this graph with more edges.
+    pub(super) fn with_edges(&self, more: &[Edge<L>]) -> Self {
+        let vertices = number(self.vertices());
+        let more = Self::new(vertices, self.transactions, more);
+
         let mut starts = Vec::with_capacity(self.starts.len());
         let mut edges = Vec::with_capacity(self.edges.len() + more.edges.len());
         starts.push(0);
@@ -98,36 +126,42 @@ impl<L: Copy> Graph<L> {
             edges.extend_from_slice(more.edges(vertex));
             starts.push(number(edges.len()));
         }
-        Self { transactions, starts, edges }
+        Self { transactions: self.transactions, starts, edges }
     }
 
-    pub fn vertices(&self) -> usize {
+    pub(super) fn vertices(&self) -> usize {
         self.starts.len() - 1
     }
 
-    /// The edges from a vertex, each with its target and its label.
-    pub fn edges(&self, vertex: u32) -> &[Target<L>] {
-        &self.edges[self.starts[vertex as usize] as usize..self.starts[vertex as usize + 1] as usize]
+    /// The edges from a vertex.
+    pub(super) fn edges(&self, vertex: u32) -> &[OutEdge<L>] {
+        let start = self.starts[vertex as usize] as usize;
+        let end = self.starts[vertex as usize + 1] as usize;
+        &self.edges[start..end]
     }
 
     /// Strongly connected components with more than one vertex.
-    pub fn cycles(&self) -> Vec<Vec<u32>> {
-        tarjan(self.vertices(), |vertex, at| Some((self.edges(vertex).get(at as usize)?.0, at + 1)))
+    pub(super) fn cycles(&self) -> Vec<Vec<u32>> {
+        tarjan::components(self.vertices(), |vertex, index| {
+            let edge = self.edges(vertex).get(index as usize)?;
+            Some((edge.to, index + 1))
+        })
     }
 }
 
 impl Graph {
     /// The transactions that depend on this one, also through hubs.
-    pub fn dependents(&self, transaction: u32) -> Vec<Target> {
+    pub(super) fn dependents(&self, transaction: u32) -> Vec<OutEdge> {
         let mut found = self.edges(transaction).to_vec();
-        let mut at = 0;
-        while let Some(&Target(target, kinds)) = found.get(at) {
-            if self.is_hub(target) && kinds & kind::DATA != 0 {
-                found.extend(self.edges(target).iter().map(|next| Target(next.0, kinds)));
+        let mut index = 0;
+        while let Some(&OutEdge { to, label: kinds }) = found.get(index) {
+            if self.is_hub(to) && kinds & kind::DATA != 0 {
+                found.extend(self.edges(to).iter().map(|next| OutEdge { to: next.to, label: kinds }));
             }
-            at += 1;
+            index += 1;
         }
-        found.retain(|&Target(target, _)| !self.is_hub(target));
+
+        found.retain(|edge| !self.is_hub(edge.to));
         found
     }
 
@@ -137,11 +171,11 @@ impl Graph {
 
     /// For each component, the transactions on cycles of this class or a graver one. For [`Class::GSingle`], the cycles can
     /// have more than one anti-dependency.
-    pub fn closed(&self, class: Class, order: Order) -> Vec<Vec<u32>> {
+    pub(super) fn transactions_on_cycles(&self, class: Class, order: Order) -> Vec<Vec<u32>> {
         let mut components = self.components(class, order_kinds(order));
         for component in &mut components {
             for state in &mut *component {
-                *state >>= split(class);
+                *state >>= state_bits(class);
             }
             component.retain(|&vertex| !self.is_hub(vertex));
             component.sort_unstable();
@@ -150,130 +184,80 @@ impl Graph {
         components
     }
 
-    /// Returns the strongly connected components with more than one state. Uses the edges that cycles of this class can have,
-    /// and the edges of an order.
+    /// Returns the strongly connected components with more than one [state](state_bits).
     ///
-    /// A state is the number of a vertex. If the class forbids two consecutive anti-dependencies, vertex `v` has two states:
-    /// `2v + 1` after an anti-dependency, and `2v` after another edge.
-    pub fn components(&self, class: Class, order: u8) -> Vec<Vec<u32>> {
-        let split = split(class);
-        let plain = plain_kinds(class) | kind::HUB | order;
+    /// Uses the edges that cycles of this class can have, and the edges of the kinds `order_kinds`.
+    fn components(&self, class: Class, order_kinds: u8) -> Vec<Vec<u32>> {
+        let bits = state_bits(class);
+        let plain = plain_kinds(class) | kind::HUB | order_kinds;
         let rw = if class > Class::G1c { kind::RW } else { 0 };
-        tarjan(self.vertices() << split, |state, edge| {
-            let (edges, after_rw) = (self.edges(state >> split), state & split);
+
+        tarjan::components(self.vertices() << bits, |state, mut attempt| {
+            let edges = self.edges(state >> bits);
+            let after_rw = state & bits;
             // With two states, each edge is tried twice: once as another kind, once as an anti-dependency.
-            let mut at = edge;
-            while let Some(&Target(target, kinds)) = edges.get((at >> split) as usize) {
-                let next = if split == 0 {
-                    (kinds & (plain | rw) != 0).then_some(target)
-                } else if at % 2 == 0 {
-                    let kept = if kinds & kind::HUB != 0 { after_rw } else { 0 };
-                    (kinds & plain != 0).then_some(2 * target + kept)
-                } else {
-                    (kinds & rw != 0 && after_rw == 0).then_some(2 * target + 1)
-                };
-                at += 1;
-                if let Some(next) = next {
-                    return Some((next, at));
+            while let Some(&OutEdge { to, label: kinds }) = edges.get((attempt >> bits) as usize) {
+                let is_first_attempt = attempt % 2 == 0;
+                attempt += 1;
+                if bits == 0 {
+                    if kinds & (plain | rw) != 0 {
+                        return Some((to, attempt));
+                    }
+                } else if is_first_attempt {
+                    if kinds & plain != 0 {
+                        let kept = if kinds & kind::HUB != 0 { after_rw } else { 0 };
+                        return Some((2 * to + kept, attempt));
+                    }
+                } else if kinds & rw != 0 && after_rw == 0 {
+                    return Some((2 * to + 1, attempt));
                 }
             }
             None
         })
     }
 
-    /// Returns the subgraph of these vertices with the edges of these kinds, and the old number of each new vertex. Parallel
-    /// edges become one edge. Transactions stay before hubs.
-    fn induced(&self, mut vertices: Vec<u32>, mask: u8, numbers: &mut [u32]) -> (Self, Vec<u32>) {
+    /// Returns the subgraph of these vertices with the edges of these kinds, and the old number of each new vertex.
+    ///
+    /// Parallel edges become one edge. Transactions stay before hubs. `new_numbers` is scratch space: it has [`NONE`] for each
+    /// vertex, before and after the call.
+    fn induced(&self, mut vertices: Vec<u32>, mask: u8, new_numbers: &mut [u32]) -> (Self, Vec<u32>) {
         vertices.sort_unstable();
         for (index, &vertex) in vertices.iter().enumerate() {
-            numbers[vertex as usize] = number(index);
+            new_numbers[vertex as usize] = number(index);
         }
-        let transactions = number(vertices.partition_point(|&vertex| !self.is_hub(vertex)));
-        let (mut starts, mut edges) = (vec![0], Vec::new());
+
+        let mut starts = vec![0];
+        let mut edges = Vec::new();
         for &vertex in &vertices {
-            let kept = self.edges(vertex).iter().map(|edge| (numbers[edge.0 as usize], edge.1 & mask));
-            let mut row: Vec<(u32, u8)> =
-                kept.filter(|&(target, kinds)| kinds != 0 && target != NONE).collect();
-            row.sort_unstable();
-            row.dedup_by(|later, kept| {
-                let is_same = later.0 == kept.0;
-                kept.1 |= if is_same { later.1 } else { 0 };
-                is_same
-            });
-            edges.extend(row.into_iter().map(|(target, kinds)| Target(target, kinds)));
+            let mut row: Vec<OutEdge> = self
+                .edges(vertex)
+                .iter()
+                .map(|edge| OutEdge { to: new_numbers[edge.to as usize], label: edge.label & mask })
+                .filter(|edge| edge.label != 0 && edge.to != NONE)
+                .collect();
+            row.sort_unstable_by_key(|edge| edge.to);
+            for parallel in row.chunk_by(|a, b| a.to == b.to) {
+                let kinds = parallel.iter().fold(0, |kinds, edge| kinds | edge.label);
+                edges.push(OutEdge { to: parallel[0].to, label: kinds });
+            }
             starts.push(number(edges.len()));
         }
+
         for &vertex in &vertices {
-            numbers[vertex as usize] = NONE;
+            new_numbers[vertex as usize] = NONE;
         }
+        let transactions = number(vertices.partition_point(|&vertex| !self.is_hub(vertex)));
         (Self { transactions, starts, edges }, vertices)
     }
 
     /// Returns the kinds of the edge between two vertices, or 0. The graph must be [induced](Self::induced).
     fn kinds_between(&self, from: u32, to: u32) -> u8 {
         let edges = self.edges(from);
-        edges.binary_search_by_key(&to, |edge| edge.0).map_or(0, |at| edges[at].1)
-    }
-}
-
-/// 1 if the class forbids two consecutive anti-dependencies, otherwise 0.
-pub(super) fn split(class: Class) -> u32 {
-    u32::from(matches!(class, Class::GSingle | Class::GNonadjacent))
-}
-
-/// Returns the strongly connected components with more than one vertex (Tarjan 1972, without recursion). `next(vertex, n)`
-/// finds the first usable edge of `vertex` from number `n` on. It returns the target and the number of the edge after it.
-fn tarjan(vertices: usize, next: impl Fn(u32, u32) -> Option<(u32, u32)>) -> Vec<Vec<u32>> {
-    /// The component of the vertex is known.
-    const DONE: u32 = u32::MAX;
-    // The lowest visit number that each visited vertex is known to reach, and 0 for all other vertices.
-    let mut low = vec![0_u32; vertices];
-    let mut seen = 0;
-    let mut open: Vec<u32> = Vec::new();
-    // Each entry has a vertex, the number of its next edge, and its visit number.
-    let mut path: Vec<(u32, u32, u32)> = Vec::new();
-    let mut components = Vec::new();
-    for root in 0..number(vertices) {
-        if low[root as usize] != 0 {
-            continue;
-        }
-        seen += 1;
-        low[root as usize] = seen;
-        path.push((root, 0, seen));
-        open.push(root);
-        while let Some((vertex, edge, own)) = path.last_mut() {
-            let vertex = *vertex;
-            if let Some((target, after)) = next(vertex, *edge) {
-                *edge = after;
-                match low[target as usize] {
-                    0 => {
-                        seen += 1;
-                        low[target as usize] = seen;
-                        path.push((target, 0, seen));
-                        open.push(target);
-                    }
-                    DONE => {}
-                    lower => low[vertex as usize] = low[vertex as usize].min(lower),
-                }
-                continue;
-            }
-            let (own, reached) = (*own, low[vertex as usize]);
-            path.pop();
-            if let Some(&(parent, ..)) = path.last() {
-                low[parent as usize] = low[parent as usize].min(reached);
-            }
-            if reached == own {
-                let first = open.iter().rposition(|&other| other == vertex).expect("it is open");
-                if open.len() - first > 1 {
-                    components.push(open[first..].to_vec());
-                }
-                for closed in open.drain(first..) {
-                    low[closed as usize] = DONE;
-                }
-            }
+        match edges.binary_search_by_key(&to, |edge| edge.to) {
+            Ok(index) => edges[index].label,
+            Err(_) => 0,
         }
     }
-    components
 }
 
 /// Connects all of `from` to all of `to` through hubs, but no transaction to itself. Returns the first unused vertex.
@@ -286,24 +270,31 @@ pub(super) fn all_before_all(
 ) -> u32 {
     to.sort_unstable();
     to.dedup();
-    // Place `n` in `to` has two hubs: one leads to the places up to `n`, the other to the places from `n` on. A transaction
-    // uses the hubs on both sides of its own place, so it has no edge to itself.
+
+    // Index `n` in `to` has two hubs: one leads to the indices up to `n`, the other to the indices from `n` on.
     let count = number(to.len());
-    let (up_to, from_on) = (first_hub, first_hub + count);
-    for (slot, &transaction) in (0..).zip(&to) {
-        edges.extend([up_to, from_on].map(|hubs| Edge(hubs + slot, transaction, kind::HUB)));
+    let up_to = first_hub;
+    let from_on = first_hub + count;
+    for (index, &transaction) in (0..).zip(&to) {
+        edges.push(Edge::new(up_to + index, transaction, kind::HUB));
+        edges.push(Edge::new(from_on + index, transaction, kind::HUB));
     }
-    for slot in 1..count {
-        edges.push(Edge(up_to + slot, up_to + slot - 1, kind::HUB));
-        edges.push(Edge(from_on + slot - 1, from_on + slot, kind::HUB));
+    for index in 1..count {
+        edges.push(Edge::new(up_to + index, up_to + index - 1, kind::HUB));
+        edges.push(Edge::new(from_on + index - 1, from_on + index, kind::HUB));
     }
+
+    // A transaction uses the hubs on both sides of its own index, so it has no edge to itself.
     for &transaction in from {
-        let (before, after) = to.binary_search(&transaction).map_or((0, 0), |slot| (slot, slot + 1));
+        let (before, after) = match to.binary_search(&transaction) {
+            Ok(index) => (index, index + 1),
+            Err(_) => (0, 0),
+        };
         if before > 0 {
-            edges.push(Edge(transaction, up_to + number(before) - 1, kinds));
+            edges.push(Edge::new(transaction, up_to + number(before) - 1, kinds));
         }
         if after < to.len() {
-            edges.push(Edge(transaction, from_on + number(after), kinds));
+            edges.push(Edge::new(transaction, from_on + number(after), kinds));
         }
     }
     first_hub + 2 * count

@@ -1,53 +1,50 @@
-//! Descriptions of cycles and transactions.
+//! Describes a cycle, and proves each of its steps.
 
 use super::results::{Cycle, Example, Member, Step};
-use super::versions::{Proof, Versions};
+use super::versions::{Source, VersionPair, Versions};
 use crate::time::Instant;
 use crate::workbench::checker::graph::{kind, search};
 use crate::workbench::checker::models::{Class, Order};
 use crate::workbench::checker::transactions::{Action, NONE, Transactions};
 use crate::workbench::text::format::{Seconds, list};
 
-/// Describes a cycle and proves each of its steps. The description begins with the earliest transaction.
-///
-/// `assumed` has pairs of versions whose order is assumed, not known. The older version comes first.
-pub(super) fn describe(versions: &Versions<'_>, cycle: &search::Cycle, assumed: &[(u32, u32)]) -> Example {
+/// Describes a cycle, beginning with its earliest transaction. `assumed` has versions whose order is assumed, not known.
+pub(super) fn describe(versions: &Versions<'_>, cycle: &search::Cycle, assumed: &[VersionPair]) -> Example {
     let transactions = versions.history;
     let mut ring = cycle.steps.clone();
-    let earliest =
-        (0..ring.len()).min_by_key(|&at| transactions.all[ring[at].0 as usize].interval.invoked).unwrap_or(0);
+    let invoked = |index: &usize| transactions.all[ring[*index].transaction as usize].interval.invoked;
+    let earliest = (0..ring.len()).min_by_key(invoked).unwrap_or(0);
     ring.rotate_left(earliest);
-    let names = names(transactions, &ring);
-    let steps: Vec<Step> = (0..ring.len())
-        .map(|index| {
-            let next = (index + 1) % ring.len();
-            let pair = [index, next].map(|at| (ring[at].0, &*names[at]));
-            step(versions, pair, ring[index].1, assumed)
-        })
-        .collect();
-    let title = title(cycle);
-    let mut proofs: Vec<&str> = steps.iter().map(|step| &*step.proof).collect();
-    let sentences = if ring.len() == 2 {
-        // The proof of a missed write comes first.
-        if steps[0].kind != "rw" && steps[1].kind == "rw" {
-            proofs.reverse();
-        }
-        vec![format!("{title}: {}", proofs.join(", and "))]
-    } else {
-        vec![format!("{title} among {}", list(&names)), format!("proof: {}", proofs.join("; "))]
-    };
-    let members = ring.iter().map(|&(transaction, _)| member(transactions, transaction)).collect();
+
+    let names = member_names(transactions, &ring);
+    let mut steps = Vec::new();
+    for index in 0..ring.len() {
+        let next = (index + 1) % ring.len();
+        let link = Link {
+            versions,
+            assumed,
+            kind: ring[index].kind,
+            from: ring[index].transaction,
+            to: ring[next].transaction,
+            from_name: &names[index],
+            to_name: &names[next],
+        };
+        steps.push(link.prove());
+    }
+
+    let sentences = sentences(title(cycle), &names, &steps);
+    let members = ring.iter().map(|step| member(transactions, step.transaction)).collect();
     Example { sentences, cycle: Some(Cycle { members, steps }), orders: None }
 }
 
 /// Names each transaction by its client, and also by its time if the client has several transactions.
-fn names(transactions: &Transactions, ring: &[(u32, u8)]) -> Vec<String> {
-    let clients: Vec<String> = ring.iter().map(|&(index, _)| transactions.client(index)).collect();
-    let name = |(client, &(index, _)): (&String, &(u32, u8))| {
+fn member_names(transactions: &Transactions, ring: &[search::Step]) -> Vec<String> {
+    let clients: Vec<String> = ring.iter().map(|step| transactions.client(step.transaction)).collect();
+    let names = clients.iter().zip(ring).map(|(client, step)| {
         let is_unique = clients.iter().filter(|other| *other == client).count() == 1;
-        if is_unique { client.clone() } else { transactions.who(index) }
-    };
-    clients.iter().zip(ring).map(name).collect()
+        if is_unique { client.clone() } else { transactions.client_and_time(step.transaction) }
+    });
+    names.collect()
 }
 
 /// The usual name of the anomaly.
@@ -62,35 +59,17 @@ fn title(cycle: &search::Cycle) -> &'static str {
     }
 }
 
-fn step(versions: &Versions<'_>, pair: [(u32, &str); 2], kinds: u8, assumed: &[(u32, u32)]) -> Step {
-    let transactions = versions.history;
-    let [(first, t1), (second, t2)] = pair;
-    let (kind, proof) = match kinds {
-        kind::PROCESS => ("process", format!("{t1} precedes {t2}, by the same client")),
-        kind::REALTIME => {
-            let [first, second] = [first, second].map(|index| transactions.all[index as usize].interval);
-            let micros = second.invoked.saturating_since(first.completed).as_micros();
-            let span = match micros {
-                0..1_000 => format!("{micros} µs"),
-                _ => Seconds(Instant::from_micros(micros)).to_string(),
-            };
-            ("realtime", format!("{t1} completed {span} before {t2} was invoked"))
-        }
-        _ => {
-            let kind = match kinds {
-                kind::WR => "wr",
-                kind::RW => "rw",
-                _ => "ww",
-            };
-            if let Some(Proof { sentence, from_op, to_op }) = versions.prove(pair, kinds, assumed) {
-                let from_op = Some(from_op - transactions.ops_of(first).start);
-                let to_op = Some(to_op - transactions.ops_of(second).start);
-                return Step { kind, proof: sentence, from_op, to_op };
-            }
-            (kind, String::new())
-        }
+fn sentences(title: &str, names: &[String], steps: &[Step]) -> Vec<String> {
+    let mut proofs: Vec<&str> = steps.iter().map(|step| &*step.proof).collect();
+    let [first, second] = steps else {
+        return vec![format!("{title} among {}", list(names)), format!("proof: {}", proofs.join("; "))];
     };
-    Step { kind, proof, from_op: None, to_op: None }
+
+    // The proof of a missed write comes first.
+    if first.kind != "rw" && second.kind == "rw" {
+        proofs.reverse();
+    }
+    vec![format!("{title}: {}", proofs.join(", and "))]
 }
 
 fn member(transactions: &Transactions, index: u32) -> Member {
@@ -101,57 +80,127 @@ fn member(transactions: &Transactions, index: u32) -> Member {
         node: known(transaction.node),
         interval: transaction.interval,
         completion: transaction.completion,
-        ops: transactions.ops_of(index).map(|op| transactions.op(op)).collect(),
+        ops: transactions.ops_of(index).map(|op| transactions.format_op(op)).collect(),
     }
 }
 
-impl Transactions {
-    /// The client of a transaction, written as `c` and its process: `c3`.
-    pub(crate) fn client(&self, index: u32) -> String {
-        match self.all.get(index as usize).map(|transaction| transaction.process) {
-            None | Some(NONE) => "a client".to_owned(),
-            Some(process) => format!("c{process}"),
-        }
+/// An edge of a cycle, and the names of its two transactions.
+struct Link<'a> {
+    versions: &'a Versions<'a>,
+    assumed: &'a [VersionPair],
+    kind: u8,
+    from: u32,
+    to: u32,
+    from_name: &'a str,
+    to_name: &'a str,
+}
+
+impl Link<'_> {
+    fn prove(&self) -> Step {
+        let Self { from_name, to_name, .. } = self;
+        let (kind, proof) = match self.kind {
+            kind::PROCESS => ("process", format!("{from_name} precedes {to_name}, by the same client")),
+            kind::REALTIME => ("realtime", self.realtime_proof()),
+            kind::WR => return self.prove_dependency("wr"),
+            kind::RW => return self.prove_dependency("rw"),
+            _ => return self.prove_dependency("ww"),
+        };
+        Step { kind, proof, from_op: None, to_op: None }
     }
 
-    /// The client of a transaction and the time of its request: `c3 at 1.203 s`.
-    pub(crate) fn who(&self, index: u32) -> String {
-        let client = self.client(index);
-        match self.all.get(index as usize) {
-            Some(transaction) => format!("{client} at {}", Seconds(transaction.interval.invoked)),
-            None => client,
+    fn realtime_proof(&self) -> String {
+        let Self { from_name, to_name, .. } = self;
+        let history = self.versions.history;
+        // A recorded history without times has only the order of its lines.
+        if !history.names.events.is_empty() {
+            return format!("{from_name} completed before {to_name} was invoked");
         }
+
+        let completed = history.all[self.from as usize].interval.completed;
+        let invoked = history.all[self.to as usize].interval.invoked;
+        let span = match invoked.saturating_since(completed).as_micros() {
+            micros @ 0..1_000 => format!("{micros} µs"),
+            micros => Seconds(Instant::from_micros(micros)).to_string(),
+        };
+        format!("{from_name} completed {span} before {to_name} was invoked")
     }
 
-    /// Formats a micro-operation: `append 9 5`, `r 9 [1 2]`, `w 9 5`, `r 9 nil`.
-    fn op(&self, op: usize) -> String {
-        let key = self.keys[self.ops[op].key as usize].name;
-        let write = if self.has_lists { "append" } else { "w" };
-        match (self.ops[op].action, self.elements(op)) {
-            (Action::Write(version), _) => {
-                format!("{write} {key} {}", self.versions[version as usize].value)
+    /// Finds the first two micro-operations whose values prove the dependency.
+    fn prove_dependency(&self, kind: &'static str) -> Step {
+        let history = self.versions.history;
+        for (from_index, from_op) in history.ops_of(self.from).enumerate() {
+            let version = match self.kind {
+                kind::RW => self.versions.version_read(from_op),
+                _ => self.version_written(from_op),
+            };
+            let Some(version) = version else { continue };
+
+            for (to_index, to_op) in history.ops_of(self.to).enumerate() {
+                let proof = match self.kind {
+                    kind::WR => self.read_proof(version, to_op),
+                    _ => self.overwrite_proof(version, to_op),
+                };
+                if let Some(proof) = proof {
+                    return Step { kind, proof, from_op: Some(from_index), to_op: Some(to_index) };
+                }
             }
-            (_, Some([])) if !self.has_lists => format!("r {key} nil"),
-            (_, Some(elements)) => format!("r {key} {}", self.shown(elements, elements.len())),
-            (_, None) => format!("r {key} ?"),
+        }
+        Step { kind, proof: String::new(), from_op: None, to_op: None }
+    }
+
+    /// The version that a micro-operation wrote, if other transactions can read it.
+    fn version_written(&self, op: usize) -> Option<u32> {
+        match self.versions.history.ops[op].action {
+            Action::Write(version) if self.versions.writer(version).is_some() => Some(version),
+            _ => None,
         }
     }
 
-    /// Formats the elements of a list around a place: `[… 2 3 4 …]`. For a register, formats its value.
-    pub(crate) fn shown(&self, elements: &[u32], place: usize) -> String {
-        let (from, to) = if self.has_lists { (place.saturating_sub(4), place + 2) } else { (0, 1) };
-        let to = to.min(elements.len());
-        let values =
-            elements[from..to].iter().map(|&version| self.versions[version as usize].value.to_string());
-        let values = values.collect::<Vec<_>>().join(" ");
-        match (self.has_lists, elements) {
-            (false, []) => "no value".to_owned(),
-            (false, _) => values,
-            (true, _) => {
-                let [before, after] =
-                    [(from > 0, "… "), (to < elements.len(), " …")].map(|of| if of.0 { of.1 } else { "" });
-                format!("[{before}{values}{after}]")
+    /// Returns a sentence if the micro-operation read the version: `c2 read 4 of c1 from key 9`.
+    fn read_proof(&self, version: u32, op: usize) -> Option<String> {
+        let Self { versions, from_name, to_name, .. } = self;
+        if versions.version_read(op)? != version {
+            return None;
+        }
+
+        let key = versions.key_name(version);
+        let value = versions.value(version);
+        Some(format!("{to_name} read {value} of {from_name} from key {key}"))
+    }
+
+    /// Returns a sentence if the micro-operation wrote a version that follows `older`.
+    fn overwrite_proof(&self, older: u32, op: usize) -> Option<String> {
+        let Self { versions, from_name, to_name, .. } = self;
+        let newer = self.version_written(op)?;
+        let source = self.source(VersionPair { older, newer })?;
+
+        let key = versions.key_name(older);
+        let older = versions.value(older);
+        let newer = versions.value(newer);
+        let reason = match source {
+            Source::Shown | Source::Assumed => "",
+            Source::Unread => " (no read returned it)",
+            Source::Unlisted => " (the longest list that was read does not have it)",
+            Source::WriteFollowsRead => &format!(" ({to_name} read {older} first)"),
+            Source::Process => " (one client saw them in this order)",
+            Source::Realtime => " (in real time)",
+        };
+
+        let wrote = versions.history.write_verb();
+        Some(match self.kind {
+            kind::RW => {
+                format!("{from_name} read {older} from key {key} and missed {newer} of {to_name}{reason}")
             }
+            _ => format!("{from_name} {wrote} {older} to key {key} before {to_name} {wrote} {newer}{reason}"),
+        })
+    }
+
+    /// Returns the reason for the order of two versions, or `None` if the order is neither known nor assumed.
+    fn source(&self, pair: VersionPair) -> Option<Source> {
+        match self.versions.before.edges(pair.older).iter().find(|edge| edge.to == pair.newer) {
+            Some(edge) => Some(edge.label.source),
+            None if self.assumed.contains(&pair) => Some(Source::Assumed),
+            None => None,
         }
     }
 }

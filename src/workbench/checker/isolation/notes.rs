@@ -7,18 +7,18 @@ use crate::workbench::checker::models::Anomaly;
 
 /// Counts the occurrences of each anomaly, and describes the first [`EXAMPLES`].
 #[derive(Debug, Default)]
-pub struct Notes {
+pub(crate) struct Notes {
     pub by_anomaly: BTreeMap<Anomaly, Finding>,
 }
 
 impl Notes {
-    pub fn note(&mut self, anomaly: Anomaly, sentence: impl FnOnce() -> String) {
+    pub(crate) fn note(&mut self, anomaly: Anomaly, sentence: impl FnOnce() -> String) {
         self.note_example(anomaly, || Example { sentences: vec![sentence()], cycle: None, orders: None });
     }
 
-    pub fn note_example(&mut self, anomaly: Anomaly, example: impl FnOnce() -> Example) {
-        let new = Finding { anomaly, is_forbidden: false, total: 0, examples: Vec::new() };
-        let finding = self.by_anomaly.entry(anomaly).or_insert(new);
+    pub(crate) fn note_example(&mut self, anomaly: Anomaly, example: impl FnOnce() -> Example) {
+        let empty = Finding { anomaly, is_forbidden: false, total: 0, examples: Vec::new() };
+        let finding = self.by_anomaly.entry(anomaly).or_insert(empty);
         finding.total += 1;
         if finding.examples.len() < EXAMPLES {
             finding.examples.push(example());

@@ -1,9 +1,11 @@
 //! Results of the transaction checkers: anomalies, violated models and proofs.
 
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 use crate::workbench::checker::models::{Anomaly, Class, Model, Order, Refuted};
 use crate::workbench::checker::{Completion, Interval, Verdict};
+use crate::workbench::history::Names;
 use crate::workbench::text::format::list;
 
 /// The result of a transaction checker.
@@ -35,6 +37,8 @@ pub struct IsolationResults {
     pub undecided: Vec<Anomaly>,
     /// A key, and a value that several writes wrote to it. A read cannot identify its write, so the history is not checked.
     pub ambiguous: Option<(i64, i64)>,
+    /// The names of clients, values and times in texts and pictures.
+    pub(crate) names: Arc<Names>,
 }
 
 /// All occurrences of one anomaly.
@@ -126,96 +130,122 @@ impl IsolationResults {
 
     /// Returns the shortest cycle of the gravest class. Forbidden classes come first.
     pub fn cycle(&self) -> Option<(&Finding, &Cycle)> {
-        let cycles = self.findings.iter().filter_map(|finding| {
-            finding.examples.iter().find_map(|example| Some((finding, example.cycle.as_ref()?)))
-        });
-        cycles.clone().find(|(finding, _)| finding.is_forbidden).or_else(|| cycles.clone().next())
+        let mut cycles = self.findings.iter().filter_map(|finding| Some((finding, finding.cycle()?)));
+        cycles.clone().find(|(finding, _)| finding.is_forbidden).or_else(|| cycles.next())
     }
 
     /// Explains the verdict: the simplest anomaly, the violated models, the proof and the other anomalies.
     pub fn explain(&self) -> Vec<String> {
         if let Some((key, value)) = self.ambiguous {
+            let key = self.names.value(key);
+            let value = self.names.value(value);
             return vec![format!(
                 "{value} was written to key {key} more than once, so the write that a read returned is ambiguous: the history \
                  was not checked"
             )];
         }
+
         let mut sentences = Vec::new();
-        let reason = if self.verdict != Verdict::Unknown {
-            None
-        } else if self.ok == 0 {
-            Some("no transaction succeeded")
-        } else if self.has_nothing {
-            Some("no write succeeded and no read returned a value")
-        } else {
-            (self.dependencies == 0)
-                .then_some("no transaction read or replaced a write of another transaction")
-        };
-        sentences.extend(reason.map(|reason| format!("{reason}, so nothing was checked")));
+        if let Some(reason) = self.unchecked_reason() {
+            sentences.push(format!("{reason}, so nothing was checked"));
+        }
+
         let simplest = self.simplest();
         if let Some((_, example)) = simplest {
             sentences.extend(example.sentences.first().cloned());
             sentences.extend(self.violated());
             sentences.extend(example.sentences.iter().skip(1).cloned());
         }
-        let others = |is_forbidden: bool| {
-            let is_other = |of: &&Finding| {
-                of.is_forbidden == is_forbidden
-                    && simplest.is_none_or(|(first, _)| first.anomaly != of.anomaly)
-            };
-            let name = |of: &Finding| match of.total {
-                1 => of.anomaly.to_string(),
-                total => format!("{} ({total} times)", of.anomaly),
-            };
-            self.findings.iter().filter(is_other).map(name).collect::<Vec<_>>().join(", ")
-        };
-        for (names, what) in
-            [(others(true), "also found"), (others(false), "found and allowed by the requested models")]
-        {
-            if !names.is_empty() {
-                sentences.push(format!("{what}: {names}"));
-            }
+
+        let explained = simplest.map(|(finding, _)| finding.anomaly);
+        let others = self.findings.iter().filter(|finding| Some(finding.anomaly) != explained);
+        let (forbidden, allowed): (Vec<_>, Vec<_>) = others.partition(|finding| finding.is_forbidden);
+        if !forbidden.is_empty() {
+            sentences.push(format!("also found: {}", names_with_counts(&forbidden)));
         }
+        if !allowed.is_empty() {
+            sentences
+                .push(format!("found and allowed by the requested models: {}", names_with_counts(&allowed)));
+        }
+
         if !self.undecided.is_empty() {
             let names: Vec<_> = self.undecided.iter().map(|anomaly| anomaly.name()).collect();
             sentences.push(format!("the search for {} reached its limit", names.join(", ")));
         }
-        sentences.extend(self.models.iter().filter(|model| model.is_checked_in_part()).map(|model| {
-            format!("{model} is checked only in part: the verdict can be valid although the history violates the model")
-        }));
+        for model in self.models.iter().filter(|model| model.is_checked_in_part()) {
+            sentences.push(format!(
+                "{model} is checked only in part: the verdict can be valid although the history violates the model"
+            ));
+        }
         sentences
+    }
+
+    /// The anomalies that the requested models forbid.
+    pub(crate) fn forbidden(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| finding.is_forbidden)
+    }
+
+    /// Whether the model forbids an anomaly that was found.
+    pub(super) fn violates(&self, model: Model) -> bool {
+        self.findings.iter().any(|finding| model.forbids(finding.anomaly))
+    }
+
+    /// Returns the reason if the verdict is unknown because the history has nothing to check.
+    fn unchecked_reason(&self) -> Option<&'static str> {
+        if self.verdict != Verdict::Unknown {
+            None
+        } else if self.ok == 0 {
+            Some("no transaction succeeded")
+        } else if self.has_nothing {
+            Some("no write succeeded and no read returned a value")
+        } else if self.dependencies == 0 {
+            Some("no transaction read or replaced a write of another transaction")
+        } else {
+            None
+        }
     }
 
     /// Returns the simplest forbidden anomaly: an anomaly without a cycle if there is one, or the shortest cycle.
     fn simplest(&self) -> Option<(&Finding, &Example)> {
-        let forbidden = self.findings.iter().filter(|finding| finding.is_forbidden);
-        let examples =
-            forbidden.flat_map(|finding| finding.examples.iter().map(move |example| (finding, example)));
-        examples.min_by_key(|(_, example)| example.cycle.as_ref().map_or(0, |cycle| cycle.members.len()))
+        self.forbidden()
+            .flat_map(|finding| finding.examples.iter().map(move |example| (finding, example)))
+            .min_by_key(|(_, example)| example.cycle.as_ref().map_or(0, |cycle| cycle.members.len()))
     }
 
     /// Lists the violated requested models, the weakest violated models, and the strongest model that is not violated.
     fn violated(&self) -> Option<String> {
-        let is_violated = |model: &&Model| self.findings.iter().any(|finding| model.forbids(finding.anomaly));
-        let requested = list(self.models.iter().filter(is_violated));
-        let weakest: Vec<String> = self.refuted.not.iter().map(|model| format!("not {model}")).collect();
-        let mut sentence = format!("violates {requested}: the history is {}", list(&weakest));
+        if self.refuted.not.is_empty() {
+            return None;
+        }
+
+        let requested = list(self.models.iter().filter(|&&model| self.violates(model)));
+        let weakest = list(self.refuted.not.iter().map(|model| format!("not {model}")));
+        let mut sentence = format!("violates {requested}: the history is {weakest}");
         if let Some(model) = self.strongest_left {
             _ = write!(sentence, "; the strongest model that it can satisfy is {model}");
         }
-        (!weakest.is_empty()).then_some(sentence)
+        Some(sentence)
     }
+}
+
+impl Finding {
+    /// The first cycle among the examples.
+    pub(crate) fn cycle(&self) -> Option<&Cycle> {
+        self.examples.iter().find_map(|example| example.cycle.as_ref())
+    }
+}
+
+/// Formats findings as `G1a, lost-update (3 times)`.
+fn names_with_counts(findings: &[&Finding]) -> String {
+    let names = findings.iter().map(|finding| match finding.total {
+        1 => finding.anomaly.to_string(),
+        total => format!("{} ({total} times)", finding.anomaly),
+    });
+    names.collect::<Vec<_>>().join(", ")
 }
 
 /// Explains an anomaly to readers who do not know its name.
 pub fn meaning(anomaly: Anomaly) -> String {
-    let class = |class| match class {
-        Class::G0 => "transactions overwrote each other's writes in a cycle",
-        Class::G1c => "each transaction of a cycle read or overwrote a write of the transaction before it",
-        Class::GSingle => "a transaction missed a write of another transaction that it depends on",
-        Class::GNonadjacent => "transactions read the same writes in different orders",
-        Class::G2 => "each transaction of a cycle missed a write of the next transaction",
-    };
     let text = match anomaly {
         Anomaly::GarbageRead => "a read returned a value that no transaction wrote",
         Anomaly::DuplicateElements => "a list has an element twice that was appended once",
@@ -227,13 +257,22 @@ pub fn meaning(anomaly: Anomaly) -> String {
         Anomaly::FutureRead => "a transaction read its own later write",
         Anomaly::Internal => "a read contradicts its own transaction",
         Anomaly::LostUpdate => "two transactions read the same version of a key, and both replaced it",
-        Anomaly::Cycle(of, Order::Data) => class(of),
-        Anomaly::Cycle(of, Order::Process) => {
-            return format!("{}, given the order of each client", class(of));
-        }
-        Anomaly::Cycle(of, Order::Realtime) => {
-            return format!("{}, given their order in real time", class(of));
-        }
+        Anomaly::Cycle(class, order) => return cycle_meaning(class, order),
     };
     text.to_owned()
+}
+
+fn cycle_meaning(class: Class, order: Order) -> String {
+    let text = match class {
+        Class::G0 => "transactions overwrote each other's writes in a cycle",
+        Class::G1c => "each transaction of a cycle read or overwrote a write of the transaction before it",
+        Class::GSingle => "a transaction missed a write of another transaction that it depends on",
+        Class::GNonadjacent => "transactions read the same writes in different orders",
+        Class::G2 => "each transaction of a cycle missed a write of the next transaction",
+    };
+    match order {
+        Order::Data => text.to_owned(),
+        Order::Process => format!("{text}, given the order of each client"),
+        Order::Realtime => format!("{text}, given their order in real time"),
+    }
 }

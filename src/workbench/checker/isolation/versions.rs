@@ -1,16 +1,16 @@
 //! The versions of keys: their writers, their readers, their known order, and the dependencies that follow.
 
-use std::mem::replace;
+use std::iter;
 
 use crate::workbench::checker::Completion;
-use crate::workbench::checker::graph::{Edge, Graph, Target, all_before_all, kind};
+use crate::workbench::checker::graph::{Edge, Graph, OutEdge, all_before_all, kind};
 use crate::workbench::checker::transactions::{Action, NONE, Transactions, number};
 
 /// Maximum number of direct edges from readers of a version to writers of later versions. More edges go through hubs.
 const PAIRS_MAX: usize = 1 << 16;
 
 /// The versions of a history. Initial versions have higher numbers than all written versions.
-pub struct Versions<'a> {
+pub(crate) struct Versions<'a> {
     pub history: &'a Transactions,
     /// The writer of each version. [`NONE`] if the transaction did not commit, or if it replaced its own value of a register.
     pub writers: Vec<u32>,
@@ -18,17 +18,35 @@ pub struct Versions<'a> {
     /// elements of failed transactions followed the version in the list that was read.
     readers: Graph,
     /// An edge from each version to each one that is known to be later.
-    pub before: Graph<Order>,
+    pub before: Graph<Precedence>,
     /// For each key: committed versions without a known order.
-    pub open: Vec<Vec<u32>>,
+    pub unordered: Vec<Vec<u32>>,
 }
 
-/// The reason for the order of two versions, and the kind of the dependency between their writers.
-pub type Order = (Source, u8);
+/// The label of an edge from a version to a later version.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Precedence {
+    pub source: Source,
+    /// The kind of the dependency between the writers of the two versions.
+    pub kind: u8,
+}
+
+/// Two versions of a key in a known or assumed order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct VersionPair {
+    pub older: u32,
+    pub newer: u32,
+}
+
+impl VersionPair {
+    pub(super) const fn reversed(self) -> Self {
+        Self { older: self.newer, newer: self.older }
+    }
+}
 
 /// The reason why the first of two versions precedes the second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub(crate) enum Source {
     /// A list that was read shows this order, or the older version is the key's initial value.
     Shown,
     /// No read returned the second version, so it follows all versions that were read.
@@ -47,7 +65,7 @@ pub enum Source {
 
 /// The effect of a successful transaction on a key, as other transactions can see it.
 #[derive(Clone, Copy, Debug)]
-pub struct Access {
+pub(crate) struct Access {
     pub transaction: u32,
     pub key: u32,
     /// The version that the transaction read before it wrote the key.
@@ -56,73 +74,60 @@ pub struct Access {
     pub written: Option<u32>,
 }
 
-/// The reason why one transaction depends on another.
-pub struct Proof {
-    /// Example: `c2 read 4 of c1 from key 9`
-    pub sentence: String,
-    pub from_op: usize,
-    pub to_op: usize,
-}
-
 impl<'a> Versions<'a> {
-    pub fn of(history: &'a Transactions) -> Self {
-        // An indeterminate transaction committed if a read returned one of its writes.
-        let mut committed: Vec<bool> =
-            history.all.iter().map(|txn| txn.completion == Completion::Ok).collect();
-        for version in history.versions.iter().filter(|version| version.is_observed && version.writer != NONE)
-        {
-            committed[version.writer as usize] |=
-                history.all[version.writer as usize].completion == Completion::Info;
-        }
-        // Later reads of a list also return the intermediate appends of a transaction.
-        let writers = history.versions.iter().map(|version| {
-            let is_visible = history.has_lists || !version.is_intermediate;
-            if is_visible && version.writer != NONE && committed[version.writer as usize] {
-                version.writer
-            } else {
-                NONE
-            }
-        });
-        let writers: Vec<u32> = writers.collect();
-        let mut open = vec![Vec::new(); history.keys.len()];
+    /// Finds the writer and the readers of each version. No order of versions is known yet.
+    pub(crate) fn new(history: &'a Transactions) -> Self {
+        let writers = visible_writers(history);
+        let mut unordered = vec![Vec::new(); history.keys.len()];
         for op in &history.ops {
             if let Action::Write(version) = op.action
                 && writers[version as usize] != NONE
             {
-                open[op.key as usize].push(version);
+                unordered[op.key as usize].push(version);
             }
         }
-        let (readers, before) = (Graph::new(0, 0, &[]), Graph::new(0, 0, &[]));
-        let mut versions = Self { history, writers, readers, before, open };
-        let mut readers: Vec<Edge> = Vec::new();
-        // For each version: its last reader with the kinds of their edges, as a transaction can read it twice.
-        let mut last = vec![(NONE, 0); versions.count() as usize];
+
+        let readers = Graph::new(0, 0, &[]);
+        let before = Graph::new(0, 0, &[]);
+        let mut versions = Self { history, writers, readers, before, unordered };
+        versions.readers = versions.find_readers();
+        versions
+    }
+
+    /// Returns the graph for the field `readers`.
+    fn find_readers(&self) -> Graph {
+        let history = self.history;
+        let mut edges = Vec::new();
+        // For each version: its last reader and the kinds of their edges, as a transaction can read it twice.
+        let mut last_reads = vec![(NONE, 0); self.count() as usize];
+
         for (reader, ops) in history.successful() {
             for op in ops {
-                let Some(version) = versions.read(op) else { continue };
+                let Some(version) = self.version_read(op) else { continue };
                 // If a transaction reads its own write from a register, the read shows no dependency on other transactions.
                 if !history.has_lists
                     && history.versions.get(version as usize).is_some_and(|version| version.writer == reader)
                 {
                     continue;
                 }
-                let kind = if versions.newest(op) == Some(version) { kind::WR } else { kind::RW };
-                let (known, kinds) = &mut last[version as usize];
-                if replace(known, reader) != reader {
+
+                let kind = if self.newest(op) == Some(version) { kind::WR } else { kind::RW };
+                let (last_reader, kinds) = &mut last_reads[version as usize];
+                if *last_reader != reader {
+                    *last_reader = reader;
                     *kinds = 0;
                 }
                 if *kinds & kind == 0 {
                     *kinds |= kind;
-                    readers.push(Edge(version, reader, kind));
+                    edges.push(Edge::new(version, reader, kind));
                 }
             }
         }
-        versions.readers = Graph::new(versions.count(), 0, &readers);
-        versions
+        Graph::new(self.count(), 0, &edges)
     }
 
     /// Number of versions, with the initial ones.
-    pub fn count(&self) -> u32 {
+    pub(crate) fn count(&self) -> u32 {
         number(self.history.versions.len() + self.history.keys.len())
     }
 
@@ -133,7 +138,7 @@ impl<'a> Versions<'a> {
     }
 
     /// The newest version that a read returned. In lists, elements of failed transactions are skipped.
-    fn read(&self, op: usize) -> Option<u32> {
+    pub(super) fn version_read(&self, op: usize) -> Option<u32> {
         let has_failed = |version: &u32| {
             self.history.has_lists && self.history.completion_of_writer(*version) == Some(Completion::Fail)
         };
@@ -141,44 +146,62 @@ impl<'a> Versions<'a> {
         Some(newest.unwrap_or_else(|| self.initial(self.history.ops[op].key)))
     }
 
-    pub fn initial(&self, key: u32) -> u32 {
+    /// The version of a key before its first write.
+    pub(crate) fn initial(&self, key: u32) -> u32 {
         number(self.history.versions.len()) + key
     }
 
-    pub fn key(&self, version: u32) -> u32 {
-        let versions = &self.history.versions;
-        versions.get(version as usize).map_or_else(|| version - number(versions.len()), |version| version.key)
+    /// The key of a version, as text.
+    pub(crate) fn key_name(&self, version: u32) -> String {
+        let history = self.history;
+        let key = match history.versions.get(version as usize) {
+            Some(version) => version.key,
+            None => version - number(history.versions.len()),
+        };
+        history.key_name(key)
     }
 
-    pub fn key_name(&self, version: u32) -> i64 {
-        self.history.keys[self.key(version) as usize].name
+    /// The value of a version, as text.
+    pub(crate) fn value(&self, version: u32) -> String {
+        match self.history.versions.get(version as usize) {
+            Some(version) => self.history.names.value(version.value),
+            None => "no value".to_owned(),
+        }
     }
 
-    pub fn value(&self, version: u32) -> String {
-        let version = self.history.versions.get(version as usize);
-        version.map_or_else(|| "no value".to_owned(), |version| version.value.to_string())
-    }
-
-    /// The verb for a write, and the verb for a write to a key that already has a value.
-    pub fn verbs(&self) -> (&'static str, &'static str) {
-        if self.history.has_lists { ("appended", "appended more to") } else { ("wrote", "replaced") }
-    }
-
-    pub fn writer(&self, version: u32) -> Option<u32> {
+    /// The transaction that committed a version.
+    pub(crate) fn writer(&self, version: u32) -> Option<u32> {
         self.writers.get(version as usize).copied().filter(|&writer| writer != NONE)
     }
 
     /// The transactions that read a version. For registers, without the writer of the version.
-    pub fn readers(&self, version: u32) -> impl Iterator<Item = u32> + Clone + '_ {
-        self.readers.edges(version).iter().map(|edge| edge.0)
+    pub(crate) fn readers(&self, version: u32) -> impl Iterator<Item = u32> + Clone + '_ {
+        self.readers.edges(version).iter().map(|edge| edge.to)
+    }
+
+    /// The writes of unknown order, for each key with at least two of them.
+    pub(super) fn unordered_writes(&self) -> impl Iterator<Item = &[u32]> {
+        self.unordered.iter().map(Vec::as_slice).filter(|writes| writes.len() > 1)
+    }
+
+    /// The dependencies that follow from the order of two committed versions.
+    pub(super) fn dependencies_of(&self, pair: VersionPair) -> impl Iterator<Item = Edge> {
+        let earlier_writer = self.writers[pair.older as usize];
+        let later_writer = self.writers[pair.newer as usize];
+        let anti_dependencies = self
+            .readers(pair.older)
+            .filter(move |&reader| reader != later_writer)
+            .map(move |reader| Edge::new(reader, later_writer, kind::RW));
+        iter::once(Edge::new(earlier_writer, later_writer, kind::WW)).chain(anti_dependencies)
     }
 
     /// Returns one access for each successful transaction and each of its keys.
-    pub fn accesses(&self) -> Vec<Access> {
+    pub(crate) fn accesses(&self) -> Vec<Access> {
         let history = self.history;
         let mut accesses: Vec<Access> = Vec::new();
-        // For each key: the place of its newest entry in `accesses`.
+        // For each key: the index of its newest entry in `accesses`.
         let mut newest = vec![usize::MAX; history.keys.len()];
+
         for (transaction, ops) in history.successful() {
             for op in ops {
                 let key = history.ops[op].key;
@@ -202,84 +225,78 @@ impl<'a> Versions<'a> {
     }
 
     /// Returns the dependencies between transactions, and the first unused vertex.
-    pub fn dependencies(&self) -> (Vec<Edge>, u32) {
+    pub(crate) fn dependencies(&self) -> (Vec<Edge>, u32) {
         let mut edges = Vec::with_capacity(3 * self.history.ops.len());
         let mut vertices = number(self.history.len());
         for version in 0..self.count() {
-            let (writer, readers) = (self.writer(version), self.readers.edges(version));
-            let mut add = |from: u32, to: u32, kind: u8| {
-                if from != to {
-                    edges.push(Edge(from, to, kind));
-                }
-            };
-            if let Some(writer) = writer {
-                for &Target(reader, kind) in readers {
-                    if kind == kind::WR {
-                        add(writer, reader, kind);
-                    }
-                }
-            }
-            let later = self.before.edges(version);
-            let has_hubs = readers.len() * later.len() > PAIRS_MAX;
-            for &Target(new, (_, kind)) in later {
-                let Some(later) = self.writer(new) else { continue };
-                if let Some(writer) = writer {
-                    add(writer, later, kind);
-                }
-                for reader in readers.iter().filter(|_| !has_hubs) {
-                    add(reader.0, later, kind::RW);
-                }
-            }
-            if has_hubs {
-                let readers: Vec<u32> = self.readers(version).collect();
-                let later = later.iter().filter_map(|of| self.writer(of.0)).collect();
-                vertices = all_before_all(&readers, later, kind::RW, vertices, &mut edges);
-            }
+            vertices = self.add_dependencies(version, vertices, &mut edges);
         }
         (edges, vertices)
     }
 
-    /// Proves by values that the second transaction depends on the first one. Each transaction comes with its name. `assumed`
-    /// has pairs of versions whose order is assumed, not known. The older version comes first.
-    pub fn prove(
-        &self,
-        [(first, t1), (second, t2)]: [(u32, &str); 2],
-        kind: u8,
-        assumed: &[(u32, u32)],
-    ) -> Option<Proof> {
-        let history = self.history;
-        let written = |op: usize| match history.ops[op].action {
-            Action::Write(version) => self.writer(version).map(|_| version),
-            _ => None,
+    /// Adds the dependencies on the writer and the readers of a version. Returns the first unused vertex.
+    fn add_dependencies(&self, version: u32, first_hub: u32, edges: &mut Vec<Edge>) -> u32 {
+        let writer = self.writer(version);
+        let readers = self.readers.edges(version);
+        let later_versions = self.before.edges(version);
+        let mut add = |from: u32, to: u32, kind: u8| {
+            if from != to {
+                edges.push(Edge::new(from, to, kind));
+            }
         };
-        let (wrote, _) = self.verbs();
-        history.ops_of(first).find_map(|from_op| {
-            let old = if kind == kind::RW { self.read(from_op) } else { written(from_op) }?;
-            history.ops_of(second).find_map(|to_op| {
-                let (value, key) = (self.value(old), self.key_name(old));
+
+        if let Some(writer) = writer {
+            for &OutEdge { to: reader, label: kind } in readers {
                 if kind == kind::WR {
-                    let sentence = format!("{t2} read {value} of {t1} from key {key}");
-                    return (self.read(to_op)? == old).then_some(Proof { sentence, from_op, to_op });
+                    add(writer, reader, kind);
                 }
-                let new = written(to_op)?;
-                let known = self.before.edges(old).iter().find(|later| later.0 == new);
-                let is_assumed = || assumed.contains(&(old, new)).then_some(Source::Assumed);
-                let reason = match known.map(|later| later.1.0).or_else(is_assumed)? {
-                    Source::Shown | Source::Assumed => String::new(),
-                    Source::Unread => " (no read returned it)".to_owned(),
-                    Source::Unlisted => " (the longest list that was read does not have it)".to_owned(),
-                    Source::WriteFollowsRead => format!(" ({t2} read {value} first)"),
-                    Source::Process => " (one client saw them in this order)".to_owned(),
-                    Source::Realtime => " (in real time)".to_owned(),
-                };
-                let new = self.value(new);
-                let sentence = if kind == kind::RW {
-                    format!("{t1} read {value} from key {key} and missed {new} of {t2}{reason}")
-                } else {
-                    format!("{t1} {wrote} {value} to key {key} before {t2} {wrote} {new}{reason}")
-                };
-                Some(Proof { sentence, from_op, to_op })
-            })
-        })
+            }
+        }
+
+        let needs_hubs = readers.len() * later_versions.len() > PAIRS_MAX;
+        for &OutEdge { to: later, label: precedence } in later_versions {
+            let Some(later_writer) = self.writer(later) else { continue };
+            if let Some(writer) = writer {
+                add(writer, later_writer, precedence.kind);
+            }
+            if !needs_hubs {
+                for reader in readers {
+                    add(reader.to, later_writer, kind::RW);
+                }
+            }
+        }
+        if !needs_hubs {
+            return first_hub;
+        }
+
+        let readers: Vec<u32> = self.readers(version).collect();
+        let later_writers = later_versions.iter().filter_map(|later| self.writer(later.to)).collect();
+        all_before_all(&readers, later_writers, kind::RW, first_hub, edges)
     }
+}
+
+/// Returns the table for [`Versions::writers`].
+fn visible_writers(history: &Transactions) -> Vec<u32> {
+    let mut is_committed: Vec<bool> =
+        history.all.iter().map(|transaction| transaction.completion == Completion::Ok).collect();
+    // An indeterminate transaction committed if a read returned one of its writes.
+    for version in &history.versions {
+        if version.is_observed
+            && version.writer != NONE
+            && history.all[version.writer as usize].completion == Completion::Info
+        {
+            is_committed[version.writer as usize] = true;
+        }
+    }
+
+    let writers = history.versions.iter().map(|version| {
+        // Later reads of a list also return the intermediate appends of a transaction.
+        let is_visible = history.has_lists || !version.is_intermediate;
+        if is_visible && version.writer != NONE && is_committed[version.writer as usize] {
+            version.writer
+        } else {
+            NONE
+        }
+    });
+    writers.collect()
 }

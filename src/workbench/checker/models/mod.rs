@@ -118,13 +118,16 @@ impl Model {
     /// # Errors
     /// If the model does not exist, or cannot be checked.
     pub fn parse(name: &str) -> Result<Self, ModelError> {
-        let is = |known: &&str| known.eq_ignore_ascii_case(name);
-        match NAMES.iter().find(|(_, names)| names.iter().any(is)) {
-            Some((model, _)) => Ok(*model),
-            None if UNDETECTABLE.split(' ').any(|known| is(&known)) => {
-                Err(ModelError::Undetectable(name.to_owned()))
+        for (model, names) in NAMES {
+            if names.iter().any(|known| known.eq_ignore_ascii_case(name)) {
+                return Ok(model);
             }
-            None => Err(ModelError::Unknown(name.to_owned())),
+        }
+
+        if UNDETECTABLE.split(' ').any(|known| known.eq_ignore_ascii_case(name)) {
+            Err(ModelError::Undetectable(name.to_owned()))
+        } else {
+            Err(ModelError::Unknown(name.to_owned()))
         }
     }
 
@@ -166,11 +169,14 @@ impl Model {
     /// # Panics
     /// Never: each model forbids write cycles.
     pub fn cycles(self) -> (Class, Order) {
-        let orders = Order::ALL.into_iter().rev();
-        let mut cycles = orders.flat_map(|order| Class::ALL.map(|class| (class, order)).into_iter().rev());
-        cycles
-            .find(|&(class, order)| self.forbids(Anomaly::Cycle(class, order)))
-            .expect("each model forbids write cycles")
+        for order in Order::ALL.into_iter().rev() {
+            for class in Class::ALL.into_iter().rev() {
+                if self.forbids(Anomaly::Cycle(class, order)) {
+                    return (class, order);
+                }
+            }
+        }
+        unreachable!("each model forbids write cycles")
     }
 
     /// Whether the model includes the order of each client.
@@ -383,16 +389,21 @@ impl Refuted {
     /// A garbage read refutes every model, but it shows corrupt data, not a missing guarantee. So if there are other anomalies,
     /// [`Refuted::not`] has only the models that these refute.
     pub fn by(anomalies: &[Anomaly]) -> Self {
-        let all = || anomalies.iter().copied();
-        let has_others = all().any(|anomaly| anomaly != Anomaly::GarbageRead);
-        let telling = |anomaly: &Anomaly| !has_others || *anomaly != Anomaly::GarbageRead;
-        let mut weakest: Vec<Model> = all().filter(telling).flat_map(Anomaly::refutes).copied().collect();
+        let has_others = anomalies.iter().any(|&anomaly| anomaly != Anomaly::GarbageRead);
+        let mut weakest: Vec<Model> = Vec::new();
+        for &anomaly in anomalies {
+            if !has_others || anomaly != Anomaly::GarbageRead {
+                weakest.extend(anomaly.refutes());
+            }
+        }
         weakest.sort_by_key(|model| model.name());
         weakest.dedup();
+
         let is_minimal =
-            |model: &&Model| !weakest.iter().any(|&other| other != **model && model.implies(other));
-        let not: Vec<Model> = weakest.iter().filter(is_minimal).copied().collect();
-        let is_refuted = |model: &Model| all().any(|anomaly| model.forbids(anomaly));
+            |model: &Model| !weakest.iter().any(|&other| other != *model && model.implies(other));
+        let not: Vec<Model> = weakest.iter().copied().filter(is_minimal).collect();
+
+        let is_refuted = |model: &Model| anomalies.iter().any(|&anomaly| model.forbids(anomaly));
         let mut also_not: Vec<Model> =
             Model::all().filter(|model| is_refuted(model) && !not.contains(model)).collect();
         also_not.sort_by_key(|model| model.name());

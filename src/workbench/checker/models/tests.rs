@@ -30,8 +30,10 @@ fn every_name_finds_its_model() {
             assert_eq!(Model::parse(&name.to_lowercase()), Ok(*model));
         }
     }
+
     let list = Model::parse_list("PL-2+ ,:strict-serializable,pl-2+");
     assert_eq!(list, Ok(vec![ConsistentView, StrictSerializable]));
+
     for (name, error) in [
         ("linearizable", "\"linearizable\" cannot be checked: no anomaly"),
         ("serialisable", "unknown consistency model: \"serialisable\", expected one of "),
@@ -51,6 +53,7 @@ fn models_forbid_the_same_anomalies_as_in_elle() {
     let view = &format!("{cursor} G-single-item");
     let snapshot = &format!("{atomic} lost-update G-single-item G-nonadjacent-item");
     let serializable = &format!("{snapshot} G2-item");
+
     let ordered = |anomalies: &str, cycles: &str, orders: &[&str]| {
         let suffixed = |order| cycles.split(' ').map(move |cycle| format!(" {cycle}-{order}"));
         anomalies.to_owned() + &orders.iter().flat_map(suffixed).collect::<String>()
@@ -60,6 +63,7 @@ fn models_forbid_the_same_anomalies_as_in_elle() {
     let low = "G0 G1c";
     let middle = "G0 G1c G-single-item G-nonadjacent-item";
     let all = "G0 G1c G-single-item G-nonadjacent-item G2-item";
+
     let expected: [(&[Model], &str); 17] = [
         (&[ReadUncommitted], uncommitted),
         (&[ReadCommitted, MonotonicView, MonotonicSnapshotRead, MonotonicAtomicView], committed),
@@ -79,11 +83,13 @@ fn models_forbid_the_same_anomalies_as_in_elle() {
         (&[StrongSnapshotIsolation], &strong(snapshot, middle)),
         (&[StrictSerializable], &strong(serializable, all)),
     ];
+
     let cycles =
         Class::ALL.into_iter().flat_map(|class| Order::ALL.map(|order| Anomaly::Cycle(class, order)));
     let anomalies: Vec<Anomaly> = cycles.chain(OTHERS).collect();
     for model in Model::all() {
-        let forbidden = anomalies.iter().filter(|&&anomaly| model.forbids(anomaly)).map(|of| of.name());
+        let forbidden =
+            anomalies.iter().filter(|&&anomaly| model.forbids(anomaly)).map(|anomaly| anomaly.name());
         let (_, expected) = expected.iter().find(|(models, _)| models.contains(&model)).unwrap();
         assert_eq!(forbidden.collect::<BTreeSet<_>>(), expected.split(' ').collect(), "{model}");
     }
@@ -102,4 +108,18 @@ fn only_the_weakest_refuted_models_are_named() {
     let garbage = refuted(&[Anomaly::GarbageRead, Anomaly::Internal]);
     assert_eq!(names(&garbage.not), ["read-atomic"]);
     assert!(garbage.also_not.contains(&ReadUncommitted));
+}
+
+#[test]
+fn a_model_has_its_least_grave_cycle_and_its_strongest_order() {
+    for (model, class, order) in [
+        (ReadUncommitted, Class::G0, Order::Data),
+        (SnapshotIsolation, Class::GNonadjacent, Order::Data),
+        (StrongSessionReadCommitted, Class::G1c, Order::Process),
+        (StrictSerializable, Class::G2, Order::Realtime),
+    ] {
+        assert_eq!(model.cycles(), (class, order), "{model}");
+        assert_eq!(model.needs_process_order(), order >= Order::Process, "{model}");
+        assert_eq!(model.needs_realtime_order(), order == Order::Realtime, "{model}");
+    }
 }
