@@ -11,7 +11,7 @@ use crate::time::Duration;
 use crate::wire::error::RpcError;
 
 /// How often a node sends its totals to a random other node. In each interval, the number of nodes with a change about doubles.
-const BEAT: Duration = Duration::from_millis(500);
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A PN-counter, a CRDT: each node adds to its own totals and acknowledges at once.
 ///
@@ -27,7 +27,7 @@ pub struct Counter {
     /// Whether deltas can be negative.
     allows_negative: bool,
     /// The name of this node's totals. Each start of the node has a new name.
-    own: Box<str>,
+    start_name: Box<str>,
     totals: Totals,
 }
 
@@ -37,7 +37,7 @@ type Totals = BTreeMap<Box<str>, (u128, u128)>;
 impl Counter {
     /// A node for `g-counter`. A negative delta is an error of code 12.
     pub fn growing() -> Self {
-        Self { allows_negative: false, own: Box::default(), totals: Totals::new() }
+        Self { allows_negative: false, start_name: Box::default(), totals: Totals::new() }
     }
 
     /// A node for `pn-counter`.
@@ -51,14 +51,34 @@ impl Counter {
             sum.wrapping_add_unsigned(added).wrapping_sub_unsigned(subtracted)
         })
     }
+
+    fn add(&mut self, delta: i64) -> Result<(), RpcError> {
+        if delta < 0 && !self.allows_negative {
+            return Err(RpcError::malformed(format!("delta: expected at least 0, found {delta}")));
+        }
+
+        let (added, subtracted) = self.totals.entry(self.start_name.clone()).or_default();
+        let total = if delta < 0 { subtracted } else { added };
+        *total += u128::from(delta.unsigned_abs());
+        Ok(())
+    }
+
+    /// Keeps the larger version of each total.
+    fn merge(&mut self, totals: Totals) {
+        for (name, (added, subtracted)) in totals {
+            let (known_added, known_subtracted) = self.totals.entry(name).or_default();
+            *known_added = added.max(*known_added);
+            *known_subtracted = subtracted.max(*known_subtracted);
+        }
+    }
 }
 
 impl Handler for Counter {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
-        self.own = start_name(cx).into();
+        self.start_name = start_name(cx).into();
         let peers: Vec<_> = cx.peers().collect();
         if !peers.is_empty() {
-            cx.every(BEAT, move |node: &mut Self, cx| {
+            cx.every(GOSSIP_INTERVAL, move |node: &mut Self, cx| {
                 let peer = &peers[cx.rng().usize(..peers.len())];
                 cx.message(peer, "totals").field("totals", &node.totals).send().expect("it is a peer");
             });
@@ -68,22 +88,14 @@ impl Handler for Counter {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "add" => {
-                let delta = request.integer("delta")?;
-                if delta < 0 && !self.allows_negative {
-                    return Err(RpcError::malformed(format!("delta: expected at least 0, found {delta}")));
-                }
-                let (added, subtracted) = self.totals.entry(self.own.clone()).or_default();
-                *if delta < 0 { subtracted } else { added } += u128::from(delta.unsigned_abs());
+                self.add(request.integer("delta")?)?;
                 cx.snapshot_with(&self.totals)?;
                 cx.reply(request, "add_ok").send()
             }
             "read" => cx.reply(request, "read_ok").field("value", self.value()).send(),
             "totals" => {
                 only_from_peers(request, cx)?;
-                for (name, (added, subtracted)) in request.field::<Totals>("totals")? {
-                    let known = self.totals.entry(name).or_default();
-                    *known = (known.0.max(added), known.1.max(subtracted));
-                }
+                self.merge(request.field("totals")?);
                 Ok(())
             }
             kind => Err(RpcError::not_supported(kind)),

@@ -9,7 +9,7 @@ use crate::rpc::retry::Policy;
 use crate::time::Duration;
 
 /// How often a node sends new changes.
-const BEAT: Duration = Duration::from_millis(50);
+const INTERVAL: Duration = Duration::from_millis(50);
 
 /// Sends changes again every 500 ms. A response to any attempt acknowledges them, so longer latencies do no harm.
 const RETRIES: Policy = Policy::repeat(20, Duration::from_millis(500));
@@ -28,25 +28,50 @@ pub(super) trait Feed: Handler {
     fn forget(&mut self, last: u64);
 }
 
+/// The progress of sending changes to another node.
+#[derive(Debug)]
+struct Peer {
+    id: Rc<str>,
+    /// The last change that the node has acknowledged.
+    acknowledged: Cell<u64>,
+    /// Whether a message to the node is pending.
+    is_pending: Cell<bool>,
+}
+
 /// Starts to send changes. Call it in `on_init`.
 pub(super) fn start<H: Feed>(cx: &mut Context<'_, H>) {
-    // For each other node: the last change that it has acknowledged, and whether a message to it is pending.
-    let peers: Vec<_> = cx.peers().map(|peer| (peer, Rc::new(Cell::new((0, false))))).collect();
+    let peers: Vec<Rc<Peer>> = cx
+        .peers()
+        .map(|id| Rc::new(Peer { id, acknowledged: Cell::new(0), is_pending: Cell::new(false) }))
+        .collect();
     if peers.is_empty() {
         return;
     }
-    cx.every(BEAT, move |this: &mut H, cx| {
-        for (peer, state) in &peers {
-            let (after, false) = state.get() else { continue };
-            let Some((changes, last)) = this.changes(after) else { continue };
-            let (peer, pending) = (Rc::clone(peer), Rc::clone(state));
-            let task = cx.spawn(async move |node| {
-                let sent = node.call(&peer, H::KIND).field(H::KIND, changes).policy(RETRIES).await;
-                pending.set((if sent.is_ok() { last } else { after }, false));
-                Ok(())
-            });
-            state.set((after, task.is_ok()));
+
+    cx.every(INTERVAL, move |handler: &mut H, cx| {
+        for peer in &peers {
+            send_changes(handler, peer, cx);
         }
-        this.forget(peers.iter().map(|(_, state)| state.get().0).min().unwrap_or_default());
+        let acknowledged_by_all = peers.iter().map(|peer| peer.acknowledged.get()).min();
+        handler.forget(acknowledged_by_all.unwrap_or_default());
     });
+}
+
+/// Sends the changes that a node has not acknowledged, unless a message to it is pending.
+fn send_changes<H: Feed>(handler: &H, peer: &Rc<Peer>, cx: &mut Context<'_, H>) {
+    if peer.is_pending.get() {
+        return;
+    }
+    let Some((changes, last)) = handler.changes(peer.acknowledged.get()) else { return };
+
+    let receiver = Rc::clone(peer);
+    let task = cx.spawn(async move |node| {
+        let response = node.call(&receiver.id, H::KIND).field(H::KIND, changes).policy(RETRIES).await;
+        if response.is_ok() {
+            receiver.acknowledged.set(last);
+        }
+        receiver.is_pending.set(false);
+        Ok(())
+    });
+    peer.is_pending.set(task.is_ok());
 }

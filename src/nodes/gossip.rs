@@ -52,7 +52,7 @@ const BEAT: Duration = Duration::from_secs(1);
 const SETTLED_BEATS: usize = 2;
 
 /// Why sending a message cannot fail.
-const PEER: &str = "it goes to a peer";
+const TO_PEER: &str = "the message goes to a peer";
 
 /// A handler with a replicated set.
 pub(super) trait HasGossip: Handler {
@@ -65,13 +65,14 @@ pub(super) struct Gossip {
     replica: Replica,
     /// The name of this node's log. Each start has a new log. With one log for all starts, two values could get the same
     /// index after a data folder was lost or copied.
-    own: Box<str>,
+    own_log: Box<str>,
     /// `None` if this node is the hub.
     hub: Option<Box<str>>,
     /// At a leaf: the values that the hub has. At the hub: the values that it has sent to the leaves.
     confirmed: Version,
-    /// Whether there are values to send, and whether a timer delays them.
+    /// Whether there are values to send.
     is_due: bool,
+    /// Whether a timer delays the next message with new values.
     is_delayed: bool,
     /// Whether a timer runs that will request missing values.
     is_request_due: bool,
@@ -83,16 +84,18 @@ pub(super) struct Gossip {
 impl Gossip {
     /// Starts the exchange. Call it in `on_init`. The hub is the node whose id sorts first.
     pub(super) fn start<W: HasGossip>(&mut self, cx: &mut Context<'_, W>) {
-        self.own = start_name(cx).into();
+        self.own_log = start_name(cx).into();
         self.hub = cx.peers().min().filter(|hub| **hub < *cx.id()).map(|hub| (*hub).into());
+
         // The recovered values are not sent again. Digests offer them to nodes that lack them.
         self.past.fill(self.replica.version());
         if self.hub.is_none() {
             self.confirmed = self.replica.version();
         }
+
         if cx.peers().len() > 0 {
             self.beats = cx.rng().u64(..4);
-            cx.every(BEAT, |workload: &mut W, cx| workload.gossip().beat(cx));
+            cx.every(BEAT, |handler: &mut W, cx| handler.gossip().beat(cx));
         }
     }
 
@@ -123,8 +126,8 @@ impl Gossip {
         value: Value<'_>,
         cx: &mut Context<'_, W>,
     ) -> Result<(), RpcError> {
-        if let Some(index) = self.replica.add(&self.own, value.raw()) {
-            cx.persist_with(&(&self.own, index, value))?;
+        if let Some(index) = self.replica.add(&self.own_log, value.raw()) {
+            cx.persist_with(&(&self.own_log, index, value))?;
             self.send_soon(cx);
         }
         Ok(())
@@ -157,32 +160,48 @@ impl Gossip {
 
     fn send<W: HasGossip>(&mut self, cx: &mut Context<'_, W>) {
         let receivers = if let Some(hub) = &self.hub {
-            // Send only new values that the hub may lack. Digests offer the older values.
-            let mut known = self.replica.version();
-            let sent = [&self.confirmed, &self.past[SETTLED_BEATS]].map(|version| version.get(&self.own));
-            known.insert(self.own.clone(), sent.into_iter().flatten().max().copied().unwrap_or(0));
-            self.send_missing(&known, hub, cx).expect(PEER);
+            self.send_to_hub(hub, cx);
             self.is_due = false;
             1
-        } else {
-            let runs = self.replica.beyond(&self.confirmed);
-            if runs.is_empty() {
-                self.is_due = false;
-                return;
-            }
-            cx.broadcast("values").field("runs", &runs).send().expect(PEER);
-            let ends = runs.iter().map(|(log, start, values)| ((*log).into(), start + values.len() as u64));
-            self.confirmed.extend(ends);
+        } else if self.send_to_leaves(cx) {
             cx.peers().len()
+        } else {
+            self.is_due = false;
+            return;
         };
+
         self.is_delayed = true;
-        cx.after(SPACING * u32::try_from(receivers).unwrap_or(u32::MAX), |workload: &mut W, cx| {
-            let gossip = workload.gossip();
+        cx.after(SPACING * u32::try_from(receivers).unwrap_or(u32::MAX), |handler: &mut W, cx| {
+            let gossip = handler.gossip();
             gossip.is_delayed = false;
             if gossip.is_due {
                 gossip.send(cx);
             }
         });
+    }
+
+    /// Sends only new values that the hub may lack. Digests offer the older values.
+    fn send_to_hub<W>(&self, hub: &str, cx: &mut Context<'_, W>) {
+        let confirmed = self.confirmed.get(&self.own_log).copied().unwrap_or(0);
+        let settled = self.past[SETTLED_BEATS].get(&self.own_log).copied().unwrap_or(0);
+
+        let mut known = self.replica.version();
+        known.insert(self.own_log.clone(), confirmed.max(settled));
+        self.send_missing(&known, hub, cx).expect(TO_PEER);
+    }
+
+    /// Sends a batch of new values to all leaves. Returns `false` if there are no new values.
+    fn send_to_leaves<W>(&mut self, cx: &mut Context<'_, W>) -> bool {
+        let runs = self.replica.beyond(&self.confirmed);
+        if runs.is_empty() {
+            return false;
+        }
+
+        cx.broadcast("values").field("runs", &runs).send().expect(TO_PEER);
+        for (log, start, values) in runs {
+            self.confirmed.insert(log.into(), start + values.len() as u64);
+        }
+        true
     }
 
     fn handle_values<W: HasGossip>(
@@ -195,7 +214,9 @@ impl Gossip {
         // Parse the whole message first: an invalid message changes no state. Indices have 32 bits and cannot overflow.
         let runs: Vec<(Cow<'_, str>, u32, Vec<Value<'_>>)> = runs.parse("runs")?;
         let is_from_hub = self.hub.as_deref() == Some(request.src());
-        let (mut is_new, mut has_gap) = (false, false);
+
+        let mut is_new = false;
+        let mut has_gap = false;
         for (log, start, values) in runs {
             has_gap |= u64::from(start) > self.replica.len_of(&log);
             let mut end = u64::from(start);
@@ -211,24 +232,32 @@ impl Gossip {
                 *confirmed = end.max(*confirmed);
             }
         }
-        if is_new && self.hub.is_none() {
+        if !is_new {
+            return Ok(());
+        }
+
+        if self.hub.is_none() {
             self.send_soon(cx);
-        } else if is_new && !is_from_hub {
+        } else if !is_from_hub {
             // Leaves send each other only older values, so the next digests can offer these values without a delay.
             self.past.fill(self.replica.version());
         }
-        if is_new && (has_gap || is_cut) && !self.is_request_due {
-            self.is_request_due = true;
-            let peer = request.src().to_owned();
-            cx.after(GAP_DELAY, move |workload: &mut W, cx| {
-                let gossip = workload.gossip();
-                gossip.is_request_due = false;
-                if is_cut || gossip.replica.has_gap() {
-                    gossip.request_missing(&peer, cx).expect(PEER);
-                }
-            });
+        if (has_gap || is_cut) && !self.is_request_due {
+            self.request_missing_later(request.src().to_owned(), is_cut, cx);
         }
         Ok(())
+    }
+
+    /// Requests missing values after [`GAP_DELAY`], if the peer's message was cut or a gap is left.
+    fn request_missing_later<W: HasGossip>(&mut self, peer: String, is_cut: bool, cx: &mut Context<'_, W>) {
+        self.is_request_due = true;
+        cx.after(GAP_DELAY, move |handler: &mut W, cx| {
+            let gossip = handler.gossip();
+            gossip.is_request_due = false;
+            if is_cut || gossip.replica.has_gap() {
+                gossip.request_missing(&peer, cx).expect(TO_PEER);
+            }
+        });
     }
 
     fn handle_digest<W: HasGossip>(
@@ -236,7 +265,9 @@ impl Gossip {
         request: &Request<'_>,
         cx: &mut Context<'_, W>,
     ) -> Result<(), RpcError> {
-        let (have, had): (Version, Version) = (request.field("have")?, request.field("had")?);
+        let have: Version = request.field("have")?;
+        let had: Version = request.field("had")?;
+
         if !covers(&have, &self.past[SETTLED_BEATS]) {
             self.send_missing(&have, request.src(), cx)?;
         }
@@ -244,6 +275,7 @@ impl Gossip {
             // Take the new lengths, not the maximum, because a restarted hub can have lost values.
             self.confirmed = have;
         }
+
         if !covers(&self.replica.version(), &had) {
             self.request_missing(request.src(), cx)
         } else if request.get("is_in_doubt").is_some() {
@@ -266,19 +298,20 @@ impl Gossip {
         self.beats += 1;
         self.past.rotate_right(1);
         self.past[0] = self.replica.version();
+
         let count = cx.peers().len();
-        let place = cx.rng().usize(..count);
-        let peer = cx.peers().nth(place).expect("it is below their number");
+        let index = cx.rng().usize(..count);
+        let peer = cx.peers().nth(index).expect("the index is below the number of peers");
         match &self.hub {
             Some(hub) if !covers(&self.confirmed, &self.past[SETTLED_BEATS]) => {
-                self.digest(hub, cx).field("is_in_doubt", true).send().expect(PEER);
+                self.digest(hub, cx).field("is_in_doubt", true).send().expect(TO_PEER);
                 if *peer != **hub {
-                    self.digest(&peer, cx).send().expect(PEER);
+                    self.digest(&peer, cx).send().expect(TO_PEER);
                 }
             }
             // Every second digest goes to the hub.
-            Some(hub) if self.beats.is_multiple_of(4) => self.digest(hub, cx).send().expect(PEER),
-            _ if self.beats.is_multiple_of(2) => self.digest(&peer, cx).send().expect(PEER),
+            Some(hub) if self.beats.is_multiple_of(4) => self.digest(hub, cx).send().expect(TO_PEER),
+            _ if self.beats.is_multiple_of(2) => self.digest(&peer, cx).send().expect(TO_PEER),
             _ => {}
         }
     }

@@ -21,15 +21,15 @@ const MARGIN: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub struct LinKv {
     /// The timeout of a call to the service.
-    wait: Duration,
+    timeout: Duration,
 }
 
 impl LinKv {
     /// Creates a node that responds within this time. Set [`Config::answer_within`](crate::Config::answer_within) to the same
     /// time: it drops late responses after a pause of the process.
     pub const fn new(answer_within: Duration) -> Self {
-        let wait = answer_within.as_micros().saturating_sub(MARGIN.as_micros());
-        Self { wait: Duration::from_micros(wait) }
+        let timeout_us = answer_within.as_micros().saturating_sub(MARGIN.as_micros());
+        Self { timeout: Duration::from_micros(timeout_us) }
     }
 }
 
@@ -42,18 +42,19 @@ impl Default for LinKv {
 
 impl Handler for LinKv {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        forward::<Lin, _>(request, self.wait, cx)
+        forward::<Lin, _>(request, self.timeout, cx)
     }
 }
 
 /// Forwards a request to a service.
 pub(super) fn forward<S: Service + 'static, H: 'static>(
     request: &Request<'_>,
-    wait: Duration,
+    timeout: Duration,
     cx: &mut Context<'_, H>,
 ) -> Result<(), RpcError> {
-    let service = move |node: Handle<H>| Kv::<S, _>::new(&node).within(wait);
+    let service = move |node: Handle<H>| Kv::<S, _>::new(&node).within(timeout);
     let field = |name| request.required(name).map(Value::detach);
+
     match request.kind() {
         "read" => {
             let key = field("key")?;
@@ -63,14 +64,17 @@ pub(super) fn forward<S: Service + 'static, H: 'static>(
             })
         }
         "write" => {
-            let (key, value) = (field("key")?, field("value")?);
+            let key = field("key")?;
+            let value = field("value")?;
             cx.wait(request, async move |node| {
                 service(node).write(key, value).await?;
                 Ok(Answer::new("write_ok"))
             })
         }
         "cas" => {
-            let (key, from, to) = (field("key")?, field("from")?, field("to")?);
+            let key = field("key")?;
+            let from = field("from")?;
+            let to = field("to")?;
             cx.wait(request, async move |node| match service(node).cas(key, &from, to).await? {
                 Cas::Swapped => Ok(Answer::new("cas_ok")),
                 Cas::Differs => {

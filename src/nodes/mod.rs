@@ -49,7 +49,9 @@ fn only_from_peers<W>(request: &Request<'_>, cx: &Context<'_, W>) -> Result<(), 
     if cx.cluster().peers().any(|peer| peer == request.src()) {
         return Ok(());
     }
-    let (kind, src) = (request.kind(), excerpt(request.src()));
+
+    let kind = request.kind();
+    let src = excerpt(request.src());
     let text = format!(
         "{kind:?} is a message between the nodes of this cluster: expected another node as the sender, found {src:?}"
     );

@@ -42,71 +42,103 @@ impl Object {
 
 impl Handler for Object {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        let timeout = self.timeout;
-        let service = move |node: &Handle<Self>| Kv::<Lin, _>::new(node).within(timeout);
-        let int = |value: Value<'_>| value.as_i64();
         match (self.kind, request.kind()) {
-            (Kind::Bank, "transfer") => {
-                let account = |value: Value<'_>| {
-                    usize::try_from(value.as_i64()?).ok().filter(|&account| account < BALANCES.len())
-                };
-                let from = request.typed("from", "an account from 0 to 7", account)?;
-                let to = request.typed("to", "an account from 0 to 7", account)?;
-                let amount =
-                    request.typed("amount", "a positive integer", |value| int(value).filter(|&of| of > 0))?;
-                cx.wait(request, async move |node| {
-                    let mut is_covered = false;
-                    let transfer = |balances: &Vec<i64>| {
-                        let mut balances = balances.clone();
-                        is_covered = balances[from] >= amount;
-                        if is_covered {
-                            balances[from] -= amount;
-                            balances[to] += amount;
-                        }
-                        balances
-                    };
-                    service(&node).update("balances", BALANCES.to_vec(), transfer).await?;
-                    if is_covered {
-                        return Ok(Answer::new("transfer_ok"));
-                    }
-                    let text = format!("account {from} has less than {amount}");
-                    Err(RpcError::new(ErrorCode::PRECONDITION_FAILED, text))
-                })
-            }
-            (Kind::Bank, "read") => cx.wait(request, async move |node| {
-                let balances = service(&node).read_or("balances", BALANCES.to_vec()).await?;
-                let names = (0..).map(|account: usize| account.to_string());
-                let balances: BTreeMap<String, i64> = names.zip(balances).collect();
-                Ok(Answer::new("read_ok").field("balances", balances))
-            }),
-            (Kind::Queue, "enqueue") => {
-                let element = request.typed("element", "an integer of 64 bits", int)?;
-                cx.wait(request, async move |node| {
-                    let enqueue = |queue: &Vec<i64>| [&queue[..], &[element]].concat();
-                    service(&node).update("queue", Vec::new(), enqueue).await?;
-                    Ok(Answer::new("enqueue_ok"))
-                })
-            }
-            (Kind::Queue, "dequeue") => cx.wait(request, async move |node| {
-                let mut first = None;
-                let dequeue = |queue: &Vec<i64>| {
-                    first = queue.first().copied();
-                    queue.iter().skip(1).copied().collect()
-                };
-                service(&node).update("queue", Vec::new(), dequeue).await?;
-                Ok(Answer::new("dequeue_ok").field("element", first))
-            }),
-            (Kind::Counter, "add") => {
-                let delta = request.typed("delta", "an integer of 64 bits", int)?;
-                cx.wait(request, async move |node| {
-                    service(&node).update("sum", 0_i64, |sum| sum.saturating_add(delta)).await?;
-                    Ok(Answer::new("add_ok"))
-                })
-            }
-            (Kind::Counter, "read") => cx.wait(request, async move |node| {
-                Ok(Answer::new("read_ok").field("value", service(&node).read_or("sum", 0_i64).await?))
-            }),
+            (Kind::Bank, "transfer") => self.transfer(request, cx),
+            (Kind::Bank, "read") => self.read_balances(request, cx),
+            (Kind::Queue, "enqueue") => self.enqueue(request, cx),
+            (Kind::Queue, "dequeue") => self.dequeue(request, cx),
+            (Kind::Counter, "add") => self.add(request, cx),
+            (Kind::Counter, "read") => self.read_sum(request, cx),
             (_, kind) => Err(RpcError::not_supported(kind)),
         }
     }
+}
+
+impl Object {
+    fn transfer(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let from = request.typed("from", "an account from 0 to 7", account)?;
+        let to = request.typed("to", "an account from 0 to 7", account)?;
+        let amount = request
+            .typed("amount", "a positive integer", |value| value.as_i64().filter(|&amount| amount > 0))?;
+
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            let mut is_covered = false;
+            let transfer = |balances: &Vec<i64>| {
+                let mut balances = balances.clone();
+                is_covered = balances[from] >= amount;
+                if is_covered {
+                    balances[from] -= amount;
+                    balances[to] += amount;
+                }
+                balances
+            };
+            service(&node, timeout).update("balances", BALANCES.to_vec(), transfer).await?;
+
+            if !is_covered {
+                let text = format!("account {from} has less than {amount}");
+                return Err(RpcError::new(ErrorCode::PRECONDITION_FAILED, text));
+            }
+            Ok(Answer::new("transfer_ok"))
+        })
+    }
+
+    fn read_balances(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            let balances = service(&node, timeout).read_or("balances", BALANCES.to_vec()).await?;
+            let names = (0..).map(|account: usize| account.to_string());
+            let balances: BTreeMap<String, i64> = names.zip(balances).collect();
+            Ok(Answer::new("read_ok").field("balances", balances))
+        })
+    }
+
+    fn enqueue(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let element = request.typed("element", "an integer of 64 bits", Value::as_i64)?;
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            let enqueue = |queue: &Vec<i64>| [&queue[..], &[element]].concat();
+            service(&node, timeout).update("queue", Vec::new(), enqueue).await?;
+            Ok(Answer::new("enqueue_ok"))
+        })
+    }
+
+    fn dequeue(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            let mut first = None;
+            let dequeue = |queue: &Vec<i64>| {
+                first = queue.first().copied();
+                queue.iter().skip(1).copied().collect()
+            };
+            service(&node, timeout).update("queue", Vec::new(), dequeue).await?;
+            Ok(Answer::new("dequeue_ok").field("element", first))
+        })
+    }
+
+    fn add(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let delta = request.typed("delta", "an integer of 64 bits", Value::as_i64)?;
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            service(&node, timeout).update("sum", 0_i64, |sum| sum.saturating_add(delta)).await?;
+            Ok(Answer::new("add_ok"))
+        })
+    }
+
+    fn read_sum(&self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let timeout = self.timeout;
+        cx.wait(request, async move |node| {
+            let sum = service(&node, timeout).read_or("sum", 0_i64).await?;
+            Ok(Answer::new("read_ok").field("value", sum))
+        })
+    }
+}
+
+fn service(node: &Handle<Object>, timeout: Duration) -> Kv<Lin, Object> {
+    Kv::new(node).within(timeout)
+}
+
+/// Parses the number of an account.
+fn account(value: Value<'_>) -> Option<usize> {
+    usize::try_from(value.as_i64()?).ok().filter(|&account| account < BALANCES.len())
 }

@@ -99,9 +99,10 @@ pub fn simulate_planted(world: &mut World) -> bool {
 fn simulate_with(world: &mut World, node: impl Fn(Config) -> Option<Box<dyn SimulatedNode>>) -> bool {
     let answer_within = world.answer_within();
     let start = |seed| node(Config { seed, answer_within, ..Config::default() });
-    let is_known = start(0).is_some();
-    if is_known {
-        simulation::run(world, |_, seed| start(seed).expect("there is one for each seed"));
+    if start(0).is_none() {
+        return false;
     }
-    is_known
+
+    simulation::run(world, |_, seed| start(seed).expect("the node exists for each seed"));
+    true
 }

@@ -12,15 +12,15 @@ const LENGTH_MIN: usize = 32 << 10;
 /// A log that is replaced by a snapshot when it gets long.
 #[derive(Debug, Default)]
 pub(super) struct DiskLog {
-    /// The lengths of the last snapshot and of the records after it, in bytes.
-    snapshot: usize,
-    since: usize,
+    snapshot_bytes: usize,
+    /// The length of the records after the last snapshot.
+    record_bytes: usize,
 }
 
 impl DiskLog {
     /// Counts the bytes of a record.
     pub(super) const fn note(&mut self, record: &[u8]) {
-        self.since += record.len();
+        self.record_bytes += record.len();
     }
 
     pub(super) fn persist<H>(&mut self, record: &impl ToJson, cx: &mut Context<'_, H>) {
@@ -32,19 +32,23 @@ impl DiskLog {
     /// Whether a snapshot is due, because the records since the last snapshot are longer than that snapshot. So all
     /// snapshots together take at most twice as many bytes as the other records.
     pub(super) fn is_due(&self) -> bool {
-        self.since > self.snapshot.max(LENGTH_MIN)
+        self.record_bytes > self.snapshot_bytes.max(LENGTH_MIN)
     }
 
     /// The length of the log in bytes.
     pub(super) const fn len(&self) -> usize {
-        self.snapshot + self.since
+        self.snapshot_bytes + self.record_bytes
     }
 
     /// Replaces the log by these records, which contain the whole state.
     pub(super) fn replace<H>(&mut self, records: &[OwnedValue], cx: &mut Context<'_, H>) {
         cx.snapshot(records[0].raw());
-        records[1..].iter().for_each(|record| cx.persist(record.raw()));
-        *self = Self { snapshot: records.iter().map(|record| record.raw().len()).sum(), since: 0 };
+        for record in &records[1..] {
+            cx.persist(record.raw());
+        }
+
+        self.snapshot_bytes = records.iter().map(|record| record.raw().len()).sum();
+        self.record_bytes = 0;
     }
 }
 

@@ -52,7 +52,10 @@ impl Replica {
     /// Appends a value to a log, and returns its index. `None` if the set already has the value.
     pub(super) fn add(&mut self, log: &str, value: &str) -> Option<u64> {
         let index = self.len_of(log);
-        (!self.values.contains(value) && self.put(log, index, value)).then_some(index)
+        if self.values.contains(value) || !self.put(log, index, value) {
+            return None;
+        }
+        Some(index)
     }
 
     /// Sets the value at an index of a log. Returns `false` if the log already has a value at this index.
@@ -60,13 +63,8 @@ impl Replica {
         if self.logs.get(log).is_some_and(|log| log.values.contains_key(&index)) {
             return false;
         }
-        let value = self.values.get(value).cloned().unwrap_or_else(|| {
-            self.text.push_str(if self.text.is_empty() { "" } else { "," });
-            self.text.push_str(value);
-            let value: Arc<str> = value.into();
-            self.values.insert(Arc::clone(&value));
-            value
-        });
+
+        let value = self.intern(value);
         let log = self.logs.entry(log.into()).or_default();
         log.values.insert(index, value);
         while log.values.contains_key(&log.len) {
@@ -75,17 +73,36 @@ impl Replica {
         true
     }
 
+    /// Returns the shared copy of a value. Adds the value to the set if it is new.
+    fn intern(&mut self, value: &str) -> Arc<str> {
+        if let Some(known) = self.values.get(value) {
+            return Arc::clone(known);
+        }
+
+        if !self.text.is_empty() {
+            self.text.push(',');
+        }
+        self.text.push_str(value);
+
+        let value: Arc<str> = value.into();
+        self.values.insert(Arc::clone(&value));
+        value
+    }
+
     /// Returns the values that a node with `version` lacks and that fit in a message. Leaves out values after a missing value.
     pub(super) fn beyond(&self, version: &Version) -> Runs<'_> {
-        let (mut room, mut runs) = (MESSAGE_BYTES, Runs::new());
+        let mut room = MESSAGE_BYTES;
+        let mut runs = Runs::new();
         for (name, log) in &self.logs {
             let start = version.get(name).copied().unwrap_or(0);
-            let values = log.values.range(start..log.len.max(start)).map_while(|(_, value)| {
-                let has_room = room > 0;
+            let mut values = Vec::new();
+            for (_, value) in log.values.range(start..log.len.max(start)) {
+                if room == 0 {
+                    break;
+                }
                 room = room.saturating_sub(value.len() + 1);
-                has_room.then(|| Value::of_checked(value))
-            });
-            let values: Vec<_> = values.collect();
+                values.push(Value::of_checked(value));
+            }
             if !values.is_empty() {
                 runs.push((name, start, values));
             }

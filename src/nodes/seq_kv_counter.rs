@@ -26,6 +26,7 @@ const WAITING_MAX: usize = 10_000;
 pub struct SeqKvCounter {
     /// The timeout of a call to the service.
     timeout: Duration,
+    /// The waiting additions, each with its delta.
     adds: Vec<(Deferred, i64)>,
     reads: Vec<Deferred>,
     /// Whether a task runs that handles the requests.
@@ -33,6 +34,13 @@ pub struct SeqKvCounter {
     /// The name of this start of the node, and the number of its changes. Together, they form the mark of a change.
     start_name: String,
     changes: u64,
+}
+
+/// Requests that one change handles.
+struct Batch {
+    adds: Vec<(Deferred, i64)>,
+    reads: Vec<Deferred>,
+    mark: String,
 }
 
 /// The total of a node, and the mark of its last change.
@@ -69,6 +77,7 @@ impl Handler for SeqKvCounter {
             let text = format!("{WAITING_MAX} requests wait, which is the maximum");
             return Err(RpcError::temporarily_unavailable(text));
         }
+
         match request.kind() {
             "add" => {
                 let not_negative = |delta: Value<'_>| delta.as_i64().filter(|&delta| delta >= 0);
@@ -78,6 +87,7 @@ impl Handler for SeqKvCounter {
             "read" => self.reads.push(cx.defer(request)),
             kind => return Err(RpcError::not_supported(kind)),
         }
+
         if !self.is_busy {
             cx.spawn(Self::work)?;
             self.is_busy = true;
@@ -89,51 +99,66 @@ impl Handler for SeqKvCounter {
 impl SeqKvCounter {
     /// Handles requests until no request waits.
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
-        let (me, nodes, timeout) = node
+        let (own_id, nodes, timeout) = node
             .with(|this: &mut Self, cx| (cx.id().to_owned(), cx.cluster().nodes().to_vec(), this.timeout))
             .await;
         let kv = Kv::<Seq, _>::new(&node).within(timeout);
+
         loop {
-            let (adds, reads, mark) = node.with(Self::take_waiting).await;
+            let Batch { adds, reads, mark } = node.with(Self::take_batch).await;
             if adds.is_empty() && reads.is_empty() {
                 return Ok(());
             }
+
             let delta: i128 = adds.iter().map(|&(_, delta)| i128::from(delta)).sum();
             let add = |(total, _): &Total| (total + delta, mark.clone());
-            let added = kv.update(key(&me), Total::default(), add).await;
-            let mut sum = added.clone().map(|_| 0);
-            node.with(move |_, cx| {
-                for (client, _) in adds {
-                    match &added {
-                        // If the client has timed out, the response is dropped, which is no error.
-                        Ok(_) => drop(cx.answer(client, "add_ok").send()),
-                        Err(error) => cx.answer_error(client, &error.clone().into()),
-                    }
-                }
-            })
-            .await;
-            if sum.is_ok() && !reads.is_empty() {
-                let totals = nodes.iter().map(|node| kv.read_or(key(node), Total::default()));
-                sum = try_join_all(totals).await.map(|totals| totals.iter().map(|(total, _)| total).sum());
-            }
-            node.with(move |_, cx| {
-                for client in reads {
-                    match &sum {
-                        Ok(sum) => drop(cx.answer(client, "read_ok").field("value", sum).send()),
-                        Err(error) => cx.answer_error(client, &error.clone().into()),
-                    }
-                }
-            })
-            .await;
+            let error = kv.update(key(&own_id), Total::default(), add).await.err().map(RpcError::from);
+            let add_error = error.clone();
+            node.with(move |_, cx| respond_to_adds(adds, add_error.as_ref(), cx)).await;
+
+            let sum = match error {
+                Some(error) => Err(error),
+                None if reads.is_empty() => Ok(0),
+                None => sum_of_totals(&kv, &nodes).await,
+            };
+            node.with(move |_, cx| respond_to_reads(reads, &sum, cx)).await;
         }
     }
 
     /// Takes the waiting requests, and a mark for their change.
-    fn take_waiting(&mut self, _: &mut Context<'_, Self>) -> (Vec<(Deferred, i64)>, Vec<Deferred>, String) {
+    fn take_batch(&mut self, _: &mut Context<'_, Self>) -> Batch {
         self.is_busy = !(self.adds.is_empty() && self.reads.is_empty());
         self.changes += 1;
-        let mark = format!("{} {}", self.start_name, self.changes);
-        (mem::take(&mut self.adds), mem::take(&mut self.reads), mark)
+        Batch {
+            adds: mem::take(&mut self.adds),
+            reads: mem::take(&mut self.reads),
+            mark: format!("{} {}", self.start_name, self.changes),
+        }
+    }
+}
+
+async fn sum_of_totals(kv: &Kv<Seq, SeqKvCounter>, nodes: &[String]) -> Result<i128, RpcError> {
+    let reads = nodes.iter().map(|node| kv.read_or(key(node), Total::default()));
+    let totals = try_join_all(reads).await?;
+    Ok(totals.iter().map(|(total, _)| total).sum())
+}
+
+fn respond_to_adds(adds: Vec<(Deferred, i64)>, error: Option<&RpcError>, cx: &mut Context<'_, SeqKvCounter>) {
+    for (client, _) in adds {
+        match error {
+            // If the client has timed out, the response is dropped, which is no error.
+            None => drop(cx.answer(client, "add_ok").send()),
+            Some(error) => cx.answer_error(client, error),
+        }
+    }
+}
+
+fn respond_to_reads(reads: Vec<Deferred>, sum: &Result<i128, RpcError>, cx: &mut Context<'_, SeqKvCounter>) {
+    for client in reads {
+        match sum {
+            Ok(sum) => drop(cx.answer(client, "read_ok").field("value", sum).send()),
+            Err(error) => cx.answer_error(client, error),
+        }
     }
 }
 

@@ -11,8 +11,8 @@ const LENGTH_MAX: usize = 10_000;
 /// values can be any JSON, and are compared as JSON texts.
 pub(super) type MicroOp = (Box<str>, OwnedValue, Option<OwnedValue>);
 
-pub(super) fn is_read((f, ..): &MicroOp) -> bool {
-    &**f == "r"
+pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
+    &**kind == "r"
 }
 
 /// Reads the micro-operations of a `txn`. `write` is the name of the workload's writes.
@@ -21,9 +21,10 @@ pub(super) fn is_read((f, ..): &MicroOp) -> bool {
 /// Code 12 if a micro-operation is invalid.
 pub(super) fn read_txn(request: &Request<'_>, write: &str) -> Result<Vec<MicroOp>, RpcError> {
     let ops: Vec<MicroOp> = request.field("txn")?;
-    if ops.len() <= LENGTH_MAX && ops.iter().all(|op| is_read(op) || *op.0 == *write) {
+    if ops.len() <= LENGTH_MAX && ops.iter().all(|(kind, ..)| &**kind == "r" || &**kind == write) {
         return Ok(ops);
     }
+
     let text =
         format!("txn: expected at most {LENGTH_MAX} of [\"r\", key, null] and [\"{write}\", key, value]");
     Err(RpcError::malformed(text))

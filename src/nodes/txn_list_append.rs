@@ -61,7 +61,11 @@ pub struct TxnListAppend {
     is_caught_up: bool,
 }
 
-type Transaction = (Deferred, Vec<MicroOp>);
+#[derive(Debug)]
+struct Transaction {
+    client: Deferred,
+    ops: Vec<MicroOp>,
+}
 
 /// Keys and elements, in the order of the appends.
 type Appends = Vec<(OwnedValue, Option<OwnedValue>)>;
@@ -99,63 +103,76 @@ impl Handler for TxnListAppend {
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
-            "txn" => {
-                let ops = read_txn(request, "append")?;
-                if self.waiting.len() >= WAITING_MAX {
-                    let text = format!("{WAITING_MAX} transactions wait, which is the maximum");
-                    return Err(RpcError::temporarily_unavailable(text));
-                }
-                self.waiting.push((cx.defer(request), ops));
-                if !self.is_busy {
-                    cx.spawn(Self::work)?;
-                    self.is_busy = true;
-                }
-            }
-            "slot" => {
-                only_from_peers(request, cx)?;
-                let (place, appends) = (request.field("place")?, request.field("appends")?);
-                if place >= self.next && self.ahead.len() < AHEAD_MAX {
-                    self.ahead.insert(place, appends);
-                }
-                if !self.is_busy {
-                    self.apply_ahead();
-                }
-            }
-            kind => return Err(RpcError::not_supported(kind)),
+            "txn" => self.handle_txn(request, cx),
+            "slot" => self.handle_slot(request, cx),
+            kind => Err(RpcError::not_supported(kind)),
         }
-        Ok(())
     }
 }
 
 impl TxnListAppend {
+    fn handle_txn(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let ops = read_txn(request, "append")?;
+        if self.waiting.len() >= WAITING_MAX {
+            let text = format!("{WAITING_MAX} transactions wait, which is the maximum");
+            return Err(RpcError::temporarily_unavailable(text));
+        }
+
+        self.waiting.push(Transaction { client: cx.defer(request), ops });
+        if !self.is_busy {
+            cx.spawn(Self::work)?;
+            self.is_busy = true;
+        }
+        Ok(())
+    }
+
+    fn handle_slot(&mut self, request: &Request<'_>, cx: &Context<'_, Self>) -> Result<(), RpcError> {
+        only_from_peers(request, cx)?;
+        let index = request.field("place")?;
+        let appends = request.field("appends")?;
+
+        if index >= self.next && self.ahead.len() < AHEAD_MAX {
+            self.ahead.insert(index, appends);
+        }
+        if !self.is_busy {
+            self.apply_ahead();
+        }
+        Ok(())
+    }
+
     /// Handles transactions until no transaction waits.
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
         loop {
-            let batch = node.with(|this: &mut Self, _| {
-                let count = this.waiting.len().min(BATCH_MAX);
-                this.is_busy = count > 0;
-                this.waiting.drain(..count).collect::<Vec<_>>()
-            });
-            let batch = batch.await;
+            let batch = node.with(|this, _| this.take_batch()).await;
             if batch.is_empty() {
                 return Ok(());
             }
-            let ops = batch.iter().flat_map(|(_, ops)| ops).filter(|op| !is_read(op));
-            let appends = ops.map(|(_, key, element)| (key.clone(), element.clone())).collect();
+
+            let writes = batch.iter().flat_map(|transaction| &transaction.ops).filter(|op| !is_read(op));
+            let appends = writes.map(|(_, key, element)| (key.clone(), element.clone())).collect();
             Self::append(&node, &appends).await;
-            node.with(move |this, cx| {
-                if !appends.is_empty() {
-                    let slot = cx.broadcast("slot").field("place", this.next).field("appends", &appends);
-                    slot.send().expect("its fields are valid");
-                    this.next += 1;
-                }
-                for (client, mut ops) in batch {
-                    this.run(&mut ops);
-                    // If the client has timed out, the response is dropped, which is no error.
-                    let _ = cx.answer(client, "txn_ok").field("txn", &ops).send();
-                }
-            })
-            .await;
+            node.with(move |this, cx| this.commit(batch, &appends, cx)).await;
+        }
+    }
+
+    fn take_batch(&mut self) -> Vec<Transaction> {
+        let count = self.waiting.len().min(BATCH_MAX);
+        self.is_busy = count > 0;
+        self.waiting.drain(..count).collect()
+    }
+
+    /// Applies a batch whose appends are in the next slot, and responds to its clients.
+    fn commit(&mut self, batch: Vec<Transaction>, appends: &Appends, cx: &mut Context<'_, Self>) {
+        if !appends.is_empty() {
+            let slot = cx.broadcast("slot").field("place", self.next).field("appends", appends);
+            slot.send().expect("its fields are valid");
+            self.next += 1;
+        }
+
+        for Transaction { client, mut ops } in batch {
+            self.run(&mut ops);
+            // If the client has timed out, the response is dropped, which is no error.
+            let _ = cx.answer(client, "txn_ok").field("txn", &ops).send();
         }
     }
 
@@ -163,7 +180,9 @@ impl TxnListAppend {
     async fn append(node: &Handle<Self>, appends: &Appends) {
         let (name, timeout) = node.with(|this, _| (this.start_name.clone(), this.timeout)).await;
         let kv = Kv::<Lin, _>::new(node).within(timeout);
+        // The slot of the last compare-and-set, until a read shows that the slot is free.
         let mut tried = None;
+
         loop {
             let (next, is_caught_up) = node.with(|this, _| (this.apply_ahead(), this.is_caught_up)).await;
             if is_caught_up && !appends.is_empty() && tried != Some(next) {
@@ -174,13 +193,15 @@ impl TxnListAppend {
                     _ => continue,
                 }
             }
-            let places = next..next + if is_caught_up { 1 } else { WINDOW };
-            let slots = join_all(places.clone().map(|place| kv.read::<Slot>(key(place)))).await;
-            for (place, slot) in places.zip(slots) {
+
+            let count = if is_caught_up { 1 } else { WINDOW };
+            let indices = next..next + count;
+            let slots = join_all(indices.clone().map(|index| kv.read::<Slot>(key(index)))).await;
+            for (index, slot) in indices.zip(slots) {
                 match slot {
                     Ok((writer, _)) if writer == name => return,
                     Ok((_, appends)) => {
-                        node.with(move |this, _| this.ahead.insert(place, appends)).await;
+                        node.with(move |this, _| this.ahead.insert(index, appends)).await;
                     }
                     Err(error) if error.code() == ErrorCode::KEY_DOES_NOT_EXIST => {
                         // This node's copy has all transactions that were in the log when it read the slot.
@@ -207,8 +228,8 @@ impl TxnListAppend {
     /// Applies slots from other nodes. Returns the next slot.
     fn apply_ahead(&mut self) -> u64 {
         while let Some(slot) = self.ahead.first_entry().filter(|slot| *slot.key() <= self.next) {
-            let (place, appends) = slot.remove_entry();
-            if place == self.next {
+            let (index, appends) = slot.remove_entry();
+            if index == self.next {
                 for (key, element) in appends {
                     self.lists.entry(key).or_default().push(element);
                 }
@@ -221,10 +242,12 @@ impl TxnListAppend {
     /// Applies a transaction and sets the values of its reads.
     fn run(&mut self, ops: &mut [MicroOp]) {
         for op in ops {
-            if is_read(op) {
-                op.2 = self.lists.get(&op.1).map(to_value);
+            let is_read = is_read(op);
+            let (_, key, value) = op;
+            if is_read {
+                *value = self.lists.get(key).map(to_value);
             } else {
-                self.lists.entry(op.1.clone()).or_default().push(op.2.clone());
+                self.lists.entry(key.clone()).or_default().push(value.clone());
             }
         }
     }

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use super::feed::{self, Feed};
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_value};
-use super::txn::{is_read, read_txn};
+use super::txn::{MicroOp, is_read, read_txn};
 use crate::json::read::FromJson as _;
 use crate::json::value::OwnedValue;
 use crate::node::{Context, Handler, Request};
@@ -25,14 +25,26 @@ use crate::wire::error::RpcError;
 /// The node: see the [module](self).
 #[derive(Debug, Default)]
 pub struct TxnRwRegister {
-    /// The stamp and value of each key. The stamp is the clock and index of the node that wrote the value.
-    registers: BTreeMap<OwnedValue, ((u64, usize), Option<OwnedValue>)>,
+    registers: BTreeMap<OwnedValue, Register>,
     clock: u64,
     /// The index of this node.
-    place: usize,
+    own_index: usize,
     /// This node's last write of each key, if some node may lack it.
     unsent: BTreeMap<OwnedValue, Write>,
     log: DiskLog,
+}
+
+#[derive(Debug, Default)]
+struct Register {
+    stamp: Stamp,
+    value: Option<OwnedValue>,
+}
+
+/// Orders the writes of a key: by the clock of the writing node, then by its index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Stamp {
+    clock: u64,
+    node: usize,
 }
 
 /// The clock of a write, and the value.
@@ -45,7 +57,7 @@ type Record = (bool, usize, Writes);
 
 impl Handler for TxnRwRegister {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
-        self.place = place_of(cx.id(), cx);
+        self.own_index = index_of(cx.id(), cx);
         feed::start(cx);
     }
 
@@ -53,25 +65,13 @@ impl Handler for TxnRwRegister {
         match request.kind() {
             "txn" => {
                 let mut ops = read_txn(request, "w")?;
-                let mut written = BTreeMap::new();
-                for op in &mut ops {
-                    if is_read(op) {
-                        let known = || self.registers.get(&op.1).map(|(_, value)| value);
-                        op.2 = written.get(&op.1).or_else(known).cloned().flatten();
-                    } else {
-                        written.insert(op.1.clone(), op.2.clone());
-                    }
-                }
-                if !written.is_empty() {
-                    let clock = self.clock + 1;
-                    let writes = written.into_iter().map(|(key, value)| (key, (clock, value))).collect();
-                    self.write((true, self.place, writes), cx);
-                }
+                self.run(&mut ops, cx);
                 cx.reply(request, "txn_ok").field("txn", &ops).send()
             }
             "writes" => {
                 only_from_peers(request, cx)?;
-                self.write((false, place_of(request.src(), cx), request.field("writes")?), cx);
+                let writer = index_of(request.src(), cx);
+                self.write((false, writer, request.field("writes")?), cx);
                 cx.reply(request, "writes_ok").send()
             }
             kind => Err(RpcError::not_supported(kind)),
@@ -96,6 +96,28 @@ impl Handler for TxnRwRegister {
 }
 
 impl TxnRwRegister {
+    /// Applies a transaction and sets the values of its reads.
+    fn run(&mut self, ops: &mut [MicroOp], cx: &mut Context<'_, Self>) {
+        let mut written = BTreeMap::new();
+        for op in ops {
+            let is_read = is_read(op);
+            let (_, key, value) = op;
+            if !is_read {
+                written.insert(key.clone(), value.clone());
+            } else if let Some(own_write) = written.get(key) {
+                value.clone_from(own_write);
+            } else {
+                *value = self.registers.get(key).and_then(|register| register.value.clone());
+            }
+        }
+
+        if !written.is_empty() {
+            let clock = self.clock + 1;
+            let writes = written.into_iter().map(|(key, value)| (key, (clock, value))).collect();
+            self.write((true, self.own_index, writes), cx);
+        }
+    }
+
     /// Persists and applies writes.
     fn write(&mut self, record: Record, cx: &mut Context<'_, Self>) {
         self.log.persist(&record, cx);
@@ -104,26 +126,28 @@ impl TxnRwRegister {
 
     /// Replaces the log by the current state.
     fn snapshot(&mut self, cx: &mut Context<'_, Self>) {
-        let mut by_place: BTreeMap<usize, Vec<_>> = BTreeMap::new();
-        for (key, ((clock, place), value)) in &self.registers {
-            by_place.entry(*place).or_default().push((key, (clock, value)));
+        let mut by_node: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        for (key, Register { stamp, value }) in &self.registers {
+            by_node.entry(stamp.node).or_default().push((key, (stamp.clock, value)));
         }
 
         let unsent = self.unsent.iter().collect::<Vec<_>>();
-        let mut records = vec![to_value(&(true, self.place, unsent))];
-        records.extend(by_place.iter().map(|(place, writes)| to_value(&(false, place, writes))));
+        let mut records = vec![to_value(&(true, self.own_index, unsent))];
+        records.extend(by_node.iter().map(|(node, writes)| to_value(&(false, node, writes))));
         self.log.replace(&records, cx);
     }
 
-    fn apply(&mut self, (is_own, place, writes): Record) {
+    fn apply(&mut self, (is_own, node, writes): Record) {
         for (key, (clock, value)) in writes {
             self.clock = self.clock.max(clock);
             if is_own {
                 self.unsent.insert(key.clone(), (clock, value.clone()));
             }
+
+            let stamp = Stamp { clock, node };
             let register = self.registers.entry(key).or_default();
-            if (clock, place) > register.0 {
-                *register = ((clock, place), value);
+            if stamp > register.stamp {
+                *register = Register { stamp, value };
             }
         }
     }
@@ -137,7 +161,7 @@ impl Feed for TxnRwRegister {
     fn changes(&self, after: u64) -> Option<(Writes, u64)> {
         let unsent = self.unsent.iter().filter(|(_, (clock, _))| *clock > after);
         let writes: Writes = unsent.map(|(key, write)| (key.clone(), write.clone())).collect();
-        (!writes.is_empty()).then_some((writes, self.clock))
+        if writes.is_empty() { None } else { Some((writes, self.clock)) }
     }
 
     fn forget(&mut self, last: u64) {
@@ -146,6 +170,6 @@ impl Feed for TxnRwRegister {
 }
 
 /// Returns the index of a node.
-fn place_of(node: &str, cx: &Context<'_, TxnRwRegister>) -> usize {
+fn index_of(node: &str, cx: &Context<'_, TxnRwRegister>) -> usize {
     cx.cluster().nodes().iter().position(|name| name == node).unwrap_or_default()
 }

@@ -12,22 +12,23 @@ use crate::wire::error::RpcError;
 /// after a restart.
 #[derive(Debug, Default)]
 pub struct UniqueIds {
-    /// The last id, and the length of the prefix before its count.
+    /// The last id.
     id: String,
-    prefix: usize,
+    /// The length of an id without its count.
+    prefix_len: usize,
     generated: u64,
 }
 
 impl Handler for UniqueIds {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.id = start_name(cx) + "-";
-        self.prefix = self.id.len();
+        self.prefix_len = self.id.len();
     }
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "generate" => {
-                self.id.truncate(self.prefix);
+                self.id.truncate(self.prefix_len);
                 write!(self.id, "{}", self.generated).expect("writing to a string cannot fail");
                 self.generated += 1;
                 cx.reply(request, "generate_ok").field("id", &self.id).send()

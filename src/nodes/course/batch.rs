@@ -16,11 +16,12 @@ pub(super) fn batch_echo<H: 'static>(request: &Request<'_>, cx: &mut Context<'_,
     if values.len() > cx.room_for_calls() {
         return Err(RpcError::temporarily_unavailable("too many calls are pending"));
     }
-    let me = cx.id().to_owned();
+
+    let own_id = cx.id().to_owned();
     cx.wait(request, async move |node| {
         let echoes = values.iter().map(async |value| {
             let reply =
-                node.call(&me, "echo").field("echo", value).policy(Policy::once(ECHO_TIMEOUT)).await?;
+                node.call(&own_id, "echo").field("echo", value).policy(Policy::once(ECHO_TIMEOUT)).await?;
             Ok(reply.body().field::<String>("echo")?)
         });
         match try_join_all(echoes).await {

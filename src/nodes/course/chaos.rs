@@ -11,35 +11,25 @@ const DROP_RATE: f64 = 0.1;
 
 /// `chaos_on`: drops sent messages. Fields that the course does not have can also duplicate, delay and reorder messages.
 pub(super) fn chaos_on<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    let has = |name| request.get(name).is_some_and(|value| value.kind() != Kind::Null);
-    let rate = |name, default| {
-        let read = |value: Value<'_>| value.as_f64().filter(|rate| (0.0..=1.0).contains(rate));
-        if has(name) { request.typed(name, "a number from 0 to 1", read) } else { Ok(default) }
-    };
-    let delay = |name| {
-        let read = |value: Value<'_>| value.as_integer()?.as_u64().filter(|&millis| millis <= 60_000);
-        let millis = if has(name) { request.typed(name, "an integer from 0 to 60000", read) } else { Ok(0) };
-        millis.map(Duration::from_millis)
-    };
     let mut config = ChaosConfig {
-        drop: rate("drop_rate", DROP_RATE)?,
-        duplicate: rate("duplicate_rate", 0.0)?,
-        delay: delay("delay_ms")?,
-        reorder: delay("reorder_ms")?,
+        drop: rate(request, "drop_rate", DROP_RATE)?,
+        duplicate: rate(request, "duplicate_rate", 0.0)?,
+        delay: delay(request, "delay_ms")?,
+        reorder: delay(request, "reorder_ms")?,
         ..ChaosConfig::default()
     };
-    if has("peers") {
+    if optional(request, "peers").is_some() {
         config.peers = request.typed("peers", "an array of strings", strings)?;
     }
-    if has("seed") {
+    if optional(request, "seed").is_some() {
         config.seed =
             request.typed("seed", "an integer, not negative", |seed| seed.as_integer()?.as_u64())?;
     }
-    let drop = config.drop;
     cx.chaos().switch_on(config);
-    match request.get("drop_rate").filter(|rate| rate.kind() != Kind::Null) {
+
+    match optional(request, "drop_rate") {
         Some(rate) => cx.reply(request, "chaos_on_ok").field("drop_rate", rate).send(),
-        None => cx.reply(request, "chaos_on_ok").field("drop_rate", drop).send(),
+        None => cx.reply(request, "chaos_on_ok").field("drop_rate", DROP_RATE).send(),
     }
 }
 
@@ -51,13 +41,39 @@ pub(super) fn chaos_off<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Re
 
 /// `chaos_stats`: the number of dropped messages.
 pub(super) fn chaos_stats<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    let (is_on, drop, stats) = (cx.chaos().is_on(), cx.chaos().config().drop, cx.chaos().stats());
+    let is_on = cx.chaos().is_on();
+    let drop_rate = cx.chaos().config().drop;
+    let stats = cx.chaos().stats();
     cx.reply(request, "chaos_stats_ok")
         .field("enabled", is_on)
-        .field("drop_rate", drop)
+        .field("drop_rate", drop_rate)
         .field("total_sent", stats.offered)
         .field("total_dropped", stats.dropped)
         .send()
+}
+
+/// Returns a field, unless it is missing or null.
+fn optional<'a>(request: &Request<'a>, name: &str) -> Option<Value<'a>> {
+    request.get(name).filter(|value| value.kind() != Kind::Null)
+}
+
+fn rate(request: &Request<'_>, name: &str, default: f64) -> Result<f64, RpcError> {
+    if optional(request, name).is_none() {
+        return Ok(default);
+    }
+    let parse = |value: Value<'_>| value.as_f64().filter(|rate| (0.0..=1.0).contains(rate));
+    Ok(request.typed(name, "a number from 0 to 1", parse)?)
+}
+
+/// Reads a field with milliseconds. The default is no delay.
+fn delay(request: &Request<'_>, name: &str) -> Result<Duration, RpcError> {
+    if optional(request, name).is_none() {
+        return Ok(Duration::from_millis(0));
+    }
+    let millis = request.typed(name, "an integer from 0 to 60000", |value| {
+        value.as_integer()?.as_u64().filter(|&millis| millis <= 60_000)
+    })?;
+    Ok(Duration::from_millis(millis))
 }
 
 fn strings(array: Value<'_>) -> Option<Vec<String>> {

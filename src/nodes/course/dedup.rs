@@ -37,21 +37,21 @@ impl Echoes {
         self.total += 1;
         // A request without a `msg_id` has no duplicates and gets no response.
         let Some(msg_id) = request.msg_id else { return Ok(()) };
-        let mut first = echo.raw();
-        let is_duplicate = match self.first.see(cx.now(), request.src(), msg_id.as_str(), ANY_ECHO) {
-            Seen::Never => false,
+
+        let (first, is_duplicate) = match self.first.see(cx.now(), request.src(), msg_id.as_str(), ANY_ECHO) {
+            Seen::Never => (echo.raw(), false),
             // The request is a duplicate, but the first value was too long for the cache.
-            Seen::Unanswered => true,
-            Seen::Answered(echo) => {
-                first = echo;
-                true
-            }
+            Seen::Unanswered => (echo.raw(), true),
+            Seen::Answered(first) => (&**first, true),
         };
-        self.duplicates += u64::from(is_duplicate);
+        if is_duplicate {
+            self.duplicates += 1;
+        }
         cx.reply(request, "dedup_echo_ok")
             .exact_field("echo", &Raw(first.as_bytes()))
             .field("was_duplicate", is_duplicate)
             .send()?;
+
         let raw = echo.raw();
         self.first.answered(request.src(), msg_id.as_str(), raw.len(), || raw.into());
         self.first.closed(request.src(), msg_id.as_str());

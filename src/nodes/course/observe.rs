@@ -14,8 +14,9 @@ pub(super) fn get_log<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Resu
 
 /// `bench_echo`: returns the value, and the time since the request arrived.
 pub(super) fn bench_echo<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    let (echo, latency) = (request.required("echo")?, cx.elapsed().as_micros());
-    cx.reply(request, "bench_echo_ok").field("echo", echo).field("latency_us", latency).send()
+    let echo = request.required("echo")?;
+    let latency_us = cx.elapsed().as_micros();
+    cx.reply(request, "bench_echo_ok").field("echo", echo).field("latency_us", latency_us).send()
 }
 
 /// `bench_stats`: returns the number, rate and latency of responses since `init`.
@@ -29,6 +30,7 @@ pub(super) fn bench_stats<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> 
     let summary = cx.summary();
     let seconds = summary.elapsed.as_micros() as f64 / 1e6;
     let rate = if seconds > 0.0 { summary.answered as f64 / seconds } else { 0.0 };
+
     cx.reply(request, "bench_stats_ok")
         .field("total_messages", summary.answered)
         .field("elapsed_ms", summary.elapsed.as_micros() / 1000)

@@ -10,25 +10,30 @@ const PROXY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// `proxy`: sends `inner` to `target`, and returns the reply.
 pub(super) fn proxy<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    let (target, inner) = (request.string("target")?, request.object("inner")?);
-    let answer = cx.defer(request);
+    let target = request.string("target")?;
+    let inner = request.object("inner")?;
+
+    let client = cx.defer(request);
     let call = cx.forward(&target, inner)?.policy(Policy::once(PROXY_TIMEOUT));
     call.then(move |_, outcome, cx| match outcome {
         Ok(reply) => {
-            let message = cx.answer(answer, "proxy_ok").field("result", reply.body.value());
+            let message = cx.answer(client, "proxy_ok").field("result", reply.body.value());
             message.send().expect("its fields are valid");
         }
         Err(CallError::Timeout { .. }) => {
-            cx.answer_error(answer, &RpcError::new(ErrorCode::TIMEOUT, "RPC timeout"));
+            cx.answer_error(client, &RpcError::new(ErrorCode::TIMEOUT, "RPC timeout"));
         }
-        Err(error) => cx.answer_error(answer, &error.into()),
+        Err(error) => cx.answer_error(client, &error.into()),
     })?;
     Ok(())
 }
 
 /// `send_fire_forget`: sends `payload` to `target`, and returns the number of pending calls, including this call.
 pub(super) fn send_fire_forget<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    cx.forward(&request.string("target")?, request.object("payload")?)?.forget()?;
+    let target = request.string("target")?;
+    let payload = request.object("payload")?;
+    cx.forward(&target, payload)?.forget()?;
+
     let pending = cx.pending_calls();
     cx.reply(request, "send_fire_forget_ok").field("pending", pending).send()
 }

@@ -50,22 +50,25 @@ fn relay_by<H: 'static>(
     policy: Policy,
     request: &Request<'_>,
     cx: &mut Context<'_, H>,
-    answer: fn(&OwnedReply) -> Answer,
+    response: fn(&OwnedReply) -> Answer,
 ) -> Result<(), RpcError> {
-    let (target, payload) = (request.string("target")?, request.object("payload")?);
+    let target = request.string("target")?;
+    let payload = request.object("payload")?;
+
     cx.wait(request, |node| {
         let call = node.forward(&target, payload).policy(policy);
         async move {
-            call.await.map(|reply| answer(&reply)).map_err(|error| match error {
-                CallError::Timeout { attempts } => all_failed(attempts),
-                CallError::Remote { error, attempts } | CallError::Indeterminate { error, attempts }
+            match call.await {
+                Ok(reply) => Ok(response(&reply)),
+                Err(CallError::Timeout { attempts }) => Err(all_failed(attempts)),
+                Err(CallError::Remote { error, attempts } | CallError::Indeterminate { error, attempts })
                     if policy.may_retry(error.code) =>
                 {
-                    all_failed(attempts)
+                    Err(all_failed(attempts))
                 }
                 // Forward other errors of the target to the client.
-                error => error.into(),
-            })
+                Err(error) => Err(error.into()),
+            }
         }
     })
 }
@@ -93,10 +96,17 @@ pub(super) fn compute_backoff<H>(request: &Request<'_>, cx: &mut Context<'_, H>)
         None | Some(Kind::Null) => BACKOFF_CAP,
         Some(_) => request.typed("max_delay", "a number of seconds, not negative", seconds)?,
     };
+
     let backoff = Backoff::exponential(base, cap);
-    let schedule: Vec<u64> =
-        (0..).take(retries as usize).map(|k| backoff.wait(k, cx.rng()).as_micros() / 1000).collect();
+    let schedule: Vec<u64> = (0..)
+        .take(retries as usize)
+        .map(|attempt| backoff.wait(attempt, cx.rng()).as_micros() / 1000)
+        .collect();
     let total: u128 = schedule.iter().map(|&wait| u128::from(wait)).sum();
-    let message = cx.reply(request, "compute_backoff_ok").field("schedule_ms", schedule);
-    message.field("total_ms", total).field("retries", retries).send()
+
+    cx.reply(request, "compute_backoff_ok")
+        .field("schedule_ms", schedule)
+        .field("total_ms", total)
+        .field("retries", retries)
+        .send()
 }

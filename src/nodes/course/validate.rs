@@ -12,6 +12,7 @@ pub(super) fn validate<H>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Res
     let payload = request.string("payload")?;
     let line = Line::new(payload.as_bytes());
     let unchecked = UncheckedEnvelope::parse(&mut parser, line).unwrap_or_default();
+
     let fields = [
         ("src", unchecked.src().is_ok()),
         ("dest", unchecked.dest().is_ok()),

@@ -59,6 +59,7 @@ impl<'a> Entry<'a> {
         let name = parts.next()?.as_str()?;
         let key = parts.next()?.as_str()?;
         let offset = parts.next()?.as_integer()?.as_u64()?;
+
         let kind = match &*name {
             "c" => Kind::Committed,
             _ if offset >= OFFSET_MAX => return None,
@@ -110,5 +111,5 @@ impl<'a> Record<'a> {
 
 /// The index of the node that uses an offset.
 pub(super) fn author(offset: u64, nodes: usize) -> usize {
-    usize::try_from(offset % nodes as u64).expect("it is below a usize")
+    usize::try_from(offset % nodes as u64).expect("the remainder is below a usize")
 }

@@ -16,7 +16,7 @@ pub(super) fn migrate(records: Vec<OwnedValue>, nodes: usize, own: usize) -> Vec
     let mut watermarks = Watermarks { nodes, by_key: BTreeMap::new() };
     let mut migrated = Vec::new();
     for record in records {
-        match Record::read(record.value()).expect("it was read before") {
+        match Record::read(record.value()).expect("recovery checked the record") {
             Record::Own(entry) => migrated.extend(watermarks.convert(entry).as_ref().map(to_value)),
             Record::Batch { entries, has_stream_name: true } => {
                 migrated.push(batch(entries.into_iter().filter_map(|entry| watermarks.convert(entry))));

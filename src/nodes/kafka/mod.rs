@@ -41,17 +41,19 @@ const ENTRY_BYTES: usize = 16;
 /// clients, and refuses further messages with error 11.
 #[derive(Debug, Default)]
 pub struct Kafka {
-    /// The sorted names of all nodes, and the index of this node.
+    /// The sorted names of all nodes.
     names: Vec<String>,
-    place: usize,
+    /// The index of this node in `names`.
+    own_index: usize,
     /// The watermark of each node.
     watermarks: Vec<u64>,
     /// The offset after the highest offset of all logs.
     end: u64,
     keys: BTreeMap<Box<str>, Key>,
     messages: Logs,
-    /// This node's entries that some other node may lack, and the number of entries before them.
+    /// This node's entries that some other node may lack.
     unsent: VecDeque<OwnedValue>,
+    /// Number of this node's entries before `unsent`.
     forgotten: u64,
     /// Bytes of messages from clients.
     bytes: usize,
@@ -76,12 +78,12 @@ impl Handler for Kafka {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.names = cx.cluster().nodes().to_vec();
         self.names.sort_unstable();
-        self.place = self.names.iter().position(|name| *name == cx.id()).unwrap_or_default();
+        self.own_index = self.names.iter().position(|name| *name == cx.id()).unwrap_or_default();
         self.watermarks = (0..self.names.len() as u64).collect();
 
         let mut records = mem::take(&mut self.recovered);
         if self.needs_migration {
-            records = migrate(records, self.names.len(), self.place);
+            records = migrate(records, self.names.len(), self.own_index);
         }
         for record in records {
             self.replay(record);
@@ -96,46 +98,19 @@ impl Handler for Kafka {
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
-            "send" => {
-                let (key, message) = (request.string("key")?, request.required("msg")?);
-                if self.bytes + message.raw().len() > LOG_BYTES_MAX {
-                    let text =
-                        format!("this node has {LOG_BYTES_MAX} bytes of messages, which is the maximum");
-                    return Err(RpcError::temporarily_unavailable(text));
-                }
-                let offset = self.watermarks[self.place];
-                self.add(&Entry::new(Kind::Message(message), &key, offset), cx);
-                cx.reply(request, "send_ok").field("offset", offset).send()
-            }
+            "send" => self.handle_send(request, cx),
             "poll" => {
                 let messages = self.poll(request.field("offsets")?);
                 cx.reply(request, "poll_ok").field("msgs", messages).send()
             }
-            "commit_offsets" => {
-                for (key, offset) in request.field::<BTreeMap<Box<str>, u64>>("offsets")? {
-                    if self.keys.get(&key).and_then(|key| key.committed) < Some(offset) {
-                        self.add(&Entry::new(Kind::Committed, &key, offset), cx);
-                    }
-                }
-                cx.reply(request, "commit_offsets_ok").send()
-            }
+            "commit_offsets" => self.handle_commit_offsets(request, cx),
             "list_committed_offsets" => {
                 let keys: Vec<Box<str>> = request.field("keys")?;
-                let committed = keys.iter().filter_map(|key| Some((key, self.keys.get(key)?.committed?)));
-                let committed: BTreeMap<_, _> = committed.collect();
+                let committed: BTreeMap<_, _> =
+                    keys.iter().filter_map(|key| Some((key, self.committed(key)?))).collect();
                 cx.reply(request, "list_committed_offsets_ok").field("offsets", &committed).send()
             }
-            "entries" => {
-                only_from_peers(request, cx)?;
-                let array = request.array("entries")?;
-                let entries = request.typed("entries", "an array of entries", |_| Entry::read_all(array))?;
-                for entry in &entries {
-                    self.apply(entry);
-                }
-                self.log.persist(&("heard", request.src(), "", 0, array), cx);
-                self.raise_watermark(cx);
-                cx.reply(request, "entries_ok").send()
-            }
+            "entries" => self.handle_entries(request, cx),
             kind => Err(RpcError::not_supported(kind)),
         }
     }
@@ -159,22 +134,73 @@ impl Handler for Kafka {
 }
 
 impl Kafka {
+    fn handle_send(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let key = request.string("key")?;
+        let message = request.required("msg")?;
+        if self.bytes + message.raw().len() > LOG_BYTES_MAX {
+            let text = format!("this node has {LOG_BYTES_MAX} bytes of messages, which is the maximum");
+            return Err(RpcError::temporarily_unavailable(text));
+        }
+
+        let offset = self.watermarks[self.own_index];
+        self.add(&Entry::new(Kind::Message(message), &key, offset), cx);
+        cx.reply(request, "send_ok").field("offset", offset).send()
+    }
+
+    fn handle_commit_offsets(
+        &mut self,
+        request: &Request<'_>,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        let offsets: BTreeMap<Box<str>, u64> = request.field("offsets")?;
+        for (key, offset) in offsets {
+            if self.committed(&key).is_none_or(|committed| committed < offset) {
+                self.add(&Entry::new(Kind::Committed, &key, offset), cx);
+            }
+        }
+        cx.reply(request, "commit_offsets_ok").send()
+    }
+
+    fn handle_entries(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        only_from_peers(request, cx)?;
+        let array = request.array("entries")?;
+        let entries = request.typed("entries", "an array of entries", |_| Entry::read_all(array))?;
+
+        for entry in &entries {
+            self.apply(entry);
+        }
+        self.log.persist(&("heard", request.src(), "", 0, array), cx);
+        self.raise_watermark(cx);
+        cx.reply(request, "entries_ok").send()
+    }
+
+    /// The committed offset of a key.
+    fn committed(&self, key: &str) -> Option<u64> {
+        self.keys.get(key)?.committed
+    }
+
     /// Returns the messages from these offsets on, as many as fit in a response.
     fn poll(&self, offsets: BTreeMap<Box<str>, u64>) -> BTreeMap<Box<str>, Vec<(u64, Value<'_>)>> {
+        let lowest_watermark = self.watermarks.iter().min().copied().unwrap_or_default();
         let mut room = MESSAGE_BYTES;
-        let end = self.watermarks.iter().min().copied().unwrap_or_default();
-        let messages = |(name, from): (Box<str>, u64)| {
-            let key = self.keys.get(&name)?;
-            let end = end.max(key.complete_below);
-            let messages = self.messages.read(key.log, from).take_while(|(offset, _)| *offset < end);
-            let messages = messages.map_while(|(offset, message)| {
-                let has_room = room > 0;
-                room = room.saturating_sub(message.raw().len() + 16);
-                has_room.then_some((offset, message))
-            });
-            Some((name, messages.collect()))
-        };
-        offsets.into_iter().filter_map(messages).filter(|(_, list): &(_, Vec<_>)| !list.is_empty()).collect()
+        let mut polled = BTreeMap::new();
+
+        for (name, from) in offsets {
+            let Some(key) = self.keys.get(&name) else { continue };
+            let end = lowest_watermark.max(key.complete_below);
+            let mut messages = Vec::new();
+            for (offset, message) in self.messages.read(key.log, from) {
+                if offset >= end || room == 0 {
+                    break;
+                }
+                room = room.saturating_sub(message.raw().len() + ENTRY_BYTES);
+                messages.push((offset, message));
+            }
+            if !messages.is_empty() {
+                polled.insert(name, messages);
+            }
+        }
+        polled
     }
 
     /// Applies and persists an entry of this node, and queues it for the other nodes.
@@ -188,7 +214,7 @@ impl Kafka {
 
     /// Applies a record from the disk.
     fn replay(&mut self, record: OwnedValue) {
-        match Record::read(record.value()).expect("it was read before") {
+        match Record::read(record.value()).expect("recovery checked the record") {
             Record::Own(entry) => {
                 self.apply(&entry);
                 if self.names.len() > 1 {
@@ -230,7 +256,7 @@ impl Kafka {
         }
 
         self.state_bytes += ENTRY_BYTES + key.len() + message.raw().len();
-        if author(offset, self.names.len()) == self.place {
+        if author(offset, self.names.len()) == self.own_index {
             self.bytes += message.raw().len();
         }
     }
@@ -250,9 +276,9 @@ impl Kafka {
 
     /// Raises this node's watermark above all received offsets.
     fn raise_watermark(&mut self, cx: &mut Context<'_, Self>) {
-        if self.watermarks[self.place] < self.end {
+        if self.watermarks[self.own_index] < self.end {
             let nodes = self.names.len() as u64;
-            let watermark = self.end.div_ceil(nodes) * nodes + self.place as u64;
+            let watermark = self.end.div_ceil(nodes) * nodes + self.own_index as u64;
             self.add(&Entry::watermark(watermark), cx);
         }
     }
@@ -270,14 +296,14 @@ impl Kafka {
                 states[author].push(Entry::new(kind, name, offset));
             }
             if let Some(offset) = key.committed {
-                states[self.place].push(Entry::new(Kind::Committed, name, offset));
+                states[self.own_index].push(Entry::new(Kind::Committed, name, offset));
             }
             if key.complete_below > 0 {
-                states[self.place].push(Entry::new(Kind::Complete, name, key.complete_below));
+                states[self.own_index].push(Entry::new(Kind::Complete, name, key.complete_below));
             }
         }
 
-        let mut records = vec![to_value(&("stream", "", 0, &states[self.place]))];
+        let mut records = vec![to_value(&("stream", "", 0, &states[self.own_index]))];
         let others = self.names.iter().zip(&states).filter(|(name, _)| *name != cx.id());
         records.extend(others.map(|(name, state)| to_value(&("heard", name, "", 0, state))));
         records.extend(self.unsent.iter().cloned());
@@ -291,16 +317,20 @@ impl Feed for Kafka {
     type Changes = Vec<OwnedValue>;
 
     fn changes(&self, after: u64) -> Option<(Vec<OwnedValue>, u64)> {
+        let start =
+            usize::try_from(after - self.forgotten).expect("the index is below the number of entries");
         let mut room = MESSAGE_BYTES;
-        let start = usize::try_from(after - self.forgotten).expect("it is below the number of entries");
-        let entries = self.unsent.range(start..).take_while(|entry| {
-            let has_room = room > 0;
+        let mut entries = Vec::new();
+        for entry in self.unsent.range(start..) {
+            if room == 0 {
+                break;
+            }
             room = room.saturating_sub(entry.raw().len());
-            has_room
-        });
-        let entries: Vec<_> = entries.cloned().collect();
+            entries.push(entry.clone());
+        }
+
         let last = after + entries.len() as u64;
-        (!entries.is_empty()).then_some((entries, last))
+        if entries.is_empty() { None } else { Some((entries, last)) }
     }
 
     fn forget(&mut self, last: u64) {

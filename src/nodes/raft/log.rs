@@ -50,7 +50,8 @@ impl Log {
 
     /// Returns the entry at an index. `None` if the snapshot includes the entry, or if the log does not have it.
     pub(super) fn entry(&self, index: Index) -> Option<&Entry> {
-        self.entries.get(usize::try_from(index.checked_sub(self.snapshot_index + 1)?).ok()?)
+        let offset = index.checked_sub(self.snapshot_index + 1)?;
+        self.entries.get(usize::try_from(offset).ok()?)
     }
 
     /// The term of the entry at an index, if known.
@@ -64,21 +65,22 @@ impl Log {
 
     /// At most `max` entries after an index.
     pub(super) fn entries_after(&self, index: Index, max: usize) -> &[Entry] {
-        let start = self.place_after(index);
+        let start = self.count_up_to(index);
         &self.entries[start..self.entries.len().min(start + max)]
     }
 
     /// Replaces the entries after an index.
     pub(super) fn replace_after(&mut self, index: Index, entries: Vec<Entry>) {
-        self.entries.truncate(self.place_after(index));
+        self.entries.truncate(self.count_up_to(index));
         self.entries.extend(entries);
     }
 
     /// Removes the entries up to an index. The snapshot must include these entries.
     pub(super) fn compact(&mut self, index: Index) {
         if let Some(term) = self.term(index) {
-            self.entries.drain(..self.place_after(index));
-            (self.snapshot_index, self.snapshot_term) = (index, term);
+            self.entries.drain(..self.count_up_to(index));
+            self.snapshot_index = index;
+            self.snapshot_term = term;
         }
     }
 
@@ -87,12 +89,15 @@ impl Log {
         if self.term(index) == Some(term) {
             return self.compact(index);
         }
+
         self.entries.clear();
-        (self.snapshot_index, self.snapshot_term) = (index, term);
+        self.snapshot_index = index;
+        self.snapshot_term = term;
     }
 
-    fn place_after(&self, index: Index) -> usize {
-        let place = usize::try_from(index.saturating_sub(self.snapshot_index)).unwrap_or(usize::MAX);
-        place.min(self.entries.len())
+    /// Number of stored entries up to an index.
+    fn count_up_to(&self, index: Index) -> usize {
+        let count = usize::try_from(index.saturating_sub(self.snapshot_index)).unwrap_or(usize::MAX);
+        count.min(self.entries.len())
     }
 }

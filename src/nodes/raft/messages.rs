@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::log::{Entry, Index, Log, Term};
-use super::registers::{Answer, Command, Registers};
+use super::registers::{Command, Registers, Response};
 use crate::time::Instant;
 use crate::wire::error::RpcError;
 
@@ -64,7 +64,7 @@ pub(super) enum Output {
     Persist(Record),
     /// Persist this record in place of all earlier records.
     Snapshot(Record),
-    Answer(Client, Result<Answer, RpcError>),
+    Respond(Client, Result<Response, RpcError>),
     /// Call `broadcast` after a short delay. Requests that arrive during the delay are sent in the same messages.
     Broadcast,
 }
@@ -74,7 +74,7 @@ pub(super) enum Output {
 pub(super) struct Client {
     pub(super) id: String,
     pub(super) msg_id: u64,
-    pub(super) until: Instant,
+    pub(super) deadline: Instant,
 }
 
 /// A record of the log on disk.

@@ -28,17 +28,17 @@ use std::collections::VecDeque;
 use self::messages::{Client, Message, Output};
 #[doc(hidden)]
 pub use self::planted::Bug;
-use self::registers::{Answer, Command};
+use self::registers::{Command, Response};
 use self::server::Server;
 use super::record::{DiskLog, to_value};
 use crate::json::value::Integer;
 use crate::node::{Context, Handler, Request, TimerId};
 use crate::store::BadRecord;
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// Requests within this time are replicated in one message.
-const BATCH: Duration = Duration::from_millis(2);
+const BATCH_DELAY: Duration = Duration::from_millis(2);
 
 /// The part of the response time that is reserved for forwarding a request to the leader: 1/10.
 const FORWARD_PART: u64 = 10;
@@ -83,31 +83,28 @@ impl Raft {
 
 impl Handler for Raft {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
-        self.server.pass(cx.now());
+        self.server.set_time(cx.now());
         let peers = cx.cluster().peers().map(str::to_owned).collect();
         let seed = cx.rng().u64(..);
         self.server.start(cx.id().to_owned(), peers, seed);
+
         cx.every(self.server.tick_interval(), |raft: &mut Self, cx| {
-            raft.server.pass(cx.now());
+            raft.server.set_time(cx.now());
             raft.server.tick();
-            raft.act(cx);
+            raft.execute_output(cx);
         });
     }
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        self.server.pass(cx.now());
+        self.server.set_time(cx.now());
         let handled = if cx.cluster().peers().any(|peer| peer == request.src()) {
             self.handle_message(request.src(), request.parse()?, cx)
         } else {
             let command: Command = request.parse()?;
-            let msg_id = request.msg_id.and_then(Integer::as_u64);
-            let msg_id =
-                msg_id.ok_or_else(|| RpcError::malformed("msg_id: expected an integer of 64 bits"))?;
-            let client =
-                Client { id: request.src().to_owned(), msg_id, until: cx.now() + self.answer_within };
+            let client = self.client_of(request, cx.now())?;
             self.handle_command(client, command, cx)
         };
-        self.act(cx);
+        self.execute_output(cx);
         handled
     }
 
@@ -122,6 +119,13 @@ impl Handler for Raft {
 }
 
 impl Raft {
+    fn client_of(&self, request: &Request<'_>, now: Instant) -> Result<Client, RpcError> {
+        let Some(msg_id) = request.msg_id.and_then(Integer::as_u64) else {
+            return Err(RpcError::malformed("msg_id: expected an integer of 64 bits"));
+        };
+        Ok(Client { id: request.src().to_owned(), msg_id, deadline: now + self.answer_within })
+    }
+
     fn handle_message(
         &mut self,
         src: &str,
@@ -129,8 +133,8 @@ impl Raft {
         cx: &mut Context<'_, Self>,
     ) -> Result<(), RpcError> {
         if let Message::Forward { client, client_msg_id, within_us, command } = message {
-            let until = cx.now() + Duration::from_micros(within_us);
-            let client = Client { id: client, msg_id: client_msg_id, until };
+            let deadline = cx.now() + Duration::from_micros(within_us);
+            let client = Client { id: client, msg_id: client_msg_id, deadline };
             let is_read = matches!(command, Command::Read { .. });
             // A forwarded request is not forwarded again.
             return match self.propose(client.clone(), command, cx) {
@@ -140,8 +144,9 @@ impl Raft {
                 Err(error) => refuse(&client, &RpcError::new(ErrorCode::TIMEOUT, error.text), cx),
             };
         }
+
         if let Some(bug) = self.bug {
-            bug.before(&mut self.server, &mut message);
+            bug.before_message(&mut self.server, &mut message);
         }
         self.server.handle_message(src, message);
         Ok(())
@@ -161,24 +166,34 @@ impl Raft {
             }
             None => Err(RpcError::temporarily_unavailable("no leader is known")),
             Some(leader) if leader == cx.id() => self.propose(client, command, cx),
-            Some(leader) => {
-                let Client { id: client, msg_id: client_msg_id, until } = client;
-                // Reserve time for forwarding, even if the request has already waited for a leader.
-                let latency = self.answer_within.as_micros() / FORWARD_PART;
-                let within_us = until.saturating_since(cx.now()).as_micros().saturating_sub(latency);
-                if within_us == 0 {
-                    return Err(RpcError::temporarily_unavailable("the election of a leader took too long"));
-                }
-                cx.message_with(&leader, &Message::Forward { client, client_msg_id, within_us, command })
-            }
+            Some(leader) => self.forward(&leader, client, command, cx),
         }
+    }
+
+    fn forward(
+        &self,
+        leader: &str,
+        client: Client,
+        command: Command,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), RpcError> {
+        // Reserve time for forwarding, even if the request has already waited for a leader.
+        let latency_us = self.answer_within.as_micros() / FORWARD_PART;
+        let within_us = client.deadline.saturating_since(cx.now()).as_micros().saturating_sub(latency_us);
+        if within_us == 0 {
+            return Err(RpcError::temporarily_unavailable("the election of a leader took too long"));
+        }
+
+        let message =
+            Message::Forward { client: client.id, client_msg_id: client.msg_id, within_us, command };
+        cx.message_with(leader, &message)
     }
 
     /// Handles waiting requests when a leader is known, and refuses those that have waited too long.
     fn handle_waiting(&mut self, cx: &mut Context<'_, Self>) {
         let has_leader = self.server.leader().is_some();
-        while self.waiting.front().is_some_and(|(client, _)| has_leader || client.until <= cx.now()) {
-            let (client, command) = self.waiting.pop_front().expect("it has a front");
+        while self.waiting.front().is_some_and(|(client, _)| has_leader || client.deadline <= cx.now()) {
+            let (client, command) = self.waiting.pop_front().expect("the queue is not empty");
             let handled = if has_leader {
                 self.handle_command(client.clone(), command, cx)
             } else {
@@ -196,41 +211,48 @@ impl Raft {
         command: Command,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), RpcError> {
-        if let Some(result) = self.bug.and_then(|bug| bug.answer(&self.server, &command)) {
-            answer(&client, result, cx);
+        if let Some(result) = self.bug.and_then(|bug| bug.response(&self.server, &command)) {
+            respond(&client, result, cx);
             return Ok(());
         }
         self.server.propose(client, command)
     }
 
     /// Executes the output of the server.
-    fn act(&mut self, cx: &mut Context<'_, Self>) {
+    fn execute_output(&mut self, cx: &mut Context<'_, Self>) {
         self.handle_waiting(cx);
         if self.log.is_due() {
             self.server.compact();
         }
+
         let mut output = self.server.take_output();
         if let Some(bug) = self.bug {
-            bug.after(&mut self.server, &mut output);
+            bug.before_output(&mut self.server, &mut output);
         }
         for output in output {
             match output {
                 Output::Send { to, message } => cx.message_with(&to, &message).expect("it goes to a peer"),
                 Output::Persist(record) => self.log.persist(&record, cx),
                 Output::Snapshot(record) => self.log.replace(&[to_value(&record)], cx),
-                Output::Answer(client, result) => answer(&client, result, cx),
-                Output::Broadcast => drop(cx.after(BATCH, |raft: &mut Self, cx| {
-                    raft.server.pass(cx.now());
+                Output::Respond(client, result) => respond(&client, result, cx),
+                Output::Broadcast => drop(cx.after(BATCH_DELAY, |raft: &mut Self, cx| {
+                    raft.server.set_time(cx.now());
                     raft.server.broadcast();
-                    raft.act(cx);
+                    raft.execute_output(cx);
                 })),
             }
         }
+
+        self.update_drain_timer(cx);
+    }
+
+    /// Starts or cancels the timer in [`Self::drain`].
+    fn update_drain_timer(&mut self, cx: &mut Context<'_, Self>) {
         let has_clients = !self.waiting.is_empty() || self.server.has_clients();
         if has_clients && self.drain.is_none() {
             self.drain = Some(cx.after(self.answer_within, |raft: &mut Self, cx| {
                 raft.drain = None;
-                raft.act(cx);
+                raft.execute_output(cx);
             }));
         } else if !has_clients && let Some(drain) = self.drain.take() {
             cx.cancel(drain);
@@ -239,15 +261,18 @@ impl Raft {
 }
 
 /// Responds to a client, unless the client has timed out. Another node may have forwarded the request.
-fn answer(client: &Client, result: Result<Answer, RpcError>, cx: &mut Context<'_, Raft>) {
-    if client.until < cx.now() {
+fn respond(client: &Client, result: Result<Response, RpcError>, cx: &mut Context<'_, Raft>) {
+    if client.deadline < cx.now() {
         return;
     }
+
     let msg_id = client.msg_id.to_string();
     let sent = match result {
-        Ok(Answer::Read(value)) => cx.reply_for(&client.id, &msg_id, "read_ok").field("value", value).send(),
-        Ok(Answer::Written) => cx.reply_for(&client.id, &msg_id, "write_ok").send(),
-        Ok(Answer::Swapped) => cx.reply_for(&client.id, &msg_id, "cas_ok").send(),
+        Ok(Response::Read(value)) => {
+            cx.reply_for(&client.id, &msg_id, "read_ok").field("value", value).send()
+        }
+        Ok(Response::Written) => cx.reply_for(&client.id, &msg_id, "write_ok").send(),
+        Ok(Response::Swapped) => cx.reply_for(&client.id, &msg_id, "cas_ok").send(),
         Err(error) => refuse(client, &error, cx),
     };
     sent.expect("its fields are valid");

@@ -1,10 +1,7 @@
 //! Common bugs of Raft implementations, for tests that have to find them. Each bug changes a correct [`Server`] from outside.
 
-use std::mem;
-
-use super::log::Entry;
 use super::messages::{Message, Output, Record};
-use super::registers::{Answer, Command};
+use super::registers::{Command, Response};
 use super::server::{Role, Server};
 use crate::wire::error::RpcError;
 
@@ -38,7 +35,7 @@ impl Bug {
     }
 
     /// Runs before a message is handled.
-    pub(super) fn before(self, server: &mut Server, message: &mut Message) {
+    pub(super) fn before_message(self, server: &mut Server, message: &mut Message) {
         match (self, message) {
             (Self::VotesTwice, Message::RequestVote { is_pre: false, .. }) => server.voted_for = None,
             (Self::LetsShorterLogsWin, Message::RequestVote { last_log_term, last_log_index, .. })
@@ -60,18 +57,20 @@ impl Bug {
     }
 
     /// Runs before the output is executed.
-    pub(super) fn after(self, server: &mut Server, output: &mut Vec<Output>) {
-        let (majority, last_index) = (server.majority(), server.log.last_index());
+    pub(super) fn before_output(self, server: &mut Server, output: &mut Vec<Output>) {
+        let majority = server.majority();
+        let last_index = server.log.last_index();
         let Role::Leader(leader) = &mut server.role else { return };
         let mut matches = leader.match_indexes(last_index);
+
         match self {
             Self::CommitsOldTerms => {
-                let is_new = output.iter().any(is_no_op);
-                if is_new {
+                let was_just_elected = output.iter().any(is_no_op);
+                if was_just_elected {
                     output.iter_mut().for_each(remove_no_op);
                     output.retain(|output| !is_no_op(output));
                     leader.followers.values_mut().for_each(|follower| follower.next_index -= 1);
-                    leader.first = 0;
+                    leader.first_index = 0;
                     server.log.replace_after(last_index - 1, Vec::new());
                 } else {
                     server.commit(matches[majority - 1]);
@@ -93,7 +92,7 @@ impl Bug {
     }
 
     /// Returns the response to a command, if the bug responds without the usual handling.
-    pub(super) fn answer(self, server: &Server, command: &Command) -> Option<Result<Answer, RpcError>> {
+    pub(super) fn response(self, server: &Server, command: &Command) -> Option<Result<Response, RpcError>> {
         match (self, &server.role, command) {
             (Self::ReadsWhenDeposed, Role::Leader(_), Command::Read { key }) => {
                 Some(server.registers.read(key))
@@ -111,7 +110,6 @@ fn is_no_op(output: &Output) -> bool {
 
 fn remove_no_op(output: &mut Output) {
     if let Output::Send { message: Message::AppendEntries { entries, .. }, .. } = output {
-        let has_command = |entry: &Entry| entry.command.is_some();
-        *entries = mem::take(entries).into_iter().filter(has_command).collect();
+        entries.retain(|entry| entry.command.is_some());
     }
 }

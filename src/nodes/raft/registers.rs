@@ -29,7 +29,7 @@ pub(super) enum Command {
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) enum Answer {
+pub(super) enum Response {
     Read(OwnedValue),
     Written,
     Swapped,
@@ -56,37 +56,48 @@ impl Registers {
         client: &str,
         msg_id: u64,
         command: &Command,
-    ) -> Option<Result<Answer, RpcError>> {
+    ) -> Option<Result<Response, RpcError>> {
         if self.has_applied(client, msg_id) {
             return None;
         }
-        if self.applied.insert(client.to_owned(), msg_id).is_none() {
-            self.clients.push_back(client.to_owned());
-            if self.clients.len() > CLIENTS_MAX
-                && let Some(client) = self.clients.pop_front()
-            {
-                self.applied.remove(&client);
-            }
+        self.mark_applied(client, msg_id);
+        Some(self.execute(command))
+    }
+
+    fn mark_applied(&mut self, client: &str, msg_id: u64) {
+        let is_known = self.applied.insert(client.to_owned(), msg_id).is_some();
+        if is_known {
+            return;
         }
-        Some(match command {
+
+        self.clients.push_back(client.to_owned());
+        if self.clients.len() > CLIENTS_MAX
+            && let Some(oldest) = self.clients.pop_front()
+        {
+            self.applied.remove(&oldest);
+        }
+    }
+
+    fn execute(&mut self, command: &Command) -> Result<Response, RpcError> {
+        match command {
             Command::Read { key } => self.read(key),
             Command::Write { key, value } => {
                 self.values.insert(key.raw().to_owned(), value.clone());
-                Ok(Answer::Written)
+                Ok(Response::Written)
             }
             Command::Cas { key, from, to, create_if_not_exists } => {
                 match self.values.get(key.raw()) {
-                    None if !create_if_not_exists => return Some(Err(no_key(key))),
+                    None if !create_if_not_exists => return Err(no_key(key)),
                     Some(value) if value.raw() != from.raw() => {
                         let text = format!("expected {}, found {}", from.raw(), value.raw());
-                        return Some(Err(RpcError::precondition_failed(text)));
+                        return Err(RpcError::precondition_failed(text));
                     }
                     _ => {}
                 }
                 self.values.insert(key.raw().to_owned(), to.clone());
-                Ok(Answer::Swapped)
+                Ok(Response::Swapped)
             }
-        })
+        }
     }
 
     /// Whether this or a later command of the client was applied.
@@ -94,8 +105,11 @@ impl Registers {
         self.applied.get(client).is_some_and(|&last| last >= msg_id)
     }
 
-    pub(super) fn read(&self, key: &OwnedValue) -> Result<Answer, RpcError> {
-        self.values.get(key.raw()).map_or_else(|| Err(no_key(key)), |value| Ok(Answer::Read(value.clone())))
+    pub(super) fn read(&self, key: &OwnedValue) -> Result<Response, RpcError> {
+        match self.values.get(key.raw()) {
+            Some(value) => Ok(Response::Read(value.clone())),
+            None => Err(no_key(key)),
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use fastrand::Rng;
 
 use super::log::{Entry, Index, Log, Term};
 use super::messages::{Client, Message, Output, Record};
-use super::registers::{Answer, Command, Registers};
+use super::registers::{Command, Registers, Response};
 use crate::json::read::FromJson as _;
 use crate::json::value::OwnedValue;
 use crate::nodes::record::read_record;
@@ -52,7 +52,7 @@ pub(super) struct Server {
     /// The time of the next election, unless a leader sends a message or this server grants a vote before.
     election_at: Instant,
     /// The time of the last message of a leader.
-    heard_at: Option<Instant>,
+    leader_contact_at: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +80,7 @@ pub(super) enum Role {
 pub(super) struct Leader {
     pub(super) followers: BTreeMap<String, Follower>,
     /// The index of this leader's first entry. When this entry is committed, all earlier entries are committed too.
-    pub(super) first: Index,
+    pub(super) first_index: Index,
     /// Number of rounds of `AppendEntries`.
     round: u64,
     /// Whether a round is scheduled.
@@ -99,7 +99,7 @@ pub(super) struct Follower {
     pub(super) match_index: Index,
     /// The last round to which the follower responded.
     round: u64,
-    heard_at: Instant,
+    responded_at: Instant,
 }
 
 #[derive(Debug)]
@@ -131,7 +131,7 @@ impl Server {
             registers: Registers::default(),
             role: Role::Follower { leader: None },
             election_at: Instant::END,
-            heard_at: None,
+            leader_contact_at: None,
         }
     }
 
@@ -141,13 +141,18 @@ impl Server {
     /// If `record` is not a record of Raft.
     pub(super) fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         match read_record(record, "a record of Raft", Record::from_json)? {
-            Record::Vote { term, voted_for } => (self.current_term, self.voted_for) = (term, voted_for),
+            Record::Vote { term, voted_for } => {
+                self.current_term = term;
+                self.voted_for = voted_for;
+            }
             Record::Entries { after, entries } => self.log.replace_after(after, entries),
             Record::Snapshot { term, voted_for, log, registers } => {
-                (self.current_term, self.voted_for) = (term, voted_for);
+                self.current_term = term;
+                self.voted_for = voted_for;
                 self.commit_index = log.snapshot_index();
                 self.last_applied = log.snapshot_index();
-                (self.log, self.registers) = (log, registers);
+                self.log = log;
+                self.registers = registers;
             }
         }
         Ok(())
@@ -155,12 +160,13 @@ impl Server {
 
     /// Starts the server as a member of a cluster.
     pub(super) fn start(&mut self, id: String, peers: Vec<String>, seed: u64) {
-        (self.id, self.peers, self.rng) = (id, peers, Rng::with_seed(seed));
+        self.id = id;
+        self.peers = peers;
+        self.rng = Rng::with_seed(seed);
         self.reset_election_timer();
     }
 
-    /// Sets the time.
-    pub(super) fn pass(&mut self, now: Instant) {
+    pub(super) fn set_time(&mut self, now: Instant) {
         self.now = now;
     }
 
@@ -192,8 +198,8 @@ impl Server {
         self.output.push(Output::Send { to: to.to_owned(), message });
     }
 
-    fn answer(&mut self, client: Client, result: Result<Answer, RpcError>) {
-        self.output.push(Output::Answer(client, result));
+    fn respond(&mut self, client: Client, result: Result<Response, RpcError>) {
+        self.output.push(Output::Respond(client, result));
     }
 
     /// The size of a majority.
@@ -236,7 +242,7 @@ impl Server {
     }
 
     /// If a request or response has a term T > currentTerm: set currentTerm = T, convert to follower (§5.1).
-    fn see_term(&mut self, term: Term) {
+    fn update_term(&mut self, term: Term) {
         if term > self.current_term {
             self.current_term = term;
             self.voted_for = None;
@@ -263,13 +269,16 @@ impl Server {
         while self.last_applied < self.commit_index {
             let Some(entry) = self.log.entry(self.last_applied + 1) else { return };
             self.last_applied += 1;
-            let result = entry
-                .command
-                .as_ref()
-                .and_then(|command| self.registers.apply(&entry.client, entry.msg_id, command));
-            let Role::Leader(leader) = &mut self.role else { continue };
-            if let (Some(client), Some(result)) = (leader.writes.remove(&self.last_applied), result) {
-                self.answer(client, result);
+            let result = match &entry.command {
+                Some(command) => self.registers.apply(&entry.client, entry.msg_id, command),
+                None => None,
+            };
+
+            if let Role::Leader(leader) = &mut self.role
+                && let Some(client) = leader.writes.remove(&self.last_applied)
+                && let Some(result) = result
+            {
+                self.respond(client, result);
             }
         }
     }
@@ -281,25 +290,31 @@ impl Server {
     }
 
     fn persist_snapshot(&mut self) {
-        let (term, voted_for) = (self.current_term, self.voted_for.clone());
-        let (log, registers) = (self.log.clone(), self.registers.clone());
-        self.output.push(Output::Snapshot(Record::Snapshot { term, voted_for, log, registers }));
+        self.output.push(Output::Snapshot(Record::Snapshot {
+            term: self.current_term,
+            voted_for: self.voted_for.clone(),
+            log: self.log.clone(),
+            registers: self.registers.clone(),
+        }));
     }
 
     /// Handles elections, timeouts and heartbeats that are due.
     pub(super) fn tick(&mut self) {
-        let (now, majority) = (self.now, self.majority());
+        let now = self.now;
+        let majority = self.majority();
         let Role::Leader(leader) = &mut self.role else {
             if self.election_at <= now {
                 self.stand_for_election();
             }
             return;
         };
-        leader.writes.retain(|_, client| now <= client.until);
-        leader.reads.retain(|read| now <= read.client.until);
+
+        leader.writes.retain(|_, client| now <= client.deadline);
+        leader.reads.retain(|read| now <= read.client.deadline);
+
         let timeout = Duration::from_micros(2 * self.timing.election_timeout.as_micros());
-        let heard = leader.followers.values().filter(|follower| now - follower.heard_at <= timeout);
-        if heard.count() + 1 < majority {
+        let responsive = leader.followers.values().filter(|follower| now - follower.responded_at <= timeout);
+        if responsive.count() + 1 < majority {
             // A leader without a majority cannot commit, and its clients may reach another leader.
             self.become_follower(None);
         } else if leader.next_heartbeat <= now {
@@ -313,14 +328,15 @@ impl Server {
     fn become_follower(&mut self, leader: Option<String>) {
         let role = mem::replace(&mut self.role, Role::Follower { leader });
         let Role::Leader(deposed) = role else { return };
+
         // The next leader may commit these entries, so their results are indeterminate.
-        let indefinite =
+        let indeterminate =
             RpcError::new(ErrorCode::TIMEOUT, "this leader was deposed before the request was committed");
         for client in deposed.writes.into_values() {
-            self.answer(client, Err(indefinite.clone()));
+            self.respond(client, Err(indeterminate.clone()));
         }
         for Read { client, .. } in deposed.reads {
-            self.answer(client, Err(RpcError::temporarily_unavailable("this leader was deposed")));
+            self.respond(client, Err(RpcError::temporarily_unavailable("this leader was deposed")));
         }
         self.reset_election_timer();
     }
@@ -333,14 +349,15 @@ impl Server {
 
     /// Follows the leader that sent a message. Returns `false` if term < currentTerm.
     fn follow(&mut self, leader: &str, term: Term) -> bool {
-        self.see_term(term);
+        self.update_term(term);
         if term < self.current_term {
             return false;
         }
+
         if self.leader() != Some(leader) {
             self.become_follower(Some(leader.to_owned()));
         }
-        self.heard_at = Some(self.now);
+        self.leader_contact_at = Some(self.now);
         self.reset_election_timer();
         true
     }
@@ -368,6 +385,7 @@ impl Server {
             // entries, so the logs agree at least up to commitIndex.
             return Err(self.log.last_index().min(prev.saturating_sub(1)).max(self.commit_index));
         }
+
         // If an existing entry conflicts with a new entry, delete it and all entries after it. Without a conflict, keep them,
         // because this can be a delayed message.
         let agrees = |(index, entry): &(Index, &Entry)| self.log.term(*index) == Some(entry.term);
@@ -376,6 +394,7 @@ impl Server {
         if !new.is_empty() {
             self.append_after(prev + known as Index, new);
         }
+
         // If leaderCommit > commitIndex: set commitIndex = min(leaderCommit, index of last new entry).
         self.commit(leader_commit.min(last_new));
         Ok(last_new)
@@ -386,6 +405,7 @@ impl Server {
         if index <= self.commit_index {
             return;
         }
+
         self.log.start_from(index, term);
         self.registers = registers;
         self.commit_index = index;
@@ -394,30 +414,34 @@ impl Server {
     }
 
     fn send_append_result(&mut self, leader: &str, result: Result<Index, Index>, round: u64) {
-        let (is_refused, match_index) = (result.is_err(), result.unwrap_or_else(|hint| hint));
+        let is_refused = result.is_err();
+        let (Ok(match_index) | Err(match_index)) = result;
         self.send(leader, Message::AppendResult { term: self.current_term, is_refused, match_index, round });
     }
 
     fn handle_request_vote(&mut self, candidate: &str, term: Term, last_log: (Term, Index), is_pre: bool) {
         if !is_pre {
-            self.see_term(term);
+            self.update_term(term);
         }
+
         // The log with the later last term is more up to date. If the last terms are equal, the longer log is (§5.4.1).
         let is_up_to_date = last_log >= (self.log.last_term(), self.log.last_index());
         let is_granted = if is_pre {
             let has_leader = matches!(self.role, Role::Leader(_))
-                || self.heard_at.is_some_and(|heard_at| self.now - heard_at < self.timing.election_timeout);
+                || self.leader_contact_at.is_some_and(|at| self.now - at < self.timing.election_timeout);
             term > self.current_term && is_up_to_date && !has_leader
         } else {
             // If votedFor is null or candidateId, and the candidate's log is up to date, grant the vote.
             let may_vote = self.voted_for.as_deref().is_none_or(|voted_for| voted_for == candidate);
             term == self.current_term && is_up_to_date && may_vote
         };
+
         if is_granted && !is_pre {
             self.voted_for = Some(candidate.to_owned());
             self.persist_vote();
             self.reset_election_timer();
         }
+
         let term = if is_pre && is_granted { term } else { self.current_term };
         self.send(candidate, Message::Vote { term, is_granted, is_pre });
     }
@@ -442,7 +466,8 @@ impl Server {
 
     fn request_votes(&mut self, term: Term, is_pre: bool) {
         self.role = Role::Candidate { is_pre, votes: BTreeSet::new() };
-        let (last_log_index, last_log_term) = (self.log.last_index(), self.log.last_term());
+        let last_log_index = self.log.last_index();
+        let last_log_term = self.log.last_term();
         for peer in self.peers.clone() {
             self.send(&peer, Message::RequestVote { term, last_log_index, last_log_term, is_pre });
         }
@@ -452,7 +477,7 @@ impl Server {
     fn handle_vote(&mut self, voter: &str, term: Term, is_granted: bool, is_pre: bool) {
         // A granted pre-vote has the term of the next election, which has not started.
         if !(is_pre && is_granted) {
-            self.see_term(term);
+            self.update_term(term);
         }
         if is_granted && term == self.current_term + u64::from(is_pre) {
             self.count_vote(voter.to_owned(), is_pre);
@@ -466,6 +491,7 @@ impl Server {
         if *is_pre != is_pre_vote {
             return;
         }
+
         votes.insert(voter);
         if votes.len() >= majority {
             if is_pre_vote { self.start_election() } else { self.become_leader() }
@@ -478,10 +504,10 @@ impl Server {
     /// Upon election: append an entry of the new term, so that earlier entries can be committed (§8), and send heartbeats.
     fn become_leader(&mut self) {
         let last = self.log.last_index();
-        let follower = || Follower { next_index: last + 1, match_index: 0, round: 0, heard_at: self.now };
+        let follower = || Follower { next_index: last + 1, match_index: 0, round: 0, responded_at: self.now };
         self.role = Role::Leader(Leader {
             followers: self.peers.iter().map(|peer| (peer.clone(), follower())).collect(),
-            first: last + 1,
+            first_index: last + 1,
             round: 0,
             is_scheduled: false,
             next_heartbeat: self.now,
@@ -489,6 +515,7 @@ impl Server {
             reads: Vec::new(),
             latest: BTreeMap::new(),
         });
+
         self.append_after(last, vec![Entry::no_op(self.current_term)]);
         self.advance_commit_index();
         self.broadcast();
@@ -504,26 +531,28 @@ impl Server {
             let text = format!("{PENDING_MAX} requests are pending, which is the maximum");
             return Err(RpcError::temporarily_unavailable(text));
         }
-        if leader.latest.len() > PENDING_MAX {
-            leader.latest.clear();
+        if !leader.register_request(&client) {
+            return Ok(());
         }
-        match leader.latest.get_mut(&client.id) {
-            Some(latest) if *latest >= client.msg_id => return Ok(()),
-            Some(latest) => *latest = client.msg_id,
-            None => drop(leader.latest.insert(client.id.clone(), client.msg_id)),
-        }
+
         if let Command::Read { key } = command {
-            let index = self.commit_index.max(leader.first);
+            let index = self.commit_index.max(leader.first_index);
             leader.reads.push(Read { client, key, index, round: leader.round + 1 });
         } else if self.registers.has_applied(&client.id, client.msg_id) {
             // A duplicate has no effect, so it gets no entry in the log.
             return Ok(());
         } else {
-            let (term, id, msg_id) = (self.current_term, client.id.clone(), client.msg_id);
+            let entry = Entry {
+                term: self.current_term,
+                client: client.id.clone(),
+                msg_id: client.msg_id,
+                command: Some(command),
+            };
             let last = self.log.last_index();
             leader.writes.insert(last + 1, client);
-            self.append_after(last, vec![Entry { term, client: id, msg_id, command: Some(command) }]);
+            self.append_after(last, vec![entry]);
         }
+
         self.schedule_broadcast();
         self.advance_commit_index();
         Ok(())
@@ -531,8 +560,9 @@ impl Server {
 
     fn schedule_broadcast(&mut self) {
         if let Role::Leader(leader) = &mut self.role
-            && !mem::replace(&mut leader.is_scheduled, true)
+            && !leader.is_scheduled
         {
+            leader.is_scheduled = true;
             self.output.push(Output::Broadcast);
         }
     }
@@ -544,7 +574,10 @@ impl Server {
         leader.round += 1;
         leader.is_scheduled = false;
         leader.next_heartbeat = self.now + self.timing.heartbeat;
-        let (term, round, leader_commit) = (self.current_term, leader.round, self.commit_index);
+
+        let term = self.current_term;
+        let round = leader.round;
+        let leader_commit = self.commit_index;
         for (peer, follower) in &mut leader.followers {
             let prev_log_index = follower.next_index - 1;
             let message = if let Some(prev_log_term) = self.log.term(prev_log_index) {
@@ -561,6 +594,7 @@ impl Server {
             };
             self.output.push(Output::Send { to: peer.clone(), message });
         }
+
         self.serve_reads();
     }
 
@@ -574,13 +608,15 @@ impl Server {
         match_index: Index,
         round: u64,
     ) {
-        self.see_term(term);
+        self.update_term(term);
+        if term != self.current_term {
+            return;
+        }
         let last_index = self.log.last_index();
         let Role::Leader(leader) = &mut self.role else { return };
-        let Some(follower) = leader.followers.get_mut(src).filter(|_| term == self.current_term) else {
-            return;
-        };
-        follower.heard_at = self.now;
+        let Some(follower) = leader.followers.get_mut(src) else { return };
+
+        follower.responded_at = self.now;
         follower.round = follower.round.max(round);
         if is_refused {
             // The follower lacks entries, or this is a delayed message. The logs agree at least up to `follower.match_index`.
@@ -589,6 +625,7 @@ impl Server {
             follower.match_index = follower.match_index.max(match_index.min(last_index));
             follower.next_index = follower.next_index.max(follower.match_index + 1);
         }
+
         if is_refused || follower.next_index <= last_index {
             self.schedule_broadcast();
         }
@@ -610,23 +647,39 @@ impl Server {
     fn serve_reads(&mut self) {
         let majority = self.majority();
         let Role::Leader(leader) = &mut self.role else { return };
+
         let mut rounds: Vec<u64> = leader.followers.values().map(|follower| follower.round).collect();
         // The leader itself belongs to the majority.
         rounds.push(leader.round);
         rounds.sort_unstable();
         rounds.reverse();
-        let (proven, last_applied) = (rounds[majority - 1], self.last_applied);
-        let may_be_served = |read: &Read| read.round <= proven && read.index <= last_applied;
+        let proven_round = rounds[majority - 1];
+
+        let may_be_served = |read: &Read| read.round <= proven_round && read.index <= self.last_applied;
         let (served, waiting) = mem::take(&mut leader.reads).into_iter().partition(may_be_served);
         leader.reads = waiting;
         for Read { client, key, .. } in served {
             let result = self.registers.read(&key);
-            self.answer(client, result);
+            self.respond(client, result);
         }
     }
 }
 
 impl Leader {
+    /// Records the `msg_id` of a request. Returns `false` if the request is a duplicate.
+    fn register_request(&mut self, client: &Client) -> bool {
+        if self.latest.len() > PENDING_MAX {
+            self.latest.clear();
+        }
+
+        match self.latest.get_mut(&client.id) {
+            Some(latest) if *latest >= client.msg_id => return false,
+            Some(latest) => *latest = client.msg_id,
+            None => drop(self.latest.insert(client.id.clone(), client.msg_id)),
+        }
+        true
+    }
+
     /// The match index of each server, in descending order.
     pub(super) fn match_indexes(&self, last_index: Index) -> Vec<Index> {
         let followers = self.followers.values().map(|follower| follower.match_index);
