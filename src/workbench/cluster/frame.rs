@@ -5,24 +5,24 @@ use crate::workbench::environment::journal::Address;
 
 /// Names of the nodes in messages.
 #[derive(Debug)]
-pub(super) struct Names {
+pub(super) struct NodeNames {
     /// The number of the first node.
     pub(super) first: usize,
     /// The names of the nodes, if they differ from `n` and the number.
     pub(super) given: Vec<String>,
 }
 
-impl Names {
+impl NodeNames {
     /// The address with this name. The node or client need not exist.
     #[inline]
     pub(super) fn address(&self, name: &str) -> Option<Address> {
         if self.given.is_empty() {
             return Address::parse(name);
         }
-        let place = self.given.iter().position(|given| given == name);
-        place
-            .map(|place| Address::Node(self.first + place))
-            .or_else(|| Address::parse(name).filter(|address| address.node().is_none()))
+        match self.given.iter().position(|given| given == name) {
+            Some(index) => Some(Address::Node(self.first + index)),
+            None => Address::parse(name).filter(|address| address.node().is_none()),
+        }
     }
 
     #[inline(always)]

@@ -3,49 +3,58 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use super::agenda::Due;
-use super::{Cluster, Names, Node};
+use super::agenda::Event;
+use super::failure::FailureKind;
+use super::frame::NodeNames;
+use super::{Cluster, Node, PendingInit};
 use crate::json::write::WriteJson as _;
 use crate::time::Duration;
-use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::{Address, Dropped};
 
 /// Time for the response to `init`, as in Maelstrom.
-const INIT_WITHIN: Duration = Duration::from_secs(10);
+const INIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for the response to `init` if the node lacks processor time.
-const SLOW_INIT_WITHIN: Duration = Duration::from_secs(30);
+const SLOW_INIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Minimum number of unread messages from one sender that count as a flood.
-const FLOOD: usize = 1_000;
+const FLOOD_MIN: usize = 1_000;
 
 /// A node that has not read for this long has stopped reading.
-const READS_WITHIN: Duration = Duration::from_secs(1);
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl<R> Cluster<R> {
+impl<E> Cluster<E> {
     /// Sends a node its `init`.
-    pub fn init(&mut self, node: usize) {
+    pub(crate) fn init(&mut self, node: usize) {
         let client = self.open_client();
-        let Names { first, given } = &self.names;
+        let members = self.init_members(node);
+        let timeout = self.agenda.insert(self.now + INIT_TIMEOUT, Event::InitTimeout(node));
+        self.request(client, node, 1, "init", &members);
+
+        self.nodes[node].pending_init = Some(PendingInit { client, timeout });
+        self.nodes[node].started = self.now;
+        self.pending_inits += 1;
+    }
+
+    /// The JSON members of a node's `init` after the type.
+    fn init_members(&self, node: usize) -> Vec<u8> {
+        let NodeNames { first, given } = &self.names;
         let names: Vec<String> = if given.is_empty() {
             (*first..self.nodes.len()).map(|node| Address::Node(node).to_string()).collect()
         } else {
             given.clone()
         };
+
         let mut members = b",\"node_id\":".to_vec();
         names[node - first].write_json(&mut members);
         members.extend_from_slice(b",\"node_ids\":");
         names.write_json(&mut members);
-        let timeout = self.agenda.insert(self.now + INIT_WITHIN, Due::InitTimeout(node));
-        self.request(client, node, 1, "init", &members);
-        self.nodes[node].init = Some((client, timeout));
-        self.nodes[node].started = self.now;
-        self.inits += 1;
+        members
     }
 
     /// Sends the request of a client. `members` are the JSON members of its body after the type, each with its comma.
     /// Messages between clients and nodes arrive at once.
-    pub fn request(&mut self, client: usize, node: usize, msg_id: u64, kind: &str, members: &[u8]) {
+    pub(crate) fn request(&mut self, client: usize, node: usize, msg_id: u64, kind: &str, members: &[u8]) {
         let mut body = mem::take(&mut self.body);
         body.clear();
         body.extend_from_slice(b"{\"type\":");
@@ -55,14 +64,16 @@ impl<R> Cluster<R> {
         msg_id.write_json(&mut body);
         body.push(b'}');
         let text = str::from_utf8(&body).expect("it was written from strings");
-        let (src, dest) = (Address::Client(client), Address::Node(node));
+
+        let src = Address::Client(client);
+        let dest = Address::Node(node);
         let id = self.journal.sent(self.now, src, dest, text);
-        let Node { is_dead, init, inbox, held, .. } = &mut self.nodes[node];
+        let Node { is_dead, pending_init, inbox, held, .. } = &mut self.nodes[node];
         if *is_dead {
-            self.journal.dropped(id, Dropped::DeadReceiver, self.kill_of(node));
+            self.journal.dropped(id, Dropped::DeadReceiver, self.last_kill(node));
         } else {
             self.journal.received(self.now, src, dest, id);
-            if init.is_some() {
+            if pending_init.is_some() {
                 held.push(self.names.frame(id, src, dest, text).into());
             } else {
                 self.names.write_frame(id, src, dest, text, inbox.start_line());
@@ -70,11 +81,12 @@ impl<R> Cluster<R> {
                 self.check_inbox(node);
             }
         }
+
         self.body = body;
     }
 
     /// Puts a line into the inbox of a node, unless the node is dead.
-    pub fn deliver(&mut self, node: usize, line: &[u8]) {
+    pub(crate) fn deliver(&mut self, node: usize, line: &[u8]) {
         let Node { inbox, is_dead: false, .. } = &mut self.nodes[node] else { return };
         inbox.start_line().extend_from_slice(line);
         inbox.end_line();
@@ -82,83 +94,84 @@ impl<R> Cluster<R> {
     }
 
     /// Marks a node as killed. The node loses its inbox, and every message that arrives before its restart.
-    pub fn note_killed(&mut self, node: usize) {
+    pub(crate) fn note_killed(&mut self, node: usize) {
         let Node { inbox, held, is_dead, is_paused, .. } = &mut self.nodes[node];
         inbox.consume(inbox.len());
         held.clear();
-        (*is_dead, *is_paused) = (true, false);
+        *is_dead = true;
+        *is_paused = false;
         self.end_init(node);
     }
 
     /// Ends the wait for the response to `init`, and delivers the messages that waited for this response.
     pub(super) fn end_init(&mut self, node: usize) {
-        if let Some((_, timeout)) = self.nodes[node].init.take() {
-            self.inits -= 1;
-            self.agenda.cancel(timeout);
-            for line in mem::take(&mut self.nodes[node].held) {
-                self.deliver(node, &line);
-            }
+        let Some(init) = self.nodes[node].pending_init.take() else { return };
+        self.pending_inits -= 1;
+        self.agenda.cancel(init.timeout);
+
+        for line in mem::take(&mut self.nodes[node].held) {
+            self.deliver(node, &line);
         }
     }
 
     /// Ends the test if a node has not responded to `init` in time.
-    pub(super) fn give_up_init(&mut self, node: usize) {
-        let Node { init: Some((client, _)), started, is_slow, .. } = self.nodes[node] else { return };
-        let waited = self.now - started;
-        if is_slow && waited < SLOW_INIT_WITHIN {
-            let timeout = self.agenda.insert(self.now + Duration::from_secs(1), Due::InitTimeout(node));
-            self.nodes[node].init = Some((client, timeout));
+    pub(super) fn handle_init_timeout(&mut self, node: usize) {
+        let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
+        let waited = self.now - *started;
+        if *is_slow && waited < SLOW_INIT_TIMEOUT {
+            init.timeout = self.agenda.insert(self.now + Duration::from_secs(1), Event::InitTimeout(node));
         } else {
-            self.give_up(node, "init", waited);
+            self.fail_for_timeout(node, "init", waited);
         }
     }
 
     /// Ends the test because a node did not respond to a request. The verdict is unknown if the node lacks processor
     /// time.
-    pub fn give_up(&mut self, node: usize, request: &str, waited: Duration) {
+    pub(crate) fn fail_for_timeout(&mut self, node: usize, request: &'static str, waited: Duration) {
         let seconds = waited.as_micros() / 1_000_000;
         let reason = format!("it did not answer `{request}` within {seconds} seconds");
         if self.nodes[node].is_slow {
             let reason =
                 format!("{reason}, but it has not read the request or lacks processor time: try fewer nodes");
-            self.end(Verdict::Unknown, node, reason, None);
+            self.fail(node, FailureKind::Limit, reason, None);
         } else {
-            self.fail(node, reason, None);
+            self.fail(node, FailureKind::Timeout(request), reason, None);
         }
     }
 
     /// Ends the test if the inbox of a node is too full: another node floods it, or the node does not read its stdin.
     fn check_inbox(&mut self, node: usize) {
-        let (limit, now) = (self.inbox_max, self.now);
         let Node { inbox, backlog, read_at, is_paused, .. } = &mut self.nodes[node];
         // The inbox grows with each line, unless the node reads.
-        if inbox.len() <= mem::replace(backlog, inbox.len()) {
-            *read_at = now;
+        if inbox.len() <= *backlog {
+            *read_at = self.now;
         }
+        *backlog = inbox.len();
+
+        let limit = self.inbox_max;
         if inbox.len() <= limit {
             return;
         }
         if *is_paused {
             let reason = format!("more than {limit} bytes wait in its inbox while it is paused");
-            return self.end(Verdict::Unknown, node, reason, None);
-        }
-        if !self.end_if_flooded(node) {
+            self.fail(node, FailureKind::Limit, reason, None);
+        } else if !self.end_if_flooded(node) {
             let reason = format!("it does not read its stdin: more than {limit} bytes wait there");
-            self.fail(node, reason, None);
+            self.fail(node, FailureKind::UnreadInbox, reason, None);
         }
     }
 
     /// Ends the test if a node cannot keep up with the messages of another node. Returns whether the test ended.
-    pub fn end_if_flooded(&mut self, node: usize) -> bool {
-        let reads = self.now - self.nodes[node].read_at < READS_WITHIN;
-        let flood =
-            self.main_sender(node).filter(|(sender, count)| reads && *sender != node && *count >= FLOOD);
-        if let Some((sender, count)) = flood {
-            let reason =
-                format!("it floods n{node}, which cannot keep up: {count} of its messages wait there");
-            self.end(Verdict::Unknown, sender, reason, None);
+    pub(crate) fn end_if_flooded(&mut self, node: usize) -> bool {
+        let Some((sender, count)) = self.main_sender(node) else { return false };
+        let is_reading = self.now - self.nodes[node].read_at < READ_TIMEOUT;
+        if !is_reading || sender == node || count < FLOOD_MIN {
+            return false;
         }
-        flood.is_some()
+
+        let reason = format!("it floods n{node}, which cannot keep up: {count} of its messages wait there");
+        self.fail(sender, FailureKind::Limit, reason, None);
+        true
     }
 
     /// The node that sent most of the lines in an inbox, and the number of these lines.
@@ -166,9 +179,12 @@ impl<R> Cluster<R> {
         let mut counts = BTreeMap::<&[u8], usize>::new();
         for line in self.nodes[node].inbox.waiting().split(|byte| *byte == b'\n') {
             // Part 5 is the sender: {"id":7,"src":"n0",…
-            *counts.entry(line.split(|byte| *byte == b'"').nth(5).unwrap_or_default()).or_default() += 1;
+            let sender = line.split(|byte| *byte == b'"').nth(5).unwrap_or_default();
+            *counts.entry(sender).or_default() += 1;
         }
+
         let (name, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
-        Some((self.names.address(str::from_utf8(name).ok()?)?.node()?, count))
+        let sender = self.names.address(str::from_utf8(name).ok()?)?;
+        Some((sender.node()?, count))
     }
 }

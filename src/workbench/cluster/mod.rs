@@ -1,8 +1,8 @@
 //! The cluster of a test: the nodes' inboxes, the network, the services and the faults, without processes or a clock.
 //!
 //! The owner passes in the time, the [lines that nodes write](Cluster::handle_line) and the [requests of
-//! clients](Cluster::request), and receives the responses to clients. It can also schedule reminders of type `R`
-//! among the other events.
+//! clients](Cluster::request), and receives the responses to clients. It can also schedule its own events, of
+//! type `E`, among those of the cluster.
 
 mod agenda;
 mod failure;
@@ -13,18 +13,18 @@ mod packets;
 mod response;
 mod transit;
 
-use self::agenda::{Agenda, Due, take_due};
-use self::failure::shown;
-pub use self::failure::{Breach, Failure, UnexpectedReplies};
-use self::frame::Names;
+use self::agenda::{Agenda, Event, take_due};
+use self::failure::line_excerpt;
+pub use self::failure::{Failure, UnexpectedReplies};
+pub(crate) use self::failure::{FailureKind, ProtocolError, ProtocolErrorKind, ResponsePart};
+use self::frame::NodeNames;
 use self::packets::Packets;
-pub use self::response::{Response, ToClient};
+pub(crate) use self::response::{Response, ToClient};
 use crate::json::parser::Parser;
 use crate::time::Instant;
 use crate::timer::TimerKey;
 use crate::wire::out::OutBuffer;
 use crate::wire::reader::Reader;
-use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::{Address, Journal};
 use crate::workbench::environment::nemesis::{Nemesis, ProcessCommand};
 use crate::workbench::environment::network::Network;
@@ -33,28 +33,27 @@ use crate::workbench::environment::settings::Settings;
 
 /// See the [module](self).
 #[derive(Debug)]
-pub struct Cluster<R> {
-    pub now: Instant,
-    agenda: Agenda<R>,
-    pub nodes: Vec<Node>,
-    names: Names,
+pub(crate) struct Cluster<E> {
+    pub(crate) now: Instant,
+    agenda: Agenda<E>,
+    pub(crate) nodes: Vec<Node>,
+    names: NodeNames,
     /// Number of nodes that have not responded to their `init`.
-    pub inits: usize,
+    pub(crate) pending_inits: usize,
     /// Maximum bytes in the inbox of a node.
     inbox_max: usize,
-    pub network: Network,
+    pub(crate) network: Network,
     packets: Packets,
     services: Services,
-    pub nemesis: Nemesis,
-    /// Whether faults can begin and end.
-    has_faults: bool,
+    pub(crate) nemesis: Nemesis,
+    are_faults_enabled: bool,
     /// Commands that the driver has not taken.
-    pub commands: Vec<ProcessCommand>,
+    pub(crate) commands: Vec<ProcessCommand>,
     /// Number of clients so far.
     clients: usize,
     /// Whether every name of a client is valid, even if no such client was opened.
-    pub has_every_client: bool,
-    pub journal: Journal,
+    pub(crate) accepts_any_client: bool,
+    pub(crate) journal: Journal,
     /// Parses the output of nodes; `None` while it parses a line.
     reader: Option<Box<Reader>>,
     /// Parses requests to services and unusual messages of nodes.
@@ -62,18 +61,20 @@ pub struct Cluster<R> {
     /// Buffer for the body of a request.
     body: Vec<u8>,
     /// Messages whose `src` is not the node that wrote them.
-    pub borrowed_names: UnexpectedReplies,
+    pub(crate) borrowed_names: UnexpectedReplies,
     /// The first node that wrote to itself with the `src` of a client, and that client.
-    pub swapped: Option<(usize, Address)>,
-    pub breaches: Vec<Failure>,
-    pub failure: Option<Failure>,
+    pub(crate) swapped: Option<(usize, Address)>,
+    /// The first protocol error of each kind.
+    pub(crate) protocol_errors: Vec<Failure>,
+    /// Why the test ended early.
+    pub(crate) failure: Option<Failure>,
 }
 
 #[derive(Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]
-pub struct Node {
+pub(crate) struct Node {
     /// Lines that the node has not read.
-    pub inbox: OutBuffer,
+    pub(crate) inbox: OutBuffer,
     /// Messages that wait until the node has responded to `init`.
     held: Vec<Box<[u8]>>,
     /// Length of the inbox after the last line was added.
@@ -81,21 +82,34 @@ pub struct Node {
     /// When the node last read from its inbox, as far as known.
     read_at: Instant,
     /// Whether the node was killed and has not restarted.
-    pub is_dead: bool,
-    pub is_paused: bool,
+    pub(crate) is_dead: bool,
+    pub(crate) is_paused: bool,
     /// Whether the node lacks processor time. Such a node has more time for its responses.
-    pub is_slow: bool,
+    pub(crate) is_slow: bool,
     /// When the node got its `init`.
     started: Instant,
     /// Whether no node has this number.
-    pub is_left_out: bool,
-    /// The client that waits for the response to `init`, and its timeout.
-    pub init: Option<(usize, TimerKey)>,
+    pub(crate) is_left_out: bool,
+    pending_init: Option<PendingInit>,
 }
 
-impl<R> Cluster<R> {
+impl Node {
+    /// Whether the node has not responded to its `init`.
+    pub(crate) const fn awaits_init(&self) -> bool {
+        self.pending_init.is_some()
+    }
+}
+
+/// An `init` without a response.
+#[derive(Clone, Copy, Debug)]
+struct PendingInit {
+    client: usize,
+    timeout: TimerKey,
+}
+
+impl<E> Cluster<E> {
     /// A cluster before its first message.
-    pub fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Settings) -> Self {
         let Settings { seed, limits, .. } = *settings;
         let numbers = settings.node_numbers();
         let node = |number| Node { is_left_out: !numbers.contains(&number), ..Node::default() };
@@ -103,129 +117,144 @@ impl<R> Cluster<R> {
             now: Instant::START,
             agenda: Agenda::new(),
             nodes: (0..numbers.end).map(node).collect(),
-            names: Names { first: settings.first_node, given: settings.node_names.clone() },
-            inits: 0,
+            names: NodeNames { first: settings.first_node, given: settings.node_names.clone() },
+            pending_inits: 0,
             inbox_max: limits.inbox_bytes,
             network: Network::new(seed, settings.latency, numbers.end),
             packets: Packets::new(limits.under_way_bytes),
             services: Services::default(),
             nemesis: Nemesis::new(settings),
-            has_faults: false,
+            are_faults_enabled: false,
             commands: Vec::new(),
             clients: 0,
-            has_every_client: false,
+            accepts_any_client: false,
             journal: Journal::new(settings.journal_size, limits.journal_bytes, settings.logging),
             reader: None,
             parser: Parser::new(),
             body: Vec::new(),
             borrowed_names: UnexpectedReplies::default(),
             swapped: None,
-            breaches: Vec::new(),
+            protocol_errors: Vec::new(),
             failure: None,
         }
     }
 
     /// Opens a client and returns its number.
-    pub const fn open_client(&mut self) -> usize {
+    pub(crate) const fn open_client(&mut self) -> usize {
         self.clients += 1;
         self.clients - 1
     }
 
-    /// Schedules a reminder for the owner.
-    pub fn remind(&mut self, at: Instant, what: R) -> TimerKey {
-        self.agenda.insert(at, Due::Reminder(what))
+    /// Schedules an event of the owner.
+    pub(crate) fn schedule(&mut self, at: Instant, event: E) -> TimerKey {
+        self.agenda.insert(at, Event::Owner(event))
     }
 
-    /// Schedules a reminder for the owner, after all other events of that time.
-    pub fn remind_last(&mut self, at: Instant, what: R) {
-        self.agenda.insert(at, Due::LastReminder(what));
+    /// Schedules an event of the owner, after all other events of that time.
+    pub(crate) fn schedule_last(&mut self, at: Instant, event: E) {
+        self.agenda.insert(at, Event::OwnerLast(event));
     }
 
-    /// Cancels a reminder.
-    pub fn forget(&mut self, reminder: TimerKey) {
-        self.agenda.cancel(reminder);
+    /// Cancels an event of the owner.
+    pub(crate) fn cancel(&mut self, event: TimerKey) {
+        self.agenda.cancel(event);
     }
 
     /// When to call [`handle_timeout`](Self::handle_timeout).
-    pub fn poll_timeout(&mut self) -> Option<Instant> {
+    pub(crate) fn poll_timeout(&mut self) -> Option<Instant> {
         self.agenda.next_deadline()
     }
 
-    /// Handles the events that are due, until the test fails. `remind` handles the owner's reminders.
-    pub fn handle_timeout(&mut self, now: Instant, mut remind: impl FnMut(&mut Self, R)) {
+    /// Handles the events that are due, until the test fails. `on_event` handles those of the owner.
+    pub(crate) fn handle_timeout(&mut self, now: Instant, mut on_event: impl FnMut(&mut Self, E)) {
         self.now = now;
-        let mut rest = Vec::new();
+        let mut simultaneous = Vec::new();
         while self.failure.is_none()
-            && let Some(event) = rest.pop().or_else(|| take_due(&mut self.agenda, now, &mut rest))
+            && let Some(event) =
+                simultaneous.pop().or_else(|| take_due(&mut self.agenda, now, &mut simultaneous))
         {
             match event {
-                Due::Fault(place) => self.toggle_fault(place),
-                Due::Arrival(packet) => self.arrive(packet),
-                Due::InitTimeout(node) => self.give_up_init(node),
-                Due::Reminder(what) | Due::LastReminder(what) => remind(self, what),
+                Event::Fault(source) => self.toggle_fault(source),
+                Event::Arrival(packet) => self.arrive(packet),
+                Event::InitTimeout(node) => self.handle_init_timeout(node),
+                Event::Owner(event) | Event::OwnerLast(event) => on_event(self, event),
             }
         }
     }
 
     /// Starts the faults of the settings.
-    pub fn start_faults(&mut self) {
-        self.has_faults = true;
-        for place in self.nemesis.sources() {
-            self.expect_fault(place);
+    pub(crate) fn start_faults(&mut self) {
+        self.are_faults_enabled = true;
+        for source in self.nemesis.sources() {
+            self.schedule_fault(source);
         }
     }
 
     /// Ends all faults. No further fault begins.
-    pub fn heal(&mut self) {
-        self.has_faults = false;
+    pub(crate) fn heal(&mut self) {
+        self.are_faults_enabled = false;
         let commands = self.nemesis.heal(self.now, &mut self.network);
         self.apply(commands);
     }
 
-    /// Ends the test as invalid because of a node.
-    pub fn fail(&mut self, node: usize, reason: String, line: Option<&[u8]>) {
-        self.end(Verdict::Invalid, node, reason, line);
-    }
-
-    /// Ends the test, unless it has ended.
-    fn end(&mut self, verdict: Verdict, node: usize, reason: String, line: Option<&[u8]>) {
-        let (at, line) = (self.now, line.map(shown));
-        let failure = || Failure { node, at, reason, verdict, line, unnoticed: None, count: 1 };
-        self.failure.get_or_insert_with(failure);
-    }
-
-    /// Notes a violation of the protocol. The test continues, because the report lists all kinds of violations. Only a wrong
-    /// response to `init` ends the test.
-    fn note_breach(&mut self, node: usize, breach: Breach, line: &[u8]) {
-        let Breach { reason, unnoticed } = breach;
-        if self.nodes[node].init.is_some() && memchr::memmem::find(line, b"init_ok").is_some() {
-            return self.fail(node, reason, Some(line));
-        }
-        let kind = Failure::kind(&reason);
-        if let Some(known) = self.breaches.iter_mut().find(|known| Failure::kind(&known.reason) == kind) {
-            known.count += 1;
+    /// Ends the test because of a node, unless the test has ended.
+    pub(crate) fn fail(&mut self, node: usize, kind: FailureKind, reason: String, line: Option<&[u8]>) {
+        if self.failure.is_some() {
             return;
         }
-        let (at, line) = (self.now, Some(shown(line)));
-        let verdict = Verdict::Invalid;
-        self.breaches.push(Failure { node, at, reason, verdict, line, unnoticed, count: 1 });
+        self.failure = Some(Failure {
+            node,
+            at: self.now,
+            reason,
+            verdict: kind.verdict(),
+            line: line.map(line_excerpt),
+            unnoticed: None,
+            count: 1,
+            kind,
+        });
+    }
+
+    /// Notes a protocol error. The test continues, because the report lists all kinds of errors. Only a wrong response to
+    /// `init` ends the test.
+    fn note_protocol_error(&mut self, node: usize, error: ProtocolError, line: &[u8]) {
+        let unnoticed = error.kind.unnoticed();
+        let kind = FailureKind::Protocol(error.kind);
+        if self.nodes[node].awaits_init() && memchr::memmem::find(line, b"init_ok").is_some() {
+            return self.fail(node, kind, error.reason, Some(line));
+        }
+
+        if let Some(first) = self.protocol_errors.iter_mut().find(|first| first.kind == kind) {
+            first.count += 1;
+            return;
+        }
+        self.protocol_errors.push(Failure {
+            node,
+            at: self.now,
+            reason: error.reason,
+            verdict: kind.verdict(),
+            line: Some(line_excerpt(line)),
+            unnoticed: Some(unnoticed),
+            count: 1,
+            kind,
+        });
     }
 
     /// Begins or ends the fault of a source.
-    fn toggle_fault(&mut self, place: usize) {
-        if !self.has_faults {
+    fn toggle_fault(&mut self, source: usize) {
+        if !self.are_faults_enabled {
             return;
         }
+
         let nodes = &self.nodes;
-        let free = |node: usize| !nodes[node].is_dead && nodes[node].init.is_none();
-        let commands = self.nemesis.toggle(place, self.now, &mut self.network, free);
+        let is_running = |node: usize| !nodes[node].is_dead && !nodes[node].awaits_init();
+        let commands = self.nemesis.toggle(source, self.now, &mut self.network, is_running);
         self.apply(commands);
-        self.expect_fault(place);
+        self.schedule_fault(source);
     }
 
-    fn expect_fault(&mut self, place: usize) {
-        if let Some(delay) = self.nemesis.next_delay(place) {
-            self.agenda.insert(self.now + delay, Due::Fault(place));
+    fn schedule_fault(&mut self, source: usize) {
+        if let Some(delay) = self.nemesis.next_delay(source) {
+            self.agenda.insert(self.now + delay, Event::Fault(source));
         }
     }
 

@@ -37,20 +37,29 @@ impl Packet {
     }
 }
 
+/// The messages in transit from one node or service to another.
+#[derive(Debug)]
+pub(super) struct LinkLoad {
+    pub(super) sender: Address,
+    pub(super) dest: Address,
+    pub(super) messages: usize,
+    pub(super) bytes: usize,
+}
+
 impl Packets {
     pub(super) const fn new(bytes_max: usize) -> Self {
         Self { slab: Slab::new(), bytes: 0, bytes_max }
     }
 
-    /// Adds a message and returns its place.
+    /// Adds a message and returns its key.
     pub(super) fn insert(&mut self, packet: Packet) -> usize {
         self.bytes += packet.size();
         self.slab.insert(packet)
     }
 
-    /// Removes the message in this place, which has arrived.
-    pub(super) fn remove(&mut self, place: usize) -> Packet {
-        let packet = self.slab.remove(place);
+    /// Removes the message with this key, which has arrived.
+    pub(super) fn remove(&mut self, key: usize) -> Packet {
+        let packet = self.slab.remove(key);
         self.bytes -= packet.size();
         packet
     }
@@ -59,19 +68,20 @@ impl Packets {
         self.bytes_max
     }
 
-    pub(super) const fn are_too_many(&self) -> bool {
+    pub(super) const fn exceed_limit(&self) -> bool {
         self.bytes > self.bytes_max
     }
 
-    /// The link with the most bytes in transit: its sender and receiver, the number of messages, and their size in bytes.
-    pub(super) fn fullest_link(&self) -> Option<([Address; 2], usize, usize)> {
-        let mut links: BTreeMap<[Address; 2], (usize, usize)> = BTreeMap::new();
+    /// The link with the most bytes in transit.
+    pub(super) fn fullest_link(&self) -> Option<LinkLoad> {
+        let mut links = BTreeMap::new();
         for (_, packet) in &self.slab {
-            let (count, bytes) = links.entry([packet.sender, packet.dest]).or_default();
-            *count += 1;
-            *bytes += packet.size();
+            let Packet { sender, dest, .. } = *packet;
+            let link =
+                links.entry((sender, dest)).or_insert(LinkLoad { sender, dest, messages: 0, bytes: 0 });
+            link.messages += 1;
+            link.bytes += packet.size();
         }
-        let fullest = links.into_iter().max_by_key(|(_, (_, bytes))| *bytes);
-        fullest.map(|(ends, (count, bytes))| (ends, count, bytes))
+        links.into_values().max_by_key(|link| link.bytes)
     }
 }

@@ -3,38 +3,41 @@
 use std::mem;
 
 use super::Cluster;
-use super::agenda::Due;
-use super::packets::Packet;
+use super::agenda::Event;
+use super::failure::FailureKind;
+use super::packets::{LinkLoad, Packet};
 use crate::json::write::WriteJson as _;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
-use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Action;
 use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::network::{Delivery, Fate};
 use crate::workbench::environment::services::Service;
 
-impl<R> Cluster<R> {
+impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
         let Delivery { copies, fate } = self.network.send(sender, dest);
         if copies.is_empty() {
             self.journal.dropped(id, Dropped::Loss, self.fault_between(sender, dest));
         }
+
         for (copy, &delay) in (1..).zip(&copies) {
             let text = if copy < copies.len() { text.clone() } else { mem::take(&mut text) };
-            let place = self.packets.insert(Packet { id, sender, src, dest, text, fate });
-            self.agenda.insert(self.now + delay, Due::Arrival(place));
+            let key = self.packets.insert(Packet { id, sender, src, dest, text, fate });
+            self.agenda.insert(self.now + delay, Event::Arrival(key));
         }
-        if self.packets.are_too_many() {
+
+        if self.packets.exceed_limit() {
             self.fail_for_flood();
         }
     }
 
     /// The newest active partition or loss of a link, as an index into the faults.
     fn fault_between(&self, sender: Address, receiver: Address) -> Option<usize> {
-        let (sender, receiver) = (sender.node()?, receiver.node()?);
+        let sender = sender.node()?;
+        let receiver = receiver.node()?;
         self.nemesis.windows.iter().rposition(|window| match &window.action {
             Action::Partition(links) | Action::Loss(_, links) => {
                 window.to.is_none() && links.contain(sender, receiver)
@@ -44,9 +47,10 @@ impl<R> Cluster<R> {
     }
 
     /// The last kill of a node, as an index into the faults.
-    pub(super) fn kill_of(&self, node: usize) -> Option<usize> {
-        let is_it = |window: &Window| matches!(&window.action, Action::Kill(nodes) if nodes.contains(&node));
-        self.nemesis.windows.iter().rposition(is_it)
+    pub(super) fn last_kill(&self, node: usize) -> Option<usize> {
+        let kills_node =
+            |window: &Window| matches!(&window.action, Action::Kill(nodes) if nodes.contains(&node));
+        self.nemesis.windows.iter().rposition(kills_node)
     }
 
     /// Delivers a message. A receiver that restarted in the meantime also gets the message, even a reply to a request from
@@ -60,13 +64,14 @@ impl<R> Cluster<R> {
                 return self.journal.dropped(id, Dropped::Partition, self.fault_between(sender, dest));
             }
             if self.nodes[receiver].is_dead {
-                return self.journal.dropped(id, Dropped::DeadReceiver, self.kill_of(receiver));
+                return self.journal.dropped(id, Dropped::DeadReceiver, self.last_kill(receiver));
             }
         }
+
         self.journal.received(self.now, src, dest, id);
         match dest {
             // Until the node responds to `init`, it gets only responses to its own requests.
-            Address::Node(node) if self.nodes[node].init.is_some() && !self.is_response(src, &text) => {
+            Address::Node(node) if self.nodes[node].awaits_init() && !self.is_response(src, &text) => {
                 self.nodes[node].held.push(text.into());
             }
             Address::Node(node) => self.deliver(node, &text),
@@ -78,14 +83,17 @@ impl<R> Cluster<R> {
     /// Whether a message to a node responds to one of its requests.
     fn is_response(&mut self, src: Address, text: &[u8]) -> bool {
         let message = UncheckedEnvelope::parse(&mut self.parser, Line::new(text));
-        matches!(src, Address::Service(_)) || message.is_ok_and(|of| matches!(of.in_reply_to(), Ok(Some(_))))
+        let is_reply = message.is_ok_and(|message| matches!(message.in_reply_to(), Ok(Some(_))));
+        is_reply || matches!(src, Address::Service(_))
     }
 
     /// Sends the response of a service.
     fn serve(&mut self, service: Service, src: Address, text: &[u8], fate: Fate) {
         let Ok(unchecked) = UncheckedEnvelope::parse(&mut self.parser, Line::new(text)) else { return };
+        let Ok(client) = unchecked.src() else { return };
         // A request whose type is missing or not a string gets no response.
-        let (Ok(client), Ok(request)) = (unchecked.src(), unchecked.loose_body()) else { return };
+        let Ok(request) = unchecked.loose_body() else { return };
+
         let mut members = Vec::new();
         let mut rng = fate.service_rng();
         if !self.services.respond(service, &client, &request, &mut rng, &mut members) {
@@ -94,26 +102,27 @@ impl<R> Cluster<R> {
         members.extend_from_slice(b",\"in_reply_to\":");
         request.get("msg_id").write_json(&mut members);
         let body = format!("{{{}}}", String::from_utf8_lossy(&members));
-        let itself = Address::Service(service);
-        let reply = self.journal.sent(self.now, itself, src, &body);
+
+        let sender = Address::Service(service);
+        let id = self.journal.sent(self.now, sender, src, &body);
         // A node can write the `src` of a client into a request. That client waits for no response.
         if !src.is_client() {
-            self.send(reply, itself, itself, src, self.names.frame(reply, itself, src, &body));
+            self.send(id, sender, sender, src, self.names.frame(id, sender, src, &body));
         }
     }
 
     /// Ends the test because messages in transit take too much memory. The reason names the link with the most bytes.
     fn fail_for_flood(&mut self) {
-        let Some(([src, dest], count, bytes)) = self.packets.fullest_link() else { return };
-        let messages = if count == 1 { "a message".to_owned() } else { format!("{count} messages") };
+        let Some(LinkLoad { sender, dest, messages, bytes }) = self.packets.fullest_link() else { return };
+        // A service sends only what a node requested.
+        let Some(node) = sender.node().or(dest.node()) else { return };
+
+        let messages = if messages == 1 { "a message".to_owned() } else { format!("{messages} messages") };
         let limit = self.packets.bytes_max();
         let reason = format!(
-            "{src} sent {dest} {messages} that are still in transit and take {bytes} bytes; the limit of the network is \
+            "{sender} sent {dest} {messages} that are still in transit and take {bytes} bytes; the limit of the network is \
              {limit} bytes"
         );
-        // A service sends only what a node requested.
-        if let Some(node) = [src, dest].into_iter().find_map(Address::node) {
-            self.end(Verdict::Unknown, node, reason, None);
-        }
+        self.fail(node, FailureKind::Limit, reason, None);
     }
 }

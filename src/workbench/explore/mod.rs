@@ -5,12 +5,14 @@
 
 #[doc(hidden)]
 pub mod shrink;
+mod signature;
 
 use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
 use self::shrink::without_node;
+use self::signature::Signature;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Fault;
@@ -68,19 +70,20 @@ impl Swarm {
     /// Returns the settings for a seed. Each setting has its own random numbers, so a fixed setting does not change the others.
     pub fn settings(&self, seed: u64) -> Settings {
         let mut settings = Settings { seed, has_all_partitions: true, ..self.fixed.clone() };
-        let die = |number: u64| Rng::with_seed(mix(seed ^ mix(number)));
+        let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
+
         if self.drawn.nodes {
-            settings.nodes = die(1).usize(1..=5);
+            settings.nodes = rng_for(1).usize(1..=5);
         }
         if self.drawn.workers {
-            settings.workers = settings.nodes * die(2).usize(1..=3);
+            settings.workers = settings.nodes * rng_for(2).usize(1..=3);
         }
         if self.drawn.rate {
             // A rate from 1 to 10 is as likely as a rate from 10 to 100.
-            settings.rate = Some(10f64.powf(2.0 * die(3).f64()));
+            settings.rate = Some(10f64.powf(2.0 * rng_for(3).f64()));
         }
         if self.drawn.latency {
-            let mut rng = die(4);
+            let mut rng = rng_for(4);
             let means = [0, 1, 10, 30, 100];
             let spreads = [Distribution::Constant, Distribution::Uniform, Distribution::Exponential];
             settings.latency = Latency {
@@ -89,10 +92,11 @@ impl Swarm {
             };
         }
         if !self.drawn.faults.is_empty() {
-            let mut rng = die(5);
+            let mut rng = rng_for(5);
             settings.faults = self.drawn.faults.iter().copied().filter(|_| rng.bool()).collect();
             settings.fault_interval = Duration::from_millis(rng.u64(300..3_000));
         }
+
         settings
     }
 }
@@ -133,38 +137,71 @@ pub struct FoundFailure {
 
 /// Returns smaller plans of a failed test, the smallest first. They have only operations and faults that the explanation names.
 pub fn explained(world: &World, results: &Results) -> Vec<Plan> {
-    let plan = |(reasons, is_narrow)| explained_by(world, &results.why[..reasons], is_narrow);
-    let all = results.why.len();
-    [(all.min(1), true), (all.min(1), false), (all, false)].into_iter().filter_map(plan).collect()
+    let all = &results.why[..];
+    let first = all.get(..1).unwrap_or_default();
+    let plans = [
+        explained_by(world, first, Scope::Narrow),
+        explained_by(world, first, Scope::Wide),
+        explained_by(world, all, Scope::Wide),
+    ];
+    plans.into_iter().flatten().collect()
 }
 
-/// Returns the plan of a failed test with only the operations that these reasons name, and the faults that were active when the
-/// named messages were sent. A narrow plan has only the faults that dropped these messages, and only the nodes of these
-/// operations and messages. `None` if the reasons name no operation.
-fn explained_by(world: &World, reasons: &[Why], is_narrow: bool) -> Option<Plan> {
-    let is_named = |place| reasons.iter().any(|why| why.operations.contains(&place));
-    let messages: Vec<_> = reasons.iter().flat_map(|why| &why.messages).collect();
-    let entries: Vec<_> =
-        world.journal().entries().iter().filter(|entry| messages.contains(&&entry.id)).collect();
+/// The faults and nodes that a plan keeps for the messages that an explanation names.
+#[derive(Clone, Copy)]
+enum Scope {
+    /// The faults that dropped these messages, and the nodes of these messages and of the named operations.
+    Narrow,
+    /// The faults that were active when these messages were sent, and all nodes.
+    Wide,
+}
+
+/// Returns the plan of a failed test with only the operations that these reasons name. `None` if they name none.
+fn explained_by(world: &World, reasons: &[Why], scope: Scope) -> Option<Plan> {
+    let ids: Vec<u64> = reasons.iter().flat_map(|why| &why.messages).copied().collect();
+    let messages: Vec<&Entry> =
+        world.journal().entries().iter().filter(|entry| ids.contains(&entry.id)).collect();
     let mut plan = Plan::of(world);
-    let mut places =
-        (0..).zip(world.history()).filter(|(_, of)| !of.is_final && !of.is_probe).map(|(place, _)| place);
-    plan.operations.iter_mut().for_each(|all| all.retain(|_| places.next().is_some_and(is_named)));
-    let mut windows = world.faults().iter().enumerate();
-    plan.settings.planned_faults.retain(|_| {
-        let Some((place, Window { from, to, .. })) = windows.next() else { return false };
-        entries.iter().any(|entry| {
-            let is_active = *from <= entry.sent && to.is_none_or(|to| entry.sent <= to);
-            if is_narrow { entry.fault == Some(place) } else { is_active }
-        })
+
+    // The plan has the operations of the history in their order, without the final phase.
+    let operations = plan.operations.as_mut()?;
+    let history = world.history().iter().enumerate();
+    let planned = history.filter(|(_, invocation)| !invocation.is_final && !invocation.is_probe);
+    let mut is_named = planned.map(|(index, _)| reasons.iter().any(|why| why.operations.contains(&index)));
+    operations.retain(|_| is_named.next() == Some(true));
+    if operations.is_empty() {
+        return None;
+    }
+
+    let windows = world.faults().iter().enumerate();
+    let mut is_needed = windows.map(|(index, window)| match scope {
+        Scope::Narrow => messages.iter().any(|entry| entry.fault == Some(index)),
+        Scope::Wide => messages.iter().any(|entry| is_active(window, entry.sent)),
     });
-    let operations = plan.operations.as_ref().filter(|operations| !operations.is_empty())?;
+    plan.settings.planned_faults.retain(|_| is_needed.next() == Some(true));
+
+    match scope {
+        Scope::Narrow => without_unused_nodes(plan, &messages),
+        Scope::Wide => Some(plan),
+    }
+}
+
+fn is_active(window: &Window, at: Instant) -> bool {
+    window.from <= at && window.to.is_none_or(|to| at <= to)
+}
+
+/// Removes the nodes that have no operation and none of these messages.
+fn without_unused_nodes(mut plan: Plan, messages: &[&Entry]) -> Option<Plan> {
     let Settings { nodes, first_node, .. } = plan.settings;
-    let asked: Vec<_> = operations.iter().map(|operation| operation.worker % nodes).collect();
-    for place in (0..nodes).rev().filter(|place| is_narrow && !asked.contains(place)) {
-        let address = Address::Node(first_node + place);
-        if !entries.iter().any(|entry| [entry.src, entry.dest].contains(&address)) {
-            plan = without_node(&plan, place)?;
+    let with_operations: Vec<usize> =
+        plan.operations.iter().flatten().map(|operation| operation.worker % nodes).collect();
+
+    // Start at the end, because a removal changes the numbers of later nodes.
+    for index in (0..nodes).rev() {
+        let address = Address::Node(first_node + index);
+        let has_message = messages.iter().any(|entry| entry.src == address || entry.dest == address);
+        if !has_message && !with_operations.contains(&index) {
+            plan = without_node(&plan, index)?;
         }
     }
     Some(plan)
@@ -188,6 +225,7 @@ impl Tried {
         for window in world.faults() {
             *faults.entry(window.fault.name()).or_default() += 1;
         }
+
         let settings = world.settings().clone();
         Self {
             seed: settings.seed,
@@ -216,23 +254,11 @@ pub fn run_plan(plan: Plan, run: impl Fn(&mut World)) -> (World, Results) {
 
 /// Returns the kind of failure of a test, to recognize the same failure in another test. `None` if the test is not invalid.
 ///
-/// The kind is the first words of the explanation, without numbers. If a node ended the test or violated the protocol, the
-/// kind is the reason up to the first semicolon. The state of a failed assertion comes after the semicolon.
+/// The kind is the most important reason for the verdict, such as a kind of protocol error, an unresponsive node, or the
+/// first [anomaly](crate::workbench::workload::Finding::anomalies). It has no nodes, times or values. A failed assertion is
+/// identified by its text without the state, and a panic by its place in the source code.
 pub fn signature(results: &Results) -> Option<String> {
-    const WORDS: usize = 4;
-    const WORDS_OF_REASON: usize = 30;
-    if results.verdict != Verdict::Invalid {
-        return None;
-    }
-    let (sentence, words) = match results.failure.as_ref().or(results.breaches.first()) {
-        Some(failure) => {
-            let reason = failure.reason.split_once("; ").map_or(&*failure.reason, |(reason, _)| reason);
-            (reason.to_owned(), WORDS_OF_REASON)
-        }
-        None => (results.explain().into_iter().next().unwrap_or_default(), WORDS),
-    };
-    let plain: String = sentence.chars().filter(|c| !c.is_ascii_digit()).collect();
-    Some(plain.split_whitespace().take(words).collect::<Vec<_>>().join(" "))
+    Signature::new(results).map(|signature| signature.to_string())
 }
 
 /// Runs a test twice and returns the first difference, if there is one.
@@ -242,21 +268,30 @@ pub fn difference(swarm: &Swarm, seed: u64, run: impl Fn(&mut World)) -> Option<
     let settings = Settings { journal_size: Settings::default().journal_size, ..swarm.settings(seed) };
     let plan = Plan { workload: swarm.workload, settings, operations: None };
     let [first, second] = [plan.clone(), plan].map(|plan| run_plan(plan, &run).0);
-    let is_same = |(one, other): &(&Entry, &Entry)| {
-        (one.sent, one.src, one.dest, &one.body) == (other.sent, other.src, other.dest, &other.body)
-    };
-    let entries = first.journal().entries().iter().zip(second.journal().entries());
-    let same = entries.take_while(is_same).count();
-    let next = |world: &World| match (world.journal().entries().get(same), world.failure()) {
-        (Some(Entry { sent, src, dest, body, .. }), _) => {
-            format!("{src} sent {body} to {dest} at {} s", seconds(*sent - Instant::START))
-        }
-        (None, Some(Failure { node, at, reason, .. })) => {
+
+    let pairs = first.journal().entries().iter().zip(second.journal().entries());
+    let same = pairs.take_while(|(one, other)| is_same_message(one, other)).count();
+    let one = describe_event_after(&first, same);
+    let other = describe_event_after(&second, same);
+    if one == other {
+        return None;
+    }
+    Some(format!("{same} messages are the same, then\n  first run:  {one}\n  second run: {other}"))
+}
+
+fn is_same_message(one: &Entry, other: &Entry) -> bool {
+    one.sent == other.sent && one.src == other.src && one.dest == other.dest && one.body == other.body
+}
+
+/// Describes what followed this many messages: another message, a failure, or the end of the test.
+fn describe_event_after(world: &World, messages: usize) -> String {
+    if let Some(Entry { sent, src, dest, body, .. }) = world.journal().entries().get(messages) {
+        return format!("{src} sent {body} to {dest} at {} s", seconds(*sent - Instant::START));
+    }
+    match world.failure() {
+        Some(Failure { node, at, reason, .. }) => {
             format!("n{node} ended the test at {} s: {reason}", seconds(*at - Instant::START))
         }
-        (None, None) => format!("the test was completed; sometimes!: {:?}", world.sometimes()),
-    };
-    let (one, other) = (next(&first), next(&second));
-    let text = format!("{same} messages are the same, then\n  first run:  {one}\n  second run: {other}");
-    (one != other).then_some(text)
+        None => format!("the test was completed; sometimes!: {:?}", world.sometimes()),
+    }
 }

@@ -8,11 +8,13 @@
 //! removed, the network treats unrelated messages in the same way. But nodes that use random numbers themselves, for
 //! example in elections, can behave differently. Then the test may fail only with another seed.
 
+use std::cmp::Ordering;
+
 use crate::time::Duration;
 use crate::workbench::environment::fault::{Action, Cut, Links};
 use crate::workbench::environment::network::{Latency, mix};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::world::plan::{Plan, PlannedOperation};
+use crate::workbench::world::plan::Plan;
 
 /// The result of [`shrink`].
 #[derive(Clone, Debug)]
@@ -32,84 +34,172 @@ pub struct Shrunk {
 /// is over. A changed plan is tried with at most `seeds` seeds, because nodes that use random numbers may fail only
 /// with some seeds.
 pub fn shrink(
-    mut plan: Plan,
+    plan: Plan,
     seeds: u64,
     mut still_fails: impl FnMut(&Plan) -> bool,
     mut may_go_on: impl FnMut() -> bool,
 ) -> Shrunk {
-    let (mut tries, mut is_in_time) = (0, true);
-    let levels: Vec<_> = LEVELS.into_iter().filter(|(_, needed)| *needed <= seeds).collect();
-    let mut level = 0;
-    while let Some(&(parts, seeds)) = levels.get(level) {
-        let mut is_reduced = false;
-        pass(&mut plan, parts, &mut |plan| {
-            if plan.settings.check().is_err() {
-                return false;
-            }
-            let first = plan.settings.seed;
-            for other in 0..seeds {
-                is_in_time = is_in_time && may_go_on();
-                if !is_in_time {
-                    break;
-                }
-                plan.settings.seed = if other == 0 { first } else { mix(first ^ mix(other)) };
-                tries += 1;
-                if still_fails(plan) {
-                    is_reduced = true;
-                    return true;
-                }
-            }
-            false
-        });
-        if !is_in_time {
-            break;
-        }
-        level = if is_reduced { 0 } else { level + 1 };
+    let levels: Vec<Level> = LEVELS.into_iter().filter(|level| level.seeds <= seeds).collect();
+    let mut shrinker = Shrinker {
+        plan,
+        still_fails: &mut still_fails,
+        may_go_on: &mut may_go_on,
+        level: LEVELS[0],
+        tries: 0,
+        is_reduced: false,
+        is_in_time: true,
+    };
+
+    let mut index = 0;
+    while index < levels.len() && shrinker.is_in_time {
+        let is_reduced = shrinker.pass(levels[index]);
+        index = if is_reduced { 0 } else { index + 1 };
     }
-    Shrunk { plan, tries, is_minimal: is_in_time }
+    Shrunk { plan: shrinker.plan, tries: shrinker.tries, is_minimal: shrinker.is_in_time }
 }
 
-/// Maximum number of pieces into which a pass divides a list, and maximum number of seeds for each changed plan. Small
-/// pieces and many seeds need many runs. They come last, when the plan is small and a run takes little time.
-const LEVELS: [(usize, u64); 6] =
-    [(8, 1), (8, 10), (usize::MAX, 1), (32, 30), (usize::MAX, 10), (usize::MAX, 100)];
+/// The effort of a pass.
+#[derive(Clone, Copy)]
+struct Level {
+    /// Maximum number of pieces into which a list is divided.
+    pieces: usize,
+    /// Maximum number of seeds for each changed plan.
+    seeds: u64,
+}
 
-/// Tries each reduction once. `keeps` returns whether a plan still fails, and gives the plan a seed that makes it fail.
-fn pass(plan: &mut Plan, parts: usize, keeps: &mut impl FnMut(&mut Plan) -> bool) {
-    // Remove halves of the faults and operations before quarters, because a shorter test takes less time to run.
-    let mut pieces = 1;
-    while pieces <= parts
-        && shrink_list(plan, pieces, |plan| Some(&mut plan.settings.planned_faults), keeps)
-            | shrink_list(plan, pieces, |plan| plan.operations.as_mut(), keeps)
-    {
-        simplify(plan, &[earlier, shorter], keeps);
-        pieces *= 2;
+/// Small pieces and many seeds need many runs. They come last, when the plan is small and a run takes little time.
+const LEVELS: [Level; 6] = [
+    Level { pieces: 8, seeds: 1 },
+    Level { pieces: 8, seeds: 10 },
+    Level { pieces: usize::MAX, seeds: 1 },
+    Level { pieces: 32, seeds: 30 },
+    Level { pieces: usize::MAX, seeds: 10 },
+    Level { pieces: usize::MAX, seeds: 100 },
+];
+
+/// Returns a simpler plan, or `None` if the change does not apply.
+type Change = fn(&Plan) -> Option<Plan>;
+
+/// The state of [`shrink`].
+struct Shrinker<'a> {
+    /// The smallest plan that is known to fail.
+    plan: Plan,
+    still_fails: &'a mut dyn FnMut(&Plan) -> bool,
+    may_go_on: &'a mut dyn FnMut() -> bool,
+    /// The level of the present pass.
+    level: Level,
+    tries: usize,
+    /// Whether the present pass has changed the plan.
+    is_reduced: bool,
+    is_in_time: bool,
+}
+
+impl Shrinker<'_> {
+    /// Tries each reduction once. Returns whether the plan has changed.
+    fn pass(&mut self, level: Level) -> bool {
+        self.level = level;
+        self.is_reduced = false;
+
+        self.remove_faults_and_operations();
+        for fault in 0..self.plan.settings.planned_faults.len() {
+            self.narrow_fault(fault);
+        }
+        for node in (0..self.plan.settings.nodes).rev() {
+            if let Some(candidate) = without_node(&self.plan, node) {
+                self.try_plan(candidate);
+            }
+        }
+        self.simplify(&[denser, one_worker_per_node, fewer_workers, constant_latency, no_latency]);
+        self.simplify(&[earlier, shorter, briefer_faults]);
+
+        self.is_reduced
     }
-    for fault in 0..plan.settings.planned_faults.len() {
+
+    /// Removes halves of the faults and operations before quarters, because a shorter test takes less time to run.
+    fn remove_faults_and_operations(&mut self) {
         let mut pieces = 1;
-        while shrink_list(plan, pieces, |plan| cuts(&mut plan.settings.planned_faults[fault].action), keeps)
-            | shrink_list(plan, pieces, |plan| nodes(&mut plan.settings.planned_faults[fault].action), keeps)
-        {
+        while pieces <= self.level.pieces {
+            let tried_faults = self.shrink_list(pieces, |plan| Some(&mut plan.settings.planned_faults));
+            let tried_operations = self.shrink_list(pieces, |plan| plan.operations.as_mut());
+            if !tried_faults && !tried_operations {
+                return;
+            }
+            self.simplify(&[earlier, shorter]);
             pieces *= 2;
         }
     }
-    for place in (0..plan.settings.nodes).rev() {
-        try_change(plan, without_node(plan, place), keeps);
-    }
-    simplify(plan, &[denser, one_worker_a_node, fewer_workers, constant_latency, no_latency], keeps);
-    simplify(plan, &[earlier, shorter, briefer_faults], keeps);
-}
 
-/// Repeats each of these changes as long as the plan still fails.
-fn simplify(plan: &mut Plan, ways: &[fn(&Plan) -> Option<Plan>], keeps: &mut impl FnMut(&mut Plan) -> bool) {
-    for simpler in ways {
-        while try_change(plan, simpler(plan), keeps) {}
+    /// Removes links and nodes from the fault with this index.
+    fn narrow_fault(&mut self, fault: usize) {
+        let mut pieces = 1;
+        loop {
+            let tried_cuts =
+                self.shrink_list(pieces, |plan| cuts(&mut plan.settings.planned_faults[fault].action));
+            let tried_nodes =
+                self.shrink_list(pieces, |plan| nodes(&mut plan.settings.planned_faults[fault].action));
+            if !tried_cuts && !tried_nodes {
+                return;
+            }
+            pieces *= 2;
+        }
     }
-}
 
-fn try_change(plan: &mut Plan, other: Option<Plan>, keeps: &mut impl FnMut(&mut Plan) -> bool) -> bool {
-    let kept = other.and_then(|mut other| keeps(&mut other).then_some(other));
-    kept.map(|kept| *plan = kept).is_some()
+    /// Divides a list into pieces, and removes each piece that the failure does not need. Returns `false` if the plan has no
+    /// such list, or if each single item was already tried.
+    fn shrink_list<T>(&mut self, pieces: usize, list: impl Fn(&mut Plan) -> Option<&mut Vec<T>>) -> bool {
+        let length = list(&mut self.plan).map_or(0, |list| list.len());
+        if length == 0 || pieces >= 2 * length {
+            return false;
+        }
+
+        // Start at the end, because later items depend on earlier ones.
+        let mut end = length;
+        while end > 0 {
+            let start = end.saturating_sub(length.div_ceil(pieces));
+            let mut candidate = self.plan.clone();
+            if let Some(list) = list(&mut candidate) {
+                list.drain(start..end);
+            }
+            self.try_plan(candidate);
+            end = start;
+        }
+        true
+    }
+
+    /// Repeats each of these changes as long as the plan still fails.
+    fn simplify(&mut self, changes: &[Change]) {
+        for change in changes {
+            while let Some(candidate) = change(&self.plan) {
+                if !self.try_plan(candidate) {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Keeps a changed plan if it fails with its own seed or another one. Returns whether the plan was kept.
+    fn try_plan(&mut self, mut candidate: Plan) -> bool {
+        if !self.is_in_time || candidate.settings.check().is_err() {
+            return false;
+        }
+
+        let first_seed = candidate.settings.seed;
+        for attempt in 0..self.level.seeds {
+            if !(self.may_go_on)() {
+                self.is_in_time = false;
+                return false;
+            }
+
+            candidate.settings.seed = if attempt == 0 { first_seed } else { mix(first_seed ^ mix(attempt)) };
+            self.tries += 1;
+            if (self.still_fails)(&candidate) {
+                self.plan = candidate;
+                self.is_reduced = true;
+                return true;
+            }
+        }
+        false
+    }
 }
 
 /// Returns the cuts of a fault that affects only some links.
@@ -133,15 +223,17 @@ const fn nodes(action: &mut Action) -> Option<&mut Vec<usize>> {
 }
 
 /// Moves all operations of a node to one of its clients.
-fn one_worker_a_node(plan: &Plan) -> Option<Plan> {
+fn one_worker_per_node(plan: &Plan) -> Option<Plan> {
     let nodes = plan.settings.nodes;
+    if plan.operations.iter().flatten().all(|operation| operation.worker < nodes) {
+        return None;
+    }
+
     let mut plan = plan.clone();
-    let mut is_changed = false;
     for operation in plan.operations.iter_mut().flatten() {
-        is_changed |= operation.worker >= nodes;
         operation.worker %= nodes;
     }
-    is_changed.then_some(plan)
+    Some(plan)
 }
 
 /// Removes the time before the first operation or fault.
@@ -167,90 +259,98 @@ const fn half(time: Duration) -> Duration {
 /// Changes the time limit, and the start times of operations and faults.
 fn with_times(plan: &Plan, change: impl Fn(Duration) -> Duration) -> Plan {
     let mut plan = plan.clone();
-    let operations = plan.operations.iter_mut().flatten().map(|operation| &mut operation.at);
-    let faults = plan.settings.planned_faults.iter_mut().map(|fault| &mut fault.at);
-    operations.chain(faults).chain([&mut plan.settings.time_limit]).for_each(|at| *at = change(*at));
+    for operation in plan.operations.iter_mut().flatten() {
+        operation.at = change(operation.at);
+    }
+    for fault in &mut plan.settings.planned_faults {
+        fault.at = change(fault.at);
+    }
+    plan.settings.time_limit = change(plan.settings.time_limit);
     plan
 }
 
-/// Divides a list into pieces, and removes each piece that the failure does not need. Returns `false` if the plan has no
-/// such list, or if each single item was already tried.
-fn shrink_list<T>(
-    plan: &mut Plan,
-    pieces: usize,
-    list: impl Fn(&mut Plan) -> Option<&mut Vec<T>>,
-    keeps: &mut impl FnMut(&mut Plan) -> bool,
-) -> bool {
-    let length = list(plan).map_or(0, |list| list.len());
-    if length == 0 || pieces >= 2 * length {
-        return false;
-    }
-    // Start at the end, because later items depend on earlier ones.
-    let mut end = length;
-    while end > 0 {
-        let start = end.saturating_sub(length.div_ceil(pieces));
-        let mut candidate = plan.clone();
-        if let Some(list) = list(&mut candidate) {
-            list.drain(start..end);
-        }
-        try_change(plan, Some(candidate), keeps);
-        end = start;
-    }
-    true
-}
-
-fn with(plan: &Plan, change: impl FnOnce(&mut Settings)) -> Plan {
+fn with_settings(plan: &Plan, change: impl FnOnce(&mut Settings)) -> Plan {
     let mut plan = plan.clone();
     change(&mut plan.settings);
     plan
 }
 
 /// Removes a node and its operations. The numbers of later nodes decrease by one.
-pub(crate) fn without_node(plan: &Plan, place: usize) -> Option<Plan> {
-    let Settings { nodes: before, workers, first_node, .. } = plan.settings;
-    let nodes = before.checked_sub(1).filter(|nodes| *nodes > 0)?;
-    let removed = first_node + place;
-    let renumber = |numbers: &mut Vec<usize>| {
-        numbers.retain(|number| *number != removed);
-        for number in &mut *numbers {
-            *number -= usize::from(*number > removed);
-        }
-        !numbers.is_empty()
-    };
+pub(super) fn without_node(plan: &Plan, index: usize) -> Option<Plan> {
+    let Settings { nodes, workers, first_node, .. } = plan.settings;
+    if nodes <= 1 {
+        return None;
+    }
+
     let mut plan = plan.clone();
-    plan.settings.planned_faults.retain_mut(|fault| match &mut fault.action {
-        Action::Kill(nodes) | Action::Pause(nodes) => renumber(nodes),
-        action => cuts(action).is_none_or(|cuts| {
-            cuts.retain_mut(|cut| match cut {
-                Cut::Between(groups) => {
-                    groups.retain_mut(renumber);
-                    groups.len() > 1
-                }
-                Cut::OneWay(senders, receivers) => renumber(senders) & renumber(receivers),
-            });
-            !cuts.is_empty()
-        }),
+    plan.settings.nodes = nodes - 1;
+    plan.settings
+        .planned_faults
+        .retain_mut(|fault| remove_from_action(&mut fault.action, first_node + index));
+
+    let remaining = (0..workers).filter_map(|worker| renumber_worker(worker, nodes, index));
+    plan.settings.workers = remaining.count().max(1);
+
+    plan.operations.get_or_insert_default().retain_mut(|operation| {
+        let Some(worker) = renumber_worker(operation.worker, nodes, index) else { return false };
+        operation.worker = worker;
+        true
     });
-    // A client's number modulo the number of nodes is the place of its node.
-    let renumbered = |worker: usize| {
-        let node = worker % before;
-        (node != place).then(|| worker / before * nodes + node - usize::from(node > place))
-    };
-    let operations = plan.operations.iter_mut().flatten();
-    let kept = operations.filter_map(|operation| {
-        Some(PlannedOperation { worker: renumbered(operation.worker)?, ..operation.clone() })
-    });
-    plan.operations = Some(kept.collect());
-    plan.settings.workers = (0..workers).filter_map(renumbered).count().max(1);
-    plan.settings.nodes = nodes;
     Some(plan)
+}
+
+/// The number of a worker after the node with the index `removed` is removed from `nodes` nodes. `None` if the worker
+/// belongs to that node.
+fn renumber_worker(worker: usize, nodes: usize, removed: usize) -> Option<usize> {
+    // A worker's number modulo the number of nodes is the index of its node.
+    let round = worker / nodes;
+    let node = renumber_node(worker % nodes, removed)?;
+    Some(round * (nodes - 1) + node)
+}
+
+/// The number of a node after a node is removed. `None` for the removed node.
+fn renumber_node(node: usize, removed: usize) -> Option<usize> {
+    match node.cmp(&removed) {
+        Ordering::Less => Some(node),
+        Ordering::Equal => None,
+        Ordering::Greater => Some(node - 1),
+    }
+}
+
+/// Removes a node from a fault. Returns whether the fault still affects a node or a link.
+fn remove_from_action(action: &mut Action, node: usize) -> bool {
+    if let Some(nodes) = nodes(action) {
+        return remove_from_group(nodes, node);
+    }
+    let Some(cuts) = cuts(action) else { return true };
+    cuts.retain_mut(|cut| remove_from_cut(cut, node));
+    !cuts.is_empty()
+}
+
+/// Removes a node from a cut. Returns whether the cut still has a link.
+fn remove_from_cut(cut: &mut Cut, node: usize) -> bool {
+    match cut {
+        Cut::Between(groups) => {
+            groups.retain_mut(|group| remove_from_group(group, node));
+            groups.len() > 1
+        }
+        Cut::OneWay(senders, receivers) => {
+            remove_from_group(senders, node) && remove_from_group(receivers, node)
+        }
+    }
+}
+
+/// Removes a node from a group. Returns whether the group still has a node.
+fn remove_from_group(group: &mut Vec<usize>, removed: usize) -> bool {
+    *group = group.iter().filter_map(|&node| renumber_node(node, removed)).collect();
+    !group.is_empty()
 }
 
 /// Removes the last client, if it has no operations.
 fn fewer_workers(plan: &Plan) -> Option<Plan> {
     let workers = plan.settings.workers.checked_sub(1).filter(|workers| *workers > 0)?;
     let is_idle = plan.operations.iter().flatten().all(|operation| operation.worker < workers);
-    is_idle.then(|| with(plan, |settings| settings.workers = workers))
+    is_idle.then(|| with_settings(plan, |settings| settings.workers = workers))
 }
 
 fn constant_latency(plan: &Plan) -> Option<Plan> {
@@ -263,7 +363,7 @@ fn no_latency(plan: &Plan) -> Option<Plan> {
 
 fn with_latency(plan: &Plan, mean: Duration) -> Option<Plan> {
     let latency = Latency::constant(mean);
-    (plan.settings.latency != latency).then(|| with(plan, |settings| settings.latency = latency))
+    (plan.settings.latency != latency).then(|| with_settings(plan, |settings| settings.latency = latency))
 }
 
 /// Ends the test after the last operation or fault.
@@ -272,14 +372,15 @@ fn shorter(plan: &Plan) -> Option<Plan> {
     let faults = plan.settings.planned_faults.iter();
     let faults = faults.map(|fault| fault.lasts.map_or(fault.at, |lasts| fault.at + lasts));
     let last = operations.chain(faults).max().unwrap_or(Duration::ZERO) + Duration::from_millis(1);
-    (last < plan.settings.time_limit).then(|| with(plan, |settings| settings.time_limit = last))
+    (last < plan.settings.time_limit).then(|| with_settings(plan, |settings| settings.time_limit = last))
 }
 
 /// Halves the duration of the longest fault.
 fn briefer_faults(plan: &Plan) -> Option<Plan> {
     const BRIEF: Duration = Duration::from_millis(10);
     let faults = plan.settings.planned_faults.iter().enumerate();
-    let (place, lasts) =
-        faults.filter_map(|(place, fault)| Some((place, fault.lasts?))).max_by_key(|(_, lasts)| *lasts)?;
-    (lasts > BRIEF).then(|| with(plan, |settings| settings.planned_faults[place].lasts = Some(half(lasts))))
+    let (index, lasts) =
+        faults.filter_map(|(index, fault)| Some((index, fault.lasts?))).max_by_key(|(_, lasts)| *lasts)?;
+    (lasts > BRIEF)
+        .then(|| with_settings(plan, |settings| settings.planned_faults[index].lasts = Some(half(lasts))))
 }

@@ -15,7 +15,7 @@ use crate::workbench::environment::journal::Address;
 use crate::workbench::environment::settings::Settings;
 
 /// Maximum messages that the test has not taken.
-const SAID_MAX: usize = 100_000;
+const UNTAKEN_MAX: usize = 100_000;
 
 /// A message of a node to the test, which plays its receiver.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,7 +34,7 @@ pub struct Said {
 }
 
 /// The environment of the nodes.
-pub(super) struct Around {
+pub(super) struct Environment {
     pub(super) cluster: Cluster<Delivery>,
     /// Whether a node was ever started, by its number.
     pub(super) was_started: Vec<bool>,
@@ -51,16 +51,18 @@ pub(super) struct Delivery {
     pub(super) line: Vec<u8>,
 }
 
-impl Around {
+impl Environment {
     /// An environment for nodes with these numbers.
     pub(super) fn new(numbers: &[usize]) -> Self {
         let count = numbers.iter().max().map_or(0, |last| last + 1);
         let settings = Settings { nodes: count, journal_size: usize::MAX, ..Settings::default() };
+
         let mut cluster = Cluster::new(&settings);
-        cluster.has_every_client = true;
+        cluster.accepts_any_client = true;
         for (number, node) in cluster.nodes.iter_mut().enumerate() {
             node.is_left_out = !numbers.contains(&number);
         }
+
         Self {
             cluster,
             was_started: vec![false; count],
@@ -81,14 +83,15 @@ impl Around {
     }
 
     /// Adds a message to the test.
-    fn note(&mut self, at: Instant, line: &str) {
+    fn push_untaken(&mut self, at: Instant, line: &str) {
         #[derive(Deserialize)]
         struct Message {
             src: String,
             dest: String,
             body: Value,
         }
-        assert!(self.untaken.len() < SAID_MAX, "{SAID_MAX} messages to the test were not taken");
+
+        assert!(self.untaken.len() < UNTAKEN_MAX, "{UNTAKEN_MAX} messages to the test were not taken");
         match serde_json::from_str(line) {
             Ok(Message { src, dest, body }) => {
                 self.untaken.push_back(Said { at, src, dest, body, line: line.to_owned() });
@@ -98,29 +101,31 @@ impl Around {
     }
 }
 
-impl Surroundings for Around {
+impl Surroundings for Environment {
     fn inbox(&mut self, node: usize) -> &mut OutBuffer {
         &mut self.cluster.nodes[node].inbox
     }
 
     fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
         #[derive(Deserialize)]
-        struct To<'a> {
+        struct Destination<'a> {
             #[serde(borrow)]
             dest: Cow<'a, str>,
         }
+
         let text = match line {
             NextLine::Line(line) => String::from_utf8_lossy(line.bytes()),
             NextLine::TooLong(_) => Cow::Borrowed(""),
         };
-        let is_played = serde_json::from_str(&text).is_ok_and(|To { dest }| self.is_played(&dest));
+        let is_played = serde_json::from_str(&text).is_ok_and(|Destination { dest }| self.is_played(&dest));
         if !is_played {
             // The cluster also reports lines that are not messages.
             return self.cluster.handle_line(now, node, line, |_, _| Ok(()));
         }
+
         self.cluster.check_line(now, node, line);
         if !self.is_over() {
-            self.note(now, &text);
+            self.push_untaken(now, &text);
         }
     }
 
@@ -129,6 +134,6 @@ impl Surroundings for Around {
     }
 
     fn is_over(&self) -> bool {
-        self.cluster.failure.is_some() || !self.cluster.breaches.is_empty()
+        self.cluster.failure.is_some() || !self.cluster.protocol_errors.is_empty()
     }
 }

@@ -74,10 +74,11 @@ use serde::Serialize;
 pub use serde_json::{Value, json};
 
 pub use self::environment::Said;
-use self::environment::{Around, Delivery};
+use self::environment::{Delivery, Environment};
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
 use crate::time::{Duration, Instant};
+use crate::workbench::cluster::Failure;
 use crate::workbench::driver::hosts::Hosts;
 use crate::workbench::driver::simulation::SimulatedNode;
 use crate::workbench::environment::disk::Disk;
@@ -94,14 +95,14 @@ const CLIENT: &str = "c0";
 
 /// See the [module](self).
 pub struct TestCluster {
-    around: Around,
+    environment: Environment,
     hosts: Hosts,
     names: Vec<String>,
     now: Instant,
     /// Whether a node polls in a loop, which would never end in virtual time.
-    polls: bool,
+    is_polling: bool,
     /// Number of requests that [`CLIENT`] has sent.
-    asked: u64,
+    requests_sent: u64,
 }
 
 impl TestCluster {
@@ -111,20 +112,21 @@ impl TestCluster {
     /// are durable as soon as it writes them.
     pub fn of<S: Into<String>>(names: impl IntoIterator<Item = S>) -> Self {
         let names: Vec<String> = names.into_iter().map(Into::into).collect();
-        let numbers: Vec<usize> = names.iter().map(|name| number(name)).collect();
+        let numbers: Vec<usize> = names.iter().map(|name| node_number(name)).collect();
         let disk = |_| {
             let mut disk = Disk::new(0);
             disk.set_write_time(Duration::ZERO);
             disk
         };
-        let around = Around::new(&numbers);
+
+        let environment = Environment::new(&numbers);
         Self {
-            hosts: Hosts::new(around.was_started.len(), Limits::DEFAULT.turns_per_instant, disk),
-            around,
+            hosts: Hosts::new(environment.was_started.len(), Limits::DEFAULT.turns_per_instant, disk),
+            environment,
             names,
             now: Instant::START,
-            polls: false,
-            asked: 0,
+            is_polling: false,
+            requests_sent: 0,
         }
     }
 
@@ -132,14 +134,14 @@ impl TestCluster {
     /// random latencies and losses.
     #[must_use]
     pub fn with_network(mut self, seed: u64, latency: Latency) -> Self {
-        self.around.cluster.network = Network::new(seed, latency, self.around.was_started.len());
+        self.environment.cluster.network = Network::new(seed, latency, self.environment.was_started.len());
         self
     }
 
     /// Runs Maelstrom's services. Without this call, the test plays the services.
     #[must_use]
     pub const fn with_services(mut self) -> Self {
-        self.around.has_services = true;
+        self.environment.has_services = true;
         self
     }
 
@@ -147,14 +149,16 @@ impl TestCluster {
     /// on](Self::hand_on) each message at any time and any number of times.
     #[must_use]
     pub const fn with_played_network(mut self) -> Self {
-        self.around.is_network_played = true;
+        self.environment.is_network_played = true;
         self
     }
 
     /// Sets the time until a written record is durable. A node that is killed earlier may lose the record.
     #[must_use]
     pub fn with_write_time(mut self, time: Duration) -> Self {
-        (0..self.around.was_started.len()).for_each(|place| self.hosts.disk_mut(place).set_write_time(time));
+        for node in 0..self.environment.was_started.len() {
+            self.hosts.disk_mut(node).set_write_time(time);
+        }
         self
     }
 
@@ -178,16 +182,18 @@ impl TestCluster {
 
     /// Starts a node that need not be a [`Node`].
     pub fn start_node(&mut self, name: &str, node: Box<dyn SimulatedNode>) {
-        let place = self.place(name);
+        let number = self.member(name);
         assert!(
-            self.hosts.node(place).is_none(),
+            self.hosts.node(number).is_none(),
             "{name} is already running: kill it before you start it again"
         );
-        if let Err(error) = self.hosts.start(place, node) {
+
+        if let Err(error) = self.hosts.start(number, node) {
             panic!("{name} could not read its records: {error}");
         }
-        self.around.was_started[place] = true;
-        self.around.cluster.nodes[place].is_dead = false;
+        self.environment.was_started[number] = true;
+        self.environment.cluster.nodes[number].is_dead = false;
+
         let init = json!({"type": "init", "node_id": name, "node_ids": self.names});
         let reply = self.ask_within(Duration::ZERO, name, init);
         assert!(reply["type"] == "init_ok", "{name}: expected init_ok, found {reply}");
@@ -196,30 +202,30 @@ impl TestCluster {
     /// Kills a node. It loses its unread messages, and possibly the records that are not durable. Messages to it are
     /// dropped until it restarts.
     pub fn kill(&mut self, name: &str) {
-        let place = self.running(name);
-        self.hosts.kill(place, self.now);
-        self.around.cluster.note_killed(place);
+        let number = self.running(name);
+        self.hosts.kill(number, self.now);
+        self.environment.cluster.note_killed(number);
     }
 
     /// Deletes the records of a killed node.
     pub fn wipe(&mut self, name: &str) {
-        let place = self.place(name);
-        assert!(self.hosts.node(place).is_none(), "{name} is running: kill it before you wipe its disk");
-        self.hosts.disk_mut(place).wipe();
+        let number = self.member(name);
+        assert!(self.hosts.node(number).is_none(), "{name} is running: kill it before you wipe its disk");
+        self.hosts.disk_mut(number).wipe();
     }
 
     /// Pauses a node until it is [resumed](Self::resume). Messages to it wait, and its timers can expire.
     pub fn pause(&mut self, name: &str) {
-        let place = self.running(name);
-        self.hosts.pause(place);
-        self.around.cluster.nodes[place].is_paused = true;
+        let number = self.running(name);
+        self.hosts.pause(number);
+        self.environment.cluster.nodes[number].is_paused = true;
     }
 
     /// Resumes a paused node. It first handles the waiting messages, then its expired timers.
     pub fn resume(&mut self, name: &str) {
-        let place = self.running(name);
-        self.hosts.resume(place);
-        self.around.cluster.nodes[place].is_paused = false;
+        let number = self.running(name);
+        self.hosts.resume(number);
+        self.environment.cluster.nodes[number].is_paused = false;
         self.settle();
     }
 
@@ -232,14 +238,14 @@ impl TestCluster {
     /// Writes a line to the stdin of a node. The line has no newline and need not be a message.
     pub fn tell_line(&mut self, dest: &str, line: &str) {
         let node = self.started(dest);
-        self.around.cluster.deliver(node, line.as_bytes());
+        self.environment.cluster.deliver(node, line.as_bytes());
         self.settle();
     }
 
     /// Sends a message to a node after this delay.
     pub fn tell_after(&mut self, delay: Duration, src: &str, dest: &str, body: impl Serialize) {
         let delivery = Delivery { node: self.started(dest), line: line(src, dest, body).into_bytes() };
-        self.around.cluster.remind(self.now + delay, delivery);
+        self.environment.cluster.schedule(self.now + delay, delivery);
     }
 
     /// Delivers a message, which the test has taken, to its receiver.
@@ -249,12 +255,12 @@ impl TestCluster {
 
     /// Responds to a request of a node, as the receiver of that request.
     pub fn reply(&mut self, to: &Said, body: impl Serialize) {
-        self.tell(&to.dest, &to.src, answer(to, body));
+        self.tell(&to.dest, &to.src, response(to, body));
     }
 
     /// Responds to a request of a node after this delay.
     pub fn reply_after(&mut self, delay: Duration, to: &Said, body: impl Serialize) {
-        self.tell_after(delay, &to.dest, &to.src, answer(to, body));
+        self.tell_after(delay, &to.dest, &to.src, response(to, body));
     }
 
     /// Sends a request from the client `c0`, advances the time until the node responds, at most by [`PATIENCE`], and
@@ -264,19 +270,21 @@ impl TestCluster {
     }
 
     fn ask_within(&mut self, within: Duration, dest: &str, body: impl Serialize) -> Value {
-        self.asked += 1;
-        let msg_id = self.asked;
+        self.requests_sent += 1;
+        let msg_id = self.requests_sent;
         let body = with_member(body, "msg_id", msg_id.into());
         let end = self.now + within;
+
         // Earlier messages cannot be the response.
-        let mut seen = self.around.untaken.len();
+        let mut seen = self.environment.untaken.len();
         self.tell(CLIENT, dest, &body);
+
+        let is_response = |message: &Said| message.dest == CLIENT && message.body["in_reply_to"] == msg_id;
         loop {
-            let mut new = self.around.untaken.iter().skip(seen);
-            if let Some(at) = new.position(|said| said.dest == CLIENT && said.body["in_reply_to"] == msg_id) {
-                return self.around.untaken.remove(seen + at).expect("it was found there").body;
+            if let Some(offset) = self.environment.untaken.iter().skip(seen).position(is_response) {
+                return self.environment.untaken.remove(seen + offset).expect("it was found there").body;
             }
-            seen = self.around.untaken.len();
+            seen = self.environment.untaken.len();
             assert!(self.step(end), "{dest} did not respond within {} to {body}", Time(within));
         }
     }
@@ -285,22 +293,22 @@ impl TestCluster {
     /// `within`.
     pub fn next(&mut self, within: Duration) -> Option<Said> {
         let end = self.now + within;
-        while self.around.untaken.is_empty() {
+        while self.environment.untaken.is_empty() {
             if !self.step(end) {
                 return None;
             }
         }
-        self.around.untaken.pop_front()
+        self.environment.untaken.pop_front()
     }
 
     /// The messages to the test that it has not taken.
     pub fn said(&self) -> impl ExactSizeIterator<Item = &Said> {
-        self.around.untaken.iter()
+        self.environment.untaken.iter()
     }
 
     /// Takes all messages to the test.
     pub fn take(&mut self) -> Vec<Said> {
-        mem::take(&mut self.around.untaken).into()
+        mem::take(&mut self.environment.untaken).into()
     }
 
     /// Advances the time by `span` and handles all events that are due.
@@ -318,16 +326,20 @@ impl TestCluster {
     pub fn step(&mut self, end: Instant) -> bool {
         let now = self.now;
         // A node that polls in a loop runs again when another event is due.
-        let of_hosts = self.hosts.next_due(self.polls.then_some(now));
-        let due = of_hosts.into_iter().chain(self.around.cluster.poll_timeout()).min();
+        let hosts_due = self.hosts.next_due(self.is_polling.then_some(now));
+        let due = hosts_due.into_iter().chain(self.environment.cluster.poll_timeout()).min();
         let Some(due) = due.filter(|due| *due <= end) else {
             self.now = end.max(now);
-            self.polls &= end <= now;
+            if end > now {
+                self.is_polling = false;
+            }
             return false;
         };
+
         self.now = due.max(now);
-        let Around { cluster, .. } = &mut self.around;
-        cluster.handle_timeout(self.now, |cluster, Delivery { node, line }| cluster.deliver(node, &line));
+        self.environment
+            .cluster
+            .handle_timeout(self.now, |cluster, Delivery { node, line }| cluster.deliver(node, &line));
         self.settle();
         true
     }
@@ -336,13 +348,13 @@ impl TestCluster {
     /// `partition n0|n1,n2`, `loss 0.2`, `slow n0->n1 200ms`, `duplicate 0.2`, `reorder 60ms`.
     pub fn begin(&mut self, fault: &str) {
         let action = self.action(fault);
-        self.around.cluster.network.begin(&action);
+        self.environment.cluster.network.begin(&action);
     }
 
     /// Ends a fault that [`begin`](Self::begin) started with the same text.
     pub fn end(&mut self, fault: &str) {
         let action = self.action(fault);
-        self.around.cluster.network.end(&action);
+        self.environment.cluster.network.end(&action);
     }
 
     /// The present time. A test starts at 0 s.
@@ -353,45 +365,50 @@ impl TestCluster {
     /// A running node. `cluster.node::<MyNode>("n1").handler()` returns its handler.
     pub fn node<H: Handler>(&self, name: &str) -> &Node<H> {
         let node: &dyn Any = self.hosts.node(self.running(name)).expect("it runs");
-        node.downcast_ref().unwrap_or_else(|| panic!("{}", other_kind::<H>(name)))
+        node.downcast_ref().unwrap_or_else(|| panic!("{}", wrong_handler_type::<H>(name)))
     }
 
     /// A running node, to change it. Messages that its methods write to an `OutBuffer` are not sent.
     pub fn node_mut<H: Handler>(&mut self, name: &str) -> &mut Node<H> {
-        let place = self.running(name);
-        let node: &mut dyn Any = &mut **self.hosts.node_mut(place).expect("it runs");
-        node.downcast_mut().unwrap_or_else(|| panic!("{}", other_kind::<H>(name)))
+        let number = self.running(name);
+        let node: &mut dyn Any = &mut **self.hosts.node_mut(number).expect("it runs");
+        node.downcast_mut().unwrap_or_else(|| panic!("{}", wrong_handler_type::<H>(name)))
     }
 
     /// The durable records of a node, the oldest first. A kill cannot lose them.
     pub fn records(&self, name: &str) -> impl Iterator<Item = &[u8]> {
-        self.hosts.disk(self.place(name)).durable(self.now)
+        self.hosts.disk(self.member(name)).durable(self.now)
     }
 
     /// The messages between running nodes, and between nodes and running services.
     pub const fn journal(&self) -> &Journal {
-        &self.around.cluster.journal
+        &self.environment.cluster.journal
     }
 
     /// Runs the nodes until all of them wait for a message or for a later time.
     fn settle(&mut self) {
         let watch = Watch::start();
-        self.around.cluster.now = self.now;
-        self.polls = self.hosts.settle(&mut self.around, self.now, &watch).is_some();
-        let cluster = &self.around.cluster;
-        if let Some(failure) = cluster.breaches.first().or(cluster.failure.as_ref()) {
-            let (node, at, reason) = (failure.node, Time(failure.at - Instant::START), &failure.reason);
-            let line = failure.line.as_deref().map(|line| format!(": {line}")).unwrap_or_default();
-            panic!("n{node} at {at}: {reason}{line}");
+        self.environment.cluster.now = self.now;
+        self.is_polling = self.hosts.settle(&mut self.environment, self.now, &watch).is_some();
+
+        let cluster = &self.environment.cluster;
+        let Some(failure) = cluster.protocol_errors.first().or(cluster.failure.as_ref()) else { return };
+        let Failure { node, at, reason, line, .. } = failure;
+        let at = Time(*at - Instant::START);
+        match line {
+            Some(line) => panic!("n{node} at {at}: {reason}: {line}"),
+            None => panic!("n{node} at {at}: {reason}"),
         }
     }
 
+    /// Parses a fault of the network.
     fn action(&self, fault: &str) -> Action {
         let planned = match format!("{fault} at 0s").parse::<PlannedFault>() {
             Ok(planned) => planned,
             Err(error) => panic!("{error}"),
         };
-        if let Some(node) = planned.unknown_node(self.around.was_started.len()) {
+
+        if let Some(node) = planned.unknown_node(self.environment.was_started.len()) {
             panic!("{fault:?}: expected nodes of {:?}, found n{node}", self.names);
         }
         assert!(
@@ -401,37 +418,40 @@ impl TestCluster {
         planned.action
     }
 
-    fn place(&self, name: &str) -> usize {
+    /// The number of a node of this cluster.
+    fn member(&self, name: &str) -> usize {
         assert!(
             self.names.iter().any(|known| known == name),
             "expected one of {:?}, found {name:?}",
             self.names
         );
-        number(name)
+        node_number(name)
     }
 
+    /// The number of a node that was started at some time.
     fn started(&self, name: &str) -> usize {
-        let place = self.place(name);
-        assert!(self.around.was_started[place], "{name} was never started: the test plays it");
-        place
+        let number = self.member(name);
+        assert!(self.environment.was_started[number], "{name} was never started: the test plays it");
+        number
     }
 
+    /// The number of a node that is running.
     fn running(&self, name: &str) -> usize {
-        let place = self.started(name);
-        assert!(self.hosts.node(place).is_some(), "{name} is not running: it was killed");
-        place
+        let number = self.started(name);
+        assert!(self.hosts.node(number).is_some(), "{name} is not running: it was killed");
+        number
     }
 }
 
 /// The number of the node with this name.
-fn number(name: &str) -> usize {
+fn node_number(name: &str) -> usize {
     match Address::parse(name) {
         Some(Address::Node(number)) if number < Settings::NODES_MAX => number,
         _ => panic!("expected the name of a node from n0 to n{}, found {name:?}", Settings::NODES_MAX - 1),
     }
 }
 
-fn other_kind<H>(name: &str) -> String {
+fn wrong_handler_type<H>(name: &str) -> String {
     format!("{name} has another type of handler than {}", any::type_name::<H>())
 }
 
@@ -439,7 +459,7 @@ fn line(src: &str, dest: &str, body: impl Serialize) -> String {
     json!({"src": src, "dest": dest, "body": body}).to_string()
 }
 
-fn answer(to: &Said, body: impl Serialize) -> Value {
+fn response(to: &Said, body: impl Serialize) -> Value {
     let msg_id = to.body.get("msg_id").unwrap_or_else(|| panic!("no msg_id to reply to: {}", to.line));
     with_member(body, "in_reply_to", msg_id.clone())
 }

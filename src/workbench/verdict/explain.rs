@@ -9,61 +9,146 @@ impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = Vec::new();
-        if let Some(Failure { node, at, reason, line, .. }) = &self.failure {
-            sentences.push(format!("n{node} ended the test after {}: {reason}", Seconds(*at)));
-            sentences.extend(line.as_ref().map(|line| format!("the line: {line}")));
-        }
-        // Maelstrom has the same checks. So if they fail, the verdict of Maelstrom is not valid either.
-        let is_unnoticed = self.finding.verdict() == Verdict::Valid && self.stats.verdict == Verdict::Valid;
-        for Failure { node, at, reason, line, unnoticed, count, .. } in &self.breaches {
-            let times = if *count > 1 { format!(", {count} times") } else { String::new() };
-            sentences.push(format!("protocol error of n{node} at {}{times}: {reason}", Seconds(*at)));
-            sentences.extend(line.as_ref().map(|line| format!("the line: {line}")));
-            let unnoticed = unnoticed.filter(|_| is_unnoticed);
-            sentences.extend(unnoticed.map(|instead| format!("Maelstrom does not report this: {instead}")));
-        }
+        self.explain_failure(&mut sentences);
+        self.explain_protocol_errors(&mut sentences);
         if self.failure.is_some() {
-            sentences.extend(self.swapped.map(|(node, client)| {
-                format!("n{node} sent itself a message with src {client}: src and dest may be swapped")
-            }));
+            self.explain_swapped(&mut sentences);
             // The test is incomplete, so the results of the checkers are not reliable.
             return sentences;
         }
-        sentences.extend(self.silent.iter().map(|silent| silent.explain(is_unnoticed)));
-        sentences.extend(self.unsupported.iter().map(|f| {
-            format!("every {f} failed with error 10, not supported: the node does not handle this request")
-        }));
-        for (node, f) in &self.unread {
-            let unnoticed = if is_unnoticed {
-                ". Maelstrom does not report this: it checks only the other nodes"
-            } else {
-                ""
-            };
-            sentences.push(format!("n{node} answered no final {f}, so its state was not checked{unnoticed}"));
+
+        self.explain_unresponsive(&mut sentences);
+        self.explain_unsupported(&mut sentences);
+        self.explain_unread(&mut sentences);
+        self.explain_finding(&mut sentences);
+        if self.is_test {
+            sentences.extend(self.stats.explain());
         }
-        let is_isolated = self.is_isolated && self.finding.verdict() == Verdict::Invalid;
-        if is_isolated {
+
+        sentences.extend(self.notes.iter().cloned());
+        self.explain_limit(&mut sentences);
+        self.explain_unexpected_messages(&mut sentences);
+        self.explain_polling(&mut sentences);
+        self.explain_unused_nodes(&mut sentences);
+        sentences
+    }
+
+    /// Whether the checks that Maelstrom also has found nothing.
+    fn is_valid_in_maelstrom(&self) -> bool {
+        self.finding.verdict() == Verdict::Valid && self.stats.verdict == Verdict::Valid
+    }
+
+    /// The end of a sentence about a problem that only the workbench finds. `instead` is what Maelstrom does.
+    fn maelstrom_remark(&self, instead: &str) -> String {
+        if self.is_valid_in_maelstrom() {
+            format!(". Maelstrom does not report this: {instead}")
+        } else {
+            String::new()
+        }
+    }
+
+    fn explain_failure(&self, sentences: &mut Vec<String>) {
+        let Some(Failure { node, at, reason, line, .. }) = &self.failure else { return };
+        sentences.push(format!("n{node} ended the test after {}: {reason}", Seconds(*at)));
+        if let Some(line) = line {
+            sentences.push(format!("the line: {line}"));
+        }
+    }
+
+    fn explain_protocol_errors(&self, sentences: &mut Vec<String>) {
+        for Failure { node, at, reason, line, unnoticed, count, .. } in &self.breaches {
+            let times = if *count > 1 { format!(", {count} times") } else { String::new() };
+            sentences.push(format!("protocol error of n{node} at {}{times}: {reason}", Seconds(*at)));
+            if let Some(line) = line {
+                sentences.push(format!("the line: {line}"));
+            }
+            if let Some(instead) = unnoticed
+                && self.is_valid_in_maelstrom()
+            {
+                sentences.push(format!("Maelstrom does not report this: {instead}"));
+            }
+        }
+    }
+
+    fn explain_swapped(&self, sentences: &mut Vec<String>) {
+        if let Some((node, client)) = self.swapped {
+            sentences.push(format!(
+                "n{node} sent itself a message with src {client}: src and dest may be swapped"
+            ));
+        }
+    }
+
+    fn explain_unresponsive(&self, sentences: &mut Vec<String>) {
+        for &SilentNode { node, since, asked: requests } in &self.silent {
+            let remark = self.maelstrom_remark("it counts missing responses and goes on");
+            sentences.push(format!(
+                "n{node} stopped responding: it answered none of {} since {}, and no fault affected the last \
+                 requests{remark}",
+                counted(requests, "request"),
+                Seconds(since)
+            ));
+        }
+    }
+
+    fn explain_unsupported(&self, sentences: &mut Vec<String>) {
+        for f in &self.unsupported {
+            sentences.push(format!(
+                "every {f} failed with error 10, not supported: the node does not handle this request"
+            ));
+        }
+    }
+
+    fn explain_unread(&self, sentences: &mut Vec<String>) {
+        for (node, f) in &self.unread {
+            let remark = self.maelstrom_remark("it checks only the other nodes");
+            sentences.push(format!("n{node} answered no final {f}, so its state was not checked{remark}"));
+        }
+    }
+
+    /// Adds the sentences of the workload's checker, and the causes of its anomalies.
+    fn explain_finding(&self, sentences: &mut Vec<String>) {
+        if self.is_isolated && self.finding.verdict() == Verdict::Invalid {
             sentences.push(
                 "no node sent a message to another node, so each node has only the values that its own clients wrote"
                     .to_owned(),
             );
+            // The isolation of the nodes already explains all missing values.
+            if self.finding.is_mere_lack() {
+                return;
+            }
         }
-        // The isolation of the nodes already explains all missing values.
-        if !is_isolated || !self.finding.is_mere_lack() {
-            sentences.extend(self.finding.explain());
-            sentences.extend(self.why.iter().map(|why| format!("why: {}", why.sentence)));
-        }
-        if self.is_test {
-            sentences.extend(self.stats.explain());
-        }
-        sentences.extend(self.notes.iter().cloned());
-        if let Some((bound, at)) = &self.cut_short {
+
+        sentences.extend(self.finding.explain());
+        sentences.extend(self.why.iter().map(|why| format!("why: {}", why.sentence)));
+    }
+
+    fn explain_limit(&self, sentences: &mut Vec<String>) {
+        if let Some((limit, at)) = &self.cut_short {
             sentences.push(format!(
-                "the operations ended early, after {}: a test records at most {bound}",
+                "the operations ended early, after {}: a test records at most {limit}",
                 Seconds(*at)
             ));
         }
-        self.explain_answers(&mut sentences);
+    }
+
+    /// Describes unexpected messages, which do not make a test invalid.
+    fn explain_unexpected_messages(&self, sentences: &mut Vec<String>) {
+        let late = if self.was_paused {
+            "arrived after the timeout of the client; a paused node may have delayed some of them"
+        } else {
+            "arrived after the timeout of the client. Maelstrom drops the connection if that client has ended"
+        };
+        let repeated = "repeated an earlier response to the same request";
+        let stray = "had an in_reply_to that is not the msg_id of a request of the client";
+        let borrowed = "had a src that is not the sending node, which is allowed for forwarded messages";
+
+        sentences.extend(describe_unexpected(&self.late_answers, "response", late));
+        sentences.extend(describe_unexpected(&self.repeated_answers, "response", repeated));
+        sentences.extend(describe_unexpected(&self.stray_answers, "response", stray));
+        sentences.extend(describe_unexpected(&self.borrowed_names, "message", borrowed));
+    }
+
+    fn explain_polling(&self, sentences: &mut Vec<String>) {
         for (node, at) in &self.polling {
             sentences.push(format!(
                 "n{node} polls without waiting, first at {}: a handler checks a condition in a loop. In virtual time the loop \
@@ -71,72 +156,32 @@ impl Results {
                 Seconds(*at)
             ));
         }
-        sentences.extend(self.explain_unasked());
-        sentences
     }
 
-    /// Describes unexpected messages, which do not make a test invalid.
-    fn explain_answers(&self, sentences: &mut Vec<String>) {
-        let late = if self.was_paused {
-            "arrived after the timeout of the client; a paused node may have delayed some of them"
-        } else {
-            "arrived after the timeout of the client. Maelstrom drops the connection if that client has ended"
-        };
-        for (replies, what, problem) in [
-            (&self.late_answers, "response", late),
-            (&self.repeated_answers, "response", "repeated an earlier response to the same request"),
-            (
-                &self.stray_answers,
-                "response",
-                "had an in_reply_to that is not the msg_id of a request of the client",
-            ),
-            (
-                &self.borrowed_names,
-                "message",
-                "had a src that is not the sending node, which is allowed for forwarded messages",
-            ),
-        ] {
-            if let UnexpectedReplies { count, first: Some(first) } = replies {
-                sentences.push(format!(
-                    "{} {problem}; the first {what}: {first}",
-                    counted(usize::try_from(*count).unwrap_or(usize::MAX), what)
-                ));
-            }
+    /// Lists the nodes that got no request.
+    fn explain_unused_nodes(&self, sentences: &mut Vec<String>) {
+        const LISTED_MAX: usize = 10;
+        let (unused, has_too_few_clients) = &self.unasked;
+        if unused.is_empty() {
+            return;
         }
-    }
 
-    fn explain_unasked(&self) -> Option<String> {
-        const SHOWN: usize = 10;
-        let (unasked, are_clients_few) = &self.unasked;
-        if unasked.is_empty() {
-            return None;
+        let mut nodes: Vec<_> = unused.iter().take(LISTED_MAX).map(|node| format!("n{node}")).collect();
+        if unused.len() > LISTED_MAX {
+            nodes.push(format!("and {} more", unused.len() - LISTED_MAX));
         }
-        let mut nodes: Vec<_> = unasked.iter().take(SHOWN).map(|node| format!("n{node}")).collect();
-        if unasked.len() > SHOWN {
-            nodes.push(format!("and {} more", unasked.len() - SHOWN));
-        }
-        let why = if *are_clients_few {
+        let reason = if *has_too_few_clients {
             "there are more nodes than clients"
         } else {
             "there were fewer operations than clients"
         };
-        Some(format!("no client sent a request to {}: {why}", nodes.join(" ")))
+        sentences.push(format!("no client sent a request to {}: {reason}", nodes.join(" ")));
     }
 }
 
-impl SilentNode {
-    fn explain(&self, is_unnoticed: bool) -> String {
-        let Self { node, since, asked } = self;
-        let unnoticed = if is_unnoticed {
-            ". Maelstrom does not report this: it counts missing responses and goes on"
-        } else {
-            ""
-        };
-        format!(
-            "n{node} stopped responding: it answered none of {} since {}, and no fault affected the last \
-             requests{unnoticed}",
-            counted(*asked, "request"),
-            Seconds(*since)
-        )
-    }
+/// The sentence about unexpected messages of one kind, if there were any.
+fn describe_unexpected(messages: &UnexpectedReplies, noun: &str, problem: &str) -> Option<String> {
+    let first = messages.first.as_ref()?;
+    let count = usize::try_from(messages.count).unwrap_or(usize::MAX);
+    Some(format!("{} {problem}; the first {noun}: {first}", counted(count, noun)))
 }

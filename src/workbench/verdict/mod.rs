@@ -16,8 +16,8 @@ use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::{Invocation, Names, Outcome};
-use crate::workbench::workload::{Finding, Workload, reason_prefix};
+use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
+use crate::workbench::workload::{Finding, Workload};
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -126,35 +126,11 @@ impl Judgement {
         names: Arc<Names>,
     ) -> Self {
         let finding = workload.check_with_names(history, settings, &names);
-        let recovery = settings.stretched(RECOVERY);
-        let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
-        let elected = if workload.may_need_a_leader() { began + recovery } else { began };
-        let counted = || history.iter().filter(|of| !of.is_probe && workload.counts(of.operation.f));
-        let mut operations: Vec<_> = counted()
-            .map(|invocation| stats::CountedOperation {
-                kind: invocation.operation.f,
-                interval: invocation.interval,
-                completion: invocation.outcome.completion(),
-                excuse: None,
-                is_final: invocation.is_final,
-            })
-            .collect();
-        let mut stats = stats::check(&operations, settings.availability);
-        // If no operation of a kind succeeded, a fault may be the reason.
-        if !stats.without_success.is_empty() {
-            for (operation, invocation) in operations.iter_mut().zip(counted()) {
-                if stats.without_success.contains_key(operation.kind) {
-                    operation.excuse = excuse(invocation, elected, faults, recovery);
-                }
-            }
-            stats = stats::check(&operations, settings.availability);
-        }
-        let notes = workload.notes(history);
         Self {
             verdict: finding.verdict(),
             finding,
-            stats,
-            notes,
+            stats: count_operations(history, workload, settings, faults),
+            notes: workload.notes(history),
             workload: workload.name(),
             settings: settings.clone(),
             names,
@@ -184,8 +160,10 @@ impl Judgement {
             Verdict::Invalid => serde_json::Value::Bool(false),
             Verdict::Unknown => "unknown".into(),
         };
+
         let mut details = self.finding.json();
         self.names.restore(&mut details);
+
         serde_json::json!({
             "valid": valid,
             "workload": self.workload,
@@ -195,6 +173,42 @@ impl Judgement {
             "details": details,
         })
     }
+}
+
+/// Counts the operations that affect the verdict, and checks that enough of them succeeded.
+fn count_operations(
+    history: &[Invocation],
+    workload: &dyn Workload,
+    settings: &Settings,
+    faults: Option<&[Window]>,
+) -> stats::Stats {
+    let invocations =
+        history.iter().filter(|invocation| !invocation.is_probe && workload.counts(invocation.operation.f));
+    let mut operations: Vec<_> = invocations
+        .clone()
+        .map(|invocation| stats::CountedOperation {
+            kind: invocation.operation.f,
+            interval: invocation.interval,
+            completion: invocation.outcome.completion(),
+            excuse: None,
+            is_final: invocation.is_final,
+        })
+        .collect();
+    let stats = stats::check(&operations, settings.availability);
+    if stats.without_success.is_empty() {
+        return stats;
+    }
+
+    // If no operation of a kind succeeded, a fault may be the reason.
+    let recovery = settings.stretched(RECOVERY);
+    let began = history.first().map_or(Instant::START, |first| first.interval.invoked);
+    let elected = if workload.may_need_a_leader() { began + recovery } else { began };
+    for (operation, invocation) in operations.iter_mut().zip(invocations) {
+        if stats.without_success.contains_key(operation.kind) {
+            operation.excuse = excuse(invocation, elected, faults, recovery);
+        }
+    }
+    stats::check(&operations, settings.availability)
 }
 
 /// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits
@@ -209,37 +223,44 @@ fn excuse(
     faults: Option<&[Window]>,
     recovery: Duration,
 ) -> Option<Excuse> {
-    const OF_STATE: [ErrorCode; 5] = [
-        ErrorCode::ABORT,
-        ErrorCode::KEY_DOES_NOT_EXIST,
-        ErrorCode::KEY_ALREADY_EXISTS,
-        ErrorCode::PRECONDITION_FAILED,
-        ErrorCode::TXN_CONFLICT,
-    ];
-    const WITHOUT: [ErrorCode; 3] =
-        [ErrorCode::NODE_NOT_FOUND, ErrorCode::NOT_SUPPORTED, ErrorCode::MALFORMED_REQUEST];
-    let is_one_of = |codes: &[ErrorCode], reason: &str| {
-        codes.iter().any(|&code| reason.starts_with(&reason_prefix(code)))
+    if invocation.answer().is_some() {
+        return None;
+    }
+
+    let code = match invocation.error {
+        Some(ErrorKind::Code(code)) => Some(code),
+        _ => None,
     };
-    let has_crashed = match &invocation.outcome {
-        Outcome::Ok(_) => return None,
-        Outcome::Fail(reason) | Outcome::Info(reason) if is_one_of(&OF_STATE, reason) => {
-            return Some(Excuse::State);
+    match code {
+        Some(
+            ErrorCode::ABORT
+            | ErrorCode::KEY_DOES_NOT_EXIST
+            | ErrorCode::KEY_ALREADY_EXISTS
+            | ErrorCode::PRECONDITION_FAILED
+            | ErrorCode::TXN_CONFLICT,
+        ) => return Some(Excuse::State),
+        // No fault causes these errors.
+        Some(ErrorCode::NODE_NOT_FOUND | ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST)
+            if matches!(invocation.outcome, Outcome::Fail(_)) =>
+        {
+            return None;
         }
-        Outcome::Fail(reason) if is_one_of(&WITHOUT, reason) => return None,
-        Outcome::Fail(reason) | Outcome::Info(reason) => is_one_of(&[ErrorCode::CRASH], reason),
-        Outcome::Silence { .. } => false,
-    };
-    let Interval { invoked, completed } = invocation.interval;
-    let is_disturbed_by = |window: &Window| {
-        // A correct node responds in spite of duplicates and late messages.
-        !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
-            && window.from <= completed
-            && window.to.is_none_or(|ended| invoked < ended + recovery)
-    };
-    let is_excused =
-        (invoked < elected && !has_crashed) || faults.is_none_or(|faults| faults.iter().any(is_disturbed_by));
-    is_excused.then_some(Excuse::Faults)
+        _ => {}
+    }
+
+    let interval = invocation.interval;
+    let may_lack_leader = interval.invoked < elected && code != Some(ErrorCode::CRASH);
+    let may_be_affected =
+        faults.is_none_or(|faults| faults.iter().any(|window| affects(window, interval, recovery)));
+    (may_lack_leader || may_be_affected).then_some(Excuse::Faults)
+}
+
+/// Whether a fault, or the recovery from it, can make an operation fail on a correct node.
+fn affects(window: &Window, operation: Interval, recovery: Duration) -> bool {
+    // A correct node responds in spite of duplicates and late messages.
+    !matches!(window.fault, Fault::Duplicate | Fault::Reorder)
+        && window.from <= operation.completed
+        && window.to.is_none_or(|ended| operation.invoked < ended + recovery)
 }
 
 impl Results {
@@ -247,93 +268,94 @@ impl Results {
     pub fn of(world: &World) -> Self {
         let faults = Some(world.faults());
         let names = Arc::new(Names::of_clients(world.clients().clone()));
-        Self::with(
-            world,
-            Judgement::with_names(world.history(), world.workload(), world.settings(), faults, names),
-        )
+        let judgement =
+            Judgement::with_names(world.history(), world.workload(), world.settings(), faults, names);
+        Self::with(world, judgement)
     }
 
     /// The results of a test or a recorded history. `judgement` is the result of checking its history.
-    #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
     pub(crate) fn with(world: &World, judgement: Judgement) -> Self {
         let history = world.history();
-        let (workload, settings) = (world.workload(), world.settings());
-        let Judgement { finding, stats, mut notes, names, .. } = judgement;
-        let failure = world.failure().cloned();
-        let silent: Vec<_> =
-            world.silent_nodes().iter().filter_map(|&node| SilentNode::of(node, history)).collect();
-        // A recorded history can lack some nodes.
-        let nodes = if world.is_recorded() { 0..0 } else { settings.node_numbers() };
-        let is_asked = |node: &usize| history.iter().any(|invocation| invocation.node == *node);
-        let (asked, unasked): (Vec<usize>, Vec<usize>) = nodes.partition(is_asked);
-        let read = asked.into_iter().filter(|_| workload.final_phase().is_some());
-        let unread: Vec<_> = read.filter_map(|node| Some((node, unread(node, history)?))).collect();
-        let breaches = world.breaches().to_vec();
-        let doubt = if unread.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-        let verdict = match &failure {
-            _ if !(silent.is_empty() && breaches.is_empty()) => Verdict::Invalid,
-            Some(failure) => failure.verdict,
-            None => {
-                let of_stats = if world.is_recorded() { Verdict::Valid } else { stats.verdict };
-                finding.verdict().max(of_stats).max(doubt)
-            }
-        };
-        let journal = world.journal();
-        let messages_per_operation = journal.servers.sent as f64 / history.len().max(1) as f64;
-        let is_wrong = verdict == Verdict::Invalid && failure.is_none();
-        let why = if is_wrong {
-            let silent: Vec<_> = silent.iter().map(|silent| (silent.node, silent.since)).collect();
-            why::answer(world, &silent, &finding.questions(history))
-        } else {
-            Vec::new()
-        };
+        let settings = world.settings();
+        let Judgement { verdict, finding, stats, mut notes, names, .. } = judgement;
+
         notes.extend(world.left_out());
-        notes.extend(world.slow_nodes().iter().map(|node| {
-            format!("n{node} did not respond at the end, but it lacked processor time: try fewer nodes")
-        }));
-        Self {
+        for node in world.slow_nodes() {
+            notes.push(format!(
+                "n{node} did not respond at the end, but it lacked processor time: try fewer nodes"
+            ));
+        }
+
+        let mut results = Self {
             verdict,
-            failure,
-            breaches,
+            failure: world.failure().cloned(),
+            breaches: world.breaches().to_vec(),
             finding,
             notes,
-            why,
-            silent,
+            why: Vec::new(),
+            silent: world.silent_nodes().iter().filter_map(|&node| SilentNode::find(node, history)).collect(),
             stats,
             operations_per_second: operations_per_second(world),
-            clients: journal.clients,
-            servers: journal.servers,
-            messages_per_operation,
-            unread,
+            clients: world.journal().clients,
+            servers: world.journal().servers,
+            messages_per_operation: messages_per_operation(world),
+            unread: unread_nodes(world),
             unsupported: unsupported(history),
-            unasked: (unasked, settings.workers < settings.nodes),
-            is_isolated: workload.final_phase().is_some()
-                && settings.nodes > 1
-                && journal.servers.sent == 0
-                && !world.is_recorded(),
+            unasked: (unused_nodes(world), settings.workers < settings.nodes),
+            is_isolated: is_isolated(world),
             late_answers: world.late_answers().clone(),
             repeated_answers: world.repeated_answers().clone(),
             stray_answers: world.stray_answers().clone(),
             borrowed_names: world.borrowed_names().clone(),
             swapped: world.swapped(),
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),
-            cut_short: world.cut_short().map(|(bound, at)| (bound.to_owned(), at)),
+            cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
             names,
             is_test: !world.is_recorded(),
+        };
+
+        results.verdict = results.overall_verdict();
+        if results.verdict == Verdict::Invalid && results.failure.is_none() {
+            results.why = results.find_causes(world);
         }
+        results
     }
 
-    /// Returns the places of the wrong operations in the history, the most important first. They are requests that an
+    /// Combines the verdict of the workload's checker with the other checks.
+    fn overall_verdict(&self) -> Verdict {
+        if !self.silent.is_empty() || !self.breaches.is_empty() {
+            return Verdict::Invalid;
+        }
+        if let Some(failure) = &self.failure {
+            return failure.verdict;
+        }
+
+        let mut verdict = self.finding.verdict();
+        if self.is_test {
+            verdict = verdict.max(self.stats.verdict);
+        }
+        if !self.unread.is_empty() {
+            verdict = verdict.max(Verdict::Unknown);
+        }
+        verdict
+    }
+
+    fn find_causes(&self, world: &World) -> Vec<Why> {
+        let unresponsive: Vec<_> = self.silent.iter().map(|silent| (silent.node, silent.since)).collect();
+        let questions = self.finding.questions(world.history());
+        why::answer_with_names(world, &unresponsive, &questions, &self.names)
+    }
+
+    /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that an
     /// unresponsive node did not answer, and operations that the checker found.
     pub fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let unanswered = |silent: &SilentNode| {
-            history.iter().position(|of| (of.node, of.interval.invoked) == (silent.node, silent.since))
-        };
-        let mut offending: Vec<usize> = self.silent.iter().filter_map(unanswered).collect();
+        let mut offending: Vec<usize> =
+            self.silent.iter().filter_map(|node| node.first_timeout(history)).collect();
         offending.extend(self.finding.offending(history));
-        let mut known = BTreeSet::new();
-        offending.retain(|place| known.insert(*place));
+
+        let mut seen = BTreeSet::new();
+        offending.retain(|index| seen.insert(*index));
         offending
     }
 }
@@ -345,28 +367,76 @@ fn operations_per_second(world: &World) -> f64 {
     if micros > 0 { operations as f64 * 1e6 / micros as f64 } else { 0.0 }
 }
 
-/// The kinds of operations that always failed with error 10.
-fn unsupported(history: &[Invocation]) -> Vec<&'static str> {
-    let prefix = reason_prefix(ErrorCode::NOT_SUPPORTED);
-    let is_refused =
-        |of: &Invocation| matches!(&of.outcome, Outcome::Fail(reason) if reason.starts_with(&prefix));
-    let kinds: BTreeSet<_> = history.iter().filter(|of| is_refused(of)).map(|of| of.operation.f).collect();
-    kinds.into_iter().filter(|f| history.iter().filter(|of| of.operation.f == *f).all(is_refused)).collect()
+#[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+fn messages_per_operation(world: &World) -> f64 {
+    world.journal().servers.sent as f64 / world.history().len().max(1) as f64
 }
 
-/// Returns the kind of a node's final operations, if there are any and all of them failed.
-fn unread(node: usize, history: &[Invocation]) -> Option<&'static str> {
-    let of_node = || history.iter().filter(move |invocation| invocation.is_final && invocation.node == node);
-    let succeeded = of_node().any(|invocation| invocation.answer().is_some());
-    of_node().next().filter(|_| !succeeded).map(|invocation| invocation.operation.f)
+/// See [`Results::is_isolated`].
+fn is_isolated(world: &World) -> bool {
+    world.workload().final_phase().is_some()
+        && world.settings().nodes > 1
+        && world.journal().servers.sent == 0
+        && !world.is_recorded()
+}
+
+/// The kinds of operations that always failed with error 10.
+fn unsupported(history: &[Invocation]) -> Vec<&'static str> {
+    let is_refused = |invocation: &Invocation| {
+        invocation.error == Some(ErrorKind::Code(ErrorCode::NOT_SUPPORTED))
+            && matches!(invocation.outcome, Outcome::Fail(_))
+    };
+
+    let refused = history.iter().filter(|invocation| is_refused(invocation));
+    let mut kinds: BTreeSet<_> = refused.map(|invocation| invocation.operation.f).collect();
+    kinds.retain(|f| history.iter().filter(|invocation| invocation.operation.f == *f).all(is_refused));
+    kinds.into_iter().collect()
+}
+
+/// The nodes that got no request.
+fn unused_nodes(world: &World) -> Vec<usize> {
+    // A recorded history can lack some nodes.
+    if world.is_recorded() {
+        return Vec::new();
+    }
+    let is_unused = |node: &usize| world.history().iter().all(|invocation| invocation.node != *node);
+    world.settings().node_numbers().filter(is_unused).collect()
+}
+
+/// See [`Results::unread`].
+fn unread_nodes(world: &World) -> Vec<(usize, &'static str)> {
+    if world.is_recorded() || world.workload().final_phase().is_none() {
+        return Vec::new();
+    }
+
+    let mut unread = Vec::new();
+    for node in world.settings().node_numbers() {
+        let mut finals =
+            world.history().iter().filter(|invocation| invocation.is_final && invocation.node == node);
+        if let Some(first) = finals.clone().next()
+            && finals.all(|invocation| invocation.answer().is_none())
+        {
+            unread.push((node, first.operation.f));
+        }
+    }
+    unread
 }
 
 impl SilentNode {
-    fn of(node: usize, history: &[Invocation]) -> Option<Self> {
-        let of_node = history.iter().rev().filter(|invocation| invocation.node == node);
-        let unanswered: Vec<_> =
-            of_node.take_while(|invocation| matches!(invocation.outcome, Outcome::Silence { .. })).collect();
-        let since = unanswered.last()?.interval.invoked;
-        Some(Self { node, since, asked: unanswered.len() })
+    /// Returns `None` if the last operation of the node did not time out.
+    fn find(node: usize, history: &[Invocation]) -> Option<Self> {
+        let newest_first = history.iter().rev().filter(|invocation| invocation.node == node);
+        let timeouts: Vec<_> = newest_first
+            .take_while(|invocation| matches!(invocation.outcome, Outcome::Silence { .. }))
+            .collect();
+        let since = timeouts.last()?.interval.invoked;
+        Some(Self { node, since, asked: timeouts.len() })
+    }
+
+    /// The index of the first operation without a response.
+    fn first_timeout(&self, history: &[Invocation]) -> Option<usize> {
+        history
+            .iter()
+            .position(|invocation| invocation.node == self.node && invocation.interval.invoked == self.since)
     }
 }

@@ -16,6 +16,7 @@ use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::checker::UNKNOWN_NODE;
+use crate::workbench::cluster::FailureKind;
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, Journal};
@@ -27,9 +28,6 @@ use crate::workbench::workload::Workload;
 
 /// Maximum number of `sometimes!` texts that are kept, because a program can write any number of different texts.
 const SOMETIMES_MAX: usize = 1_000;
-
-/// Prefix of an assertion failure.
-const BROKEN: &str = "assertion failed: ";
 
 /// See the [module](self).
 #[derive(Debug)]
@@ -57,8 +55,12 @@ impl World {
     pub fn of_plan(plan: Plan) -> Result<Self, InvalidSetting> {
         let Plan { workload, settings, operations } = plan;
         settings.check()?;
+
         let mut cluster = Cluster::new(&settings);
-        settings.node_numbers().for_each(|node| cluster.init(node));
+        for node in settings.node_numbers() {
+            cluster.init(node);
+        }
+
         let clients = Clients::new(workload, settings, operations);
         Ok(Self {
             cluster,
@@ -77,9 +79,11 @@ impl World {
         workload: &'static dyn Workload,
         history: Vec<Invocation>,
     ) -> Result<Self, InvalidSetting> {
-        let nodes = || history.iter().map(|of| of.node).filter(|node| *node != UNKNOWN_NODE);
-        let first_node = nodes().min().unwrap_or_default();
-        let nodes = nodes().max().unwrap_or_default() - first_node + 1;
+        let numbers = history.iter().map(|invocation| invocation.node).filter(|node| *node != UNKNOWN_NODE);
+        let first_node = numbers.clone().min().unwrap_or_default();
+        let last_node = numbers.max().unwrap_or_default();
+        let nodes = last_node - first_node + 1;
+
         let mut world = Self::new(workload, Settings { nodes, first_node, ..Settings::default() })?;
         world.clients.record(history);
         world.is_recorded = true;
@@ -103,7 +107,7 @@ impl World {
 
     /// Whether a node has not responded to its `init`.
     pub fn awaits_init(&self, node: usize) -> bool {
-        self.cluster.nodes[node].init.is_some()
+        self.cluster.nodes[node].awaits_init()
     }
 
     /// Takes the commands for the processes of nodes.
@@ -114,7 +118,7 @@ impl World {
     /// Handles a line that a node wrote.
     pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
         let Self { cluster, clients, .. } = self;
-        cluster.handle_line(now, node, line, |cluster, said| clients.take(cluster, said));
+        cluster.handle_line(now, node, line, |cluster, message| clients.handle_message(cluster, message));
     }
 
     /// When to call [`handle_timeout`](Self::handle_timeout).
@@ -125,7 +129,7 @@ impl World {
     /// Handles the events that are due.
     pub fn handle_timeout(&mut self, now: Instant) {
         let Self { cluster, clients, .. } = self;
-        cluster.handle_timeout(now, |cluster, reminder| clients.remind(cluster, reminder));
+        cluster.handle_timeout(now, |cluster, event| clients.handle_event(cluster, event));
     }
 
     /// Whether the test is over.
@@ -135,7 +139,7 @@ impl World {
 
     /// Violations of the protocol, the first of each kind.
     pub fn breaches(&self) -> &[Failure] {
-        &self.cluster.breaches
+        &self.cluster.protocol_errors
     }
 
     /// Notes whether a node lacks processor time. Such a node has more time for its first responses.
@@ -165,18 +169,19 @@ impl World {
 
     /// Ends the test as invalid because of a node.
     pub fn fail(&mut self, node: usize, reason: impl Into<String>, line: Option<&[u8]>) {
-        self.cluster.fail(node, reason.into(), line);
+        self.cluster.fail(node, FailureKind::Crash, reason.into(), line);
     }
 
     /// Ends the test because an assertion of a node failed. `broken` has its text, a semicolon and the state.
     pub fn fail_assertion(&mut self, node: usize, broken: &str) {
-        self.fail(node, format!("{BROKEN}{broken}"), None);
+        let kind = FailureKind::from_assertion(broken);
+        self.cluster.fail(node, kind, format!("assertion failed: {broken}"), None);
     }
 
     /// Notes whether the condition of a node's [`sometimes!`](crate::sometimes) was true.
     pub fn note_sometimes(&mut self, text: &str, occurred: bool) {
-        if let Some(before) = self.sometimes.get_mut(text) {
-            *before |= occurred;
+        if let Some(has_occurred) = self.sometimes.get_mut(text) {
+            *has_occurred |= occurred;
         } else if self.sometimes.len() < SOMETIMES_MAX {
             self.sometimes.insert(text.to_owned(), occurred);
         }
@@ -214,7 +219,7 @@ impl World {
 
     /// The client number of each process.
     pub const fn clients(&self) -> &BTreeMap<usize, usize> {
-        &self.clients.client_of
+        &self.clients.client_numbers
     }
 
     /// Responses after the client's timeout.
@@ -244,7 +249,7 @@ impl World {
 
     /// Nodes that did not respond at the end of the test, perhaps only because they lacked processor time.
     pub fn slow_nodes(&self) -> &[usize] {
-        &self.clients.silence.slow
+        &self.clients.probes.slow
     }
 
     /// Whether the nodes have their time to recover before the final phase.
@@ -254,12 +259,12 @@ impl World {
 
     /// Whether clients send probes to unresponsive nodes.
     pub const fn is_probing(&self) -> bool {
-        !self.clients.silence.is_decided()
+        !self.clients.probes.are_done()
     }
 
     /// Nodes that did not respond at the end of the test, when no fault was active.
     pub fn silent_nodes(&self) -> &[usize] {
-        &self.clients.silence.nodes
+        &self.clients.probes.unresponsive
     }
 
     /// Duration of the phase in which operations started.
@@ -289,7 +294,7 @@ impl World {
 
     /// Time in which a node has to respond: a little less than the clients' timeout.
     pub const fn answer_within(&self) -> Duration {
-        Duration::from_micros(self.clients.patience.as_micros() / 100 * 95)
+        Duration::from_micros(self.clients.timeout.as_micros() / 100 * 95)
     }
 
     /// The limit that ended the operations early, if there is one, and the time.
@@ -310,7 +315,7 @@ impl Plan {
     }
 
     fn without_operations(world: &World) -> Self {
-        let (workload, started) = (world.workload(), world.started());
+        let started = world.started();
         let ended = started + world.run_time();
         let fault = |window: &Window| PlannedFault {
             action: window.action.clone(),
@@ -318,17 +323,19 @@ impl Plan {
             // A fault that ended with the test has no duration in the plan.
             lasts: window.to.filter(|to| *to < ended).map(|to| to - window.from),
         };
+
         let settings = Settings {
             faults: Vec::new(),
             planned_faults: world.faults().iter().map(fault).collect(),
             ..world.settings().clone()
         };
-        Self { workload, settings, operations: None }
+        Self { workload: world.workload(), settings, operations: None }
     }
 }
 
 fn planned_operations(world: &World) -> impl Iterator<Item = PlannedOperation> {
-    let invocations = world.history().iter().filter(|of| !of.is_final && !of.is_probe);
+    let invocations =
+        world.history().iter().filter(|invocation| !invocation.is_final && !invocation.is_probe);
     invocations.map(|invocation| PlannedOperation {
         at: invocation.interval.invoked - world.started(),
         // Each new process of a worker has the number of the last process plus the number of workers.

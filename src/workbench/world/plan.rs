@@ -33,8 +33,8 @@ use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::fault::{PlannedFault, Time, parse_time};
-use crate::workbench::environment::network::{Distribution, Latency};
-use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
+use crate::workbench::environment::network::Distribution;
+use crate::workbench::environment::settings::{Settings, Topology};
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
 use crate::workbench::workload::{self, Workload};
@@ -79,11 +79,27 @@ impl Plan {
     }
 
     /// Writes the plan with these operations instead of its own.
-    pub(crate) fn write_with(
+    pub(super) fn write_with(
         &self,
         operations: Option<&mut dyn Iterator<Item = PlannedOperation>>,
         mut out: &mut dyn io::Write,
     ) -> io::Result<()> {
+        writeln!(out, "{{")?;
+        for (name, value) in self.head() {
+            writeln!(out, "  \"{name}\": {value},")?;
+        }
+
+        let faults = self.settings.planned_faults.iter().map(|fault| json!(fault.to_string()).to_string());
+        write_rows("faults", faults, &mut out)?;
+        if let Some(operations) = operations {
+            writeln!(out, ",")?;
+            write_rows("operations", operations.map(|operation| operation.to_json()), &mut out)?;
+        }
+        writeln!(out, "\n}}")
+    }
+
+    /// The members of the file before the faults and operations.
+    fn head(&self) -> impl IntoIterator<Item = (&'static str, Json)> {
         let settings = &self.settings;
         let text = |time: Duration| Time(time).to_string();
         let models: Vec<&str> = settings.transactions.models.iter().map(|model| model.name()).collect();
@@ -92,7 +108,8 @@ impl Plan {
             Availability::Total => json!("total"),
             Availability::AtLeast(fraction) => json!(fraction),
         };
-        let head = [
+
+        [
             ("version", json!(VERSION)),
             ("workload", json!(self.workload.name())),
             ("seed", json!(settings.seed)),
@@ -111,18 +128,7 @@ impl Plan {
             ("max_writes_per_key", json!(settings.max_writes_per_key)),
             ("zipf_writes", json!(settings.transactions.zipf_writes)),
             ("consistency_models", json!(models.join(","))),
-        ];
-        writeln!(out, "{{")?;
-        for (name, value) in head {
-            writeln!(out, "  \"{name}\": {value},")?;
-        }
-        let faults = settings.planned_faults.iter().map(|fault| json!(fault.to_string()).to_string());
-        write_rows("faults", faults, &mut out)?;
-        if let Some(operations) = operations {
-            writeln!(out, ",")?;
-            write_rows("operations", operations.map(|operation| operation.to_json()), &mut out)?;
-        }
-        writeln!(out, "\n}}")
+        ]
     }
 
     /// Parses a plan.
@@ -138,32 +144,57 @@ impl Plan {
     /// # Errors
     /// See [`from_json`](Self::from_json).
     pub fn of_workloads(workloads: &[&'static dyn Workload], text: &str) -> Result<Self, PlanError> {
-        let format = serde_json::from_str::<Format>(text).ok().and_then(|format| format.version);
-        if let Some(version) = format.filter(|version| *version != VERSION) {
-            let supported = format!("{VERSION}, the format of this program's plans");
-            return Err(expected("version", &supported, version));
-        }
+        check_version(text)?;
         let mut file: File = serde_json::from_str(text).map_err(|error| PlanError(error.to_string()))?;
-        let workload = workloads.iter().copied().find(|workload| workload.name() == file.workload);
-        let workload = workload.ok_or_else(|| {
-            let names: Vec<_> = workloads.iter().map(|workload| workload.name()).collect();
-            expected("workload", &format!("one of {}", names.join(", ")), &file.workload)
-        })?;
+        let workload = find_workload(workloads, &file.workload)?;
         let rows = file.operations.take();
+
         let settings = file.settings()?;
         settings.check().map_err(|error| PlanError(error.to_string()))?;
-        let operation = |(place, row): (usize, Row)| {
-            row.operation(&format!("operations[{place}]"), workload, settings.workers)
+
+        let operations = match rows {
+            Some(rows) => Some(parse_operations(rows, workload, settings.workers)?),
+            None => None,
         };
-        let operations =
-            rows.map(|rows| rows.into_iter().enumerate().map(operation).collect::<Result<Vec<_>, _>>());
-        let mut operations = operations.transpose()?;
-        // The file can list operations in any order. Operations with the same time keep their order.
-        if let Some(operations) = &mut operations {
-            operations.sort_by_key(|operation| operation.at);
-        }
         Ok(Self { workload, settings, operations })
     }
+}
+
+/// Rejects a plan of another version, whose other members may have other meanings.
+fn check_version(text: &str) -> Result<(), PlanError> {
+    match serde_json::from_str(text) {
+        Ok(Format { version: Some(version) }) if version != VERSION => {
+            let supported = format!("{VERSION}, the format of this program's plans");
+            Err(expected("version", &supported, version))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn find_workload(
+    workloads: &[&'static dyn Workload],
+    name: &str,
+) -> Result<&'static dyn Workload, PlanError> {
+    if let Some(workload) = workloads.iter().find(|workload| workload.name() == name) {
+        return Ok(*workload);
+    }
+    let names: Vec<_> = workloads.iter().map(|workload| workload.name()).collect();
+    Err(expected("workload", &format!("one of {}", names.join(", ")), name))
+}
+
+fn parse_operations(
+    rows: Vec<Row>,
+    workload: &dyn Workload,
+    workers: usize,
+) -> Result<Vec<PlannedOperation>, PlanError> {
+    let mut operations = Vec::with_capacity(rows.len());
+    for (index, row) in rows.into_iter().enumerate() {
+        operations.push(row.operation(&format!("operations[{index}]"), workload, workers)?);
+    }
+
+    // The file can list operations in any order. Operations with the same time keep their order.
+    operations.sort_by_key(|operation| operation.at);
+    Ok(operations)
 }
 
 /// Writes `"faults": […]`, with a line for each row.
@@ -196,11 +227,33 @@ fn distribution(name: &str) -> Result<Distribution, PlanError> {
 }
 
 fn topology(name: &str) -> Result<Topology, PlanError> {
-    let children = name.strip_prefix("tree").and_then(|children| children.parse().ok());
+    if let Some(children) = name.strip_prefix("tree")
+        && let Ok(children) = children.parse()
+    {
+        return Ok(Topology::Tree(children));
+    }
+
     let all = [Topology::Grid, Topology::Line, Topology::Total];
-    let found = children.map(Topology::Tree);
-    let found = found.or_else(|| all.into_iter().find(|topology| topology.to_string() == name));
+    let found = all.into_iter().find(|topology| topology.to_string() == name);
     found.ok_or_else(|| expected("topology", "grid, line, total, or a tree such as tree3", name))
+}
+
+/// Parses the rate. `None` is the maximum rate.
+fn rate(json: &Json) -> Result<Option<f64>, PlanError> {
+    if json == "max" {
+        return Ok(None);
+    }
+    number("rate", "a number, or \"max\"", json).map(Some)
+}
+
+fn availability(json: &Json) -> Result<Availability, PlanError> {
+    match json {
+        Json::Null => Ok(Availability::None),
+        word if word == "total" => Ok(Availability::Total),
+        fraction => {
+            number("availability", "a fraction, \"total\" or null", fraction).map(Availability::AtLeast)
+        }
+    }
 }
 
 impl PlannedOperation {
@@ -219,6 +272,7 @@ struct Format {
     version: Option<u64>,
 }
 
+/// The members of `plan.json`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -252,48 +306,52 @@ struct File {
 impl File {
     fn settings(self) -> Result<Settings, PlanError> {
         let default = Settings::default();
-        let faults = self.faults.iter().map(|text| text.parse::<PlannedFault>());
-        let faults = faults.collect::<Result<_, _>>();
-        let models = self
-            .consistency_models
-            .map_or(Ok(default.transactions.models), |names| Model::parse_list(&names));
-        Ok(Settings {
+        let mut settings = Settings {
             seed: self.seed.unwrap_or_default(),
             nodes: self.nodes.unwrap_or(default.nodes),
             first_node: self.first_node,
             node_names: self.node_names,
             workers: self.workers.or(self.nodes).unwrap_or(default.workers),
-            rate: match &self.rate {
-                None => default.rate,
-                Some(word) if word == "max" => None,
-                Some(rate) => Some(number("rate", "a number, or \"max\"", rate)?),
-            },
-            time_limit: self.time_limit.map_or(Ok(default.time_limit), |text| time("time_limit", &text))?,
-            latency: Latency {
-                mean: self.latency.map_or(Ok(default.latency.mean), |text| time("latency", &text))?,
-                spread: self.latency_dist.map_or(Ok(default.latency.spread), |name| distribution(&name))?,
-            },
-            topology: self.topology.map_or(Ok(default.topology), |name| topology(&name))?,
-            availability: match &self.availability {
-                None | Some(Json::Null) => Availability::None,
-                Some(word) if word == "total" => Availability::Total,
-                Some(fraction) => {
-                    Availability::AtLeast(number("availability", "a fraction, \"total\" or null", fraction)?)
-                }
-            },
             key_count: self.key_count,
             max_txn_length: self.max_txn_length.unwrap_or(default.max_txn_length),
             max_writes_per_key: self.max_writes_per_key.unwrap_or(default.max_writes_per_key),
-            transactions: TxnOptions {
-                models: models.map_err(|error| PlanError(format!("consistency_models: {error}")))?,
-                zipf_writes: self.zipf_writes.unwrap_or_default(),
-            },
-            planned_faults: faults.map_err(|error| PlanError(format!("faults: {error}")))?,
-            ..Settings::default()
-        })
+            ..default
+        };
+        settings.transactions.zipf_writes = self.zipf_writes.unwrap_or_default();
+
+        if let Some(json) = &self.rate {
+            settings.rate = rate(json)?;
+        }
+        if let Some(text) = &self.time_limit {
+            settings.time_limit = time("time_limit", text)?;
+        }
+        if let Some(text) = &self.latency {
+            settings.latency.mean = time("latency", text)?;
+        }
+        if let Some(name) = &self.latency_dist {
+            settings.latency.spread = distribution(name)?;
+        }
+        if let Some(name) = &self.topology {
+            settings.topology = topology(name)?;
+        }
+        if let Some(json) = &self.availability {
+            settings.availability = availability(json)?;
+        }
+        if let Some(names) = &self.consistency_models {
+            settings.transactions.models = Model::parse_list(names)
+                .map_err(|error| PlanError(format!("consistency_models: {error}")))?;
+        }
+
+        for text in &self.faults {
+            let fault =
+                text.parse::<PlannedFault>().map_err(|error| PlanError(format!("faults: {error}")))?;
+            settings.planned_faults.push(fault);
+        }
+        Ok(settings)
     }
 }
 
+/// An operation in the file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Row {
@@ -305,29 +363,33 @@ struct Row {
 }
 
 impl Row {
+    /// Checks the row. `path` names it in errors, such as `operations[3]`.
     fn operation(
         self,
-        place: &str,
+        path: &str,
         workload: &dyn Workload,
         workers: usize,
     ) -> Result<PlannedOperation, PlanError> {
         let invalid =
-            |member: &str, allowed: &str, found: &str| expected(&format!("{place}.{member}"), allowed, found);
+            |member: &str, allowed: &str, found: &str| expected(&format!("{path}.{member}"), allowed, found);
+
         let kinds = workload.operations();
         let Some(f) = kinds.iter().copied().find(|kind| *kind == self.f) else {
             return Err(invalid("f", &format!("one of {}", kinds.join(", ")), &self.f));
         };
-        let at = time(&format!("{place}.at"), &self.at)?;
+        let at = time(&format!("{path}.at"), &self.at)?;
         if self.worker >= workers {
             let range = format!("a worker from 0 to {}", workers - 1);
             return Err(invalid("worker", &range, &self.worker.to_string()));
         }
+
         // The parser accepts only objects and arrays, so put the value into an array.
         let written = self.value.as_deref().map_or("null", RawValue::get);
         let text = format!("[{written}]");
         let value = Parser::new().value(text.as_bytes()).ok().and_then(|array| array.as_array()?.next());
-        let value = value.map(Data::from);
-        let value = value.ok_or_else(|| invalid("value", "a value with fewer nested levels", written))?;
+        let Some(value) = value.map(Data::from) else {
+            return Err(invalid("value", "a value with fewer nested levels", written));
+        };
         Ok(PlannedOperation { at, worker: self.worker, operation: Operation { f, value } })
     }
 }

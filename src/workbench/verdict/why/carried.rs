@@ -11,40 +11,46 @@ impl Mark {
         if !body.contains(&*self.value) || self.key.as_ref().is_some_and(|key| !body.contains(&**key)) {
             return None;
         }
+
         let body = serde_json::from_str(body).ok()?;
         match &self.key {
-            Some(key) => field_of_pair(&body, key, &self.value),
-            None => field_of(&body, &self.value),
+            Some(key) => path_to_pair(&body, key, &self.value),
+            None => path_to_value(&body, &self.value),
         }
     }
 }
 
 /// Whether a body contains a key, as in `{"key": 3}` or `{"offsets": {"3": 0}}`.
-pub(super) fn is_about(body: &str, key: &str) -> bool {
-    fn names(json: &Value, key: &str) -> bool {
-        match json {
-            Value::Object(members) => {
-                members.iter().any(|(name, member)| is_key(name, member, key) || names(member, key))
-            }
-            Value::Array(items) => items.iter().any(|item| is_scalar(item, key) || names(item, key)),
-            _ => false,
+pub(super) fn has_key(body: &str, key: &str) -> bool {
+    body.contains(key) && serde_json::from_str(body).is_ok_and(|body| contains_key(&body, key))
+}
+
+fn contains_key(json: &Value, key: &str) -> bool {
+    match json {
+        Value::Object(members) => {
+            members.iter().any(|(name, member)| is_key(name, member, key) || contains_key(member, key))
         }
+        Value::Array(items) => items.iter().any(|item| is_scalar(item, key) || contains_key(item, key)),
+        _ => false,
     }
-    body.contains(key) && serde_json::from_str(body).is_ok_and(|body| names(&body, key))
 }
 
 /// Whether a value is in a body.
-pub(super) fn holds(body: &str, value: &str) -> bool {
-    body.contains(value) && serde_json::from_str(body).is_ok_and(|body| field_of(&body, value).is_some())
+pub(super) fn has_value(body: &str, value: &str) -> bool {
+    body.contains(value) && serde_json::from_str(body).is_ok_and(|body| path_to_value(&body, value).is_some())
 }
 
 /// Returns the path of the field that has a value. The path is empty if the value is not in a field.
-fn field_of(json: &Value, value: &str) -> Option<String> {
+fn path_to_value(json: &Value, value: &str) -> Option<String> {
     match json {
-        Value::Array(items) => items.iter().find_map(|item| field_of(item, value)),
+        Value::Array(items) => items.iter().find_map(|item| path_to_value(item, value)),
         Value::Object(members) => {
-            members.iter().filter(|(name, _)| !is_number(name)).find_map(|(name, member)| {
-                if name == value { Some(String::new()) } else { Some(below(name, &field_of(member, value)?)) }
+            members.iter().filter(|(name, _)| !is_message_id(name)).find_map(|(name, member)| {
+                if name == value {
+                    Some(String::new())
+                } else {
+                    Some(join_path(name, &path_to_value(member, value)?))
+                }
             })
         }
         scalar => is_scalar(scalar, value).then(String::new),
@@ -53,33 +59,33 @@ fn field_of(json: &Value, value: &str) -> Option<String> {
 
 /// Returns the path to a value that belongs to a key, as in `{"key": 3, "value": 4}`, `{"3": [4]}`, `[3, 4]` or
 /// `["cas", 3, 1, 4]`. A key and a value at unrelated places are no proof: small numbers occur in many fields.
-fn field_of_pair(json: &Value, key: &str, value: &str) -> Option<String> {
+fn path_to_pair(json: &Value, key: &str, value: &str) -> Option<String> {
     match json {
         Value::Array(items) => {
-            let is_pair = items.iter().enumerate().any(|(place, item)| {
-                let next = || items[place + 1..].iter().take(2);
-                is_scalar(item, key) && next().any(|item| field_of(item, value).is_some())
+            let is_pair = items.iter().enumerate().any(|(index, item)| {
+                let mut following = items[index + 1..].iter().take(2);
+                is_scalar(item, key) && following.any(|item| path_to_value(item, value).is_some())
             });
             if is_pair {
                 return Some(String::new());
             }
-            items.iter().find_map(|item| field_of_pair(item, key, value))
+            items.iter().find_map(|item| path_to_pair(item, key, value))
         }
         Value::Object(members) => members.iter().find_map(|(name, member)| {
             if name == key {
-                Some(below(name, &field_of(member, value)?))
+                Some(join_path(name, &path_to_value(member, value)?))
             } else if is_key(name, member, key) {
-                let others = || members.iter().filter(|(other, _)| *other != name && !is_number(other));
-                others().find_map(|(other, member)| Some(below(other, &field_of(member, value)?)))
+                let mut others = members.iter().filter(|(other, _)| *other != name && !is_message_id(other));
+                others.find_map(|(other, member)| Some(join_path(other, &path_to_value(member, value)?)))
             } else {
-                Some(below(name, &field_of_pair(member, key, value)?))
+                Some(join_path(name, &path_to_pair(member, key, value)?))
             }
         }),
         _ => None,
     }
 }
 
-fn below(name: &str, path: &str) -> String {
+fn join_path(name: &str, path: &str) -> String {
     if path.is_empty() { name.to_owned() } else { format!("{name}.{path}") }
 }
 
@@ -88,7 +94,7 @@ fn is_key(name: &str, member: &Value, key: &str) -> bool {
 }
 
 /// Whether a field has the number of a message. Message numbers can be equal to a value by chance.
-fn is_number(name: &str) -> bool {
+fn is_message_id(name: &str) -> bool {
     matches!(name, "msg_id" | "in_reply_to")
 }
 

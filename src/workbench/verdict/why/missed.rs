@@ -1,19 +1,18 @@
 //! Explains why an operation did not see an earlier write: finds where the written value was at that time.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
-use super::carried::{holds, is_about};
-use super::evidence::{Evidence, first, is_there, numbers};
+use super::carried::{has_key, has_value};
+use super::evidence::{Call, Evidence, arrival, has_arrived};
 use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::checker::question::Missed;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
-use crate::workbench::text::format::{Seconds, counted, list};
+use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of responses that are followed back to the node or service that sent them.
-const HOPS: usize = 3;
+const HOPS_MAX: usize = 3;
 
 /// A node whose response should include a written value.
 struct Reader<'a> {
@@ -23,228 +22,308 @@ struct Reader<'a> {
     /// When the request of the write arrived.
     written: Instant,
     node: usize,
-    /// When the node received the request, and when it responded.
-    at: (Instant, Instant),
+    /// When the node received the request.
+    requested: Instant,
+    /// When the node responded without the value.
+    responded: Instant,
+}
+
+/// Where a value was when a node or service responded without it.
+struct Cause<'a> {
+    text: String,
+    /// The message that proves the text.
+    message: Option<&'a Entry>,
 }
 
 pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why> {
-    let (write, read) = (evidence.operation(missed.write)?, evidence.operation(missed.read)?);
-    let (written, asked) = (evidence.asked(write)?.arrived, evidence.asked(read)?.arrived);
-    let at = (asked, read.interval.completed);
-    if at.1 < written {
+    let write = evidence.operation(missed.write)?;
+    let read = evidence.operation(missed.read)?;
+    let mut reader = Reader {
+        evidence,
+        missed,
+        write,
+        written: evidence.first_request(write)?.arrived,
+        node: read.node,
+        requested: evidence.first_request(read)?.arrived,
+        responded: read.interval.completed,
+    };
+    if reader.responded < reader.written {
         return None;
     }
-    let mut reader = Reader { evidence, missed, write, written, node: read.node, at };
-    let (mut text, mut messages) = (reader.beginning(read), Vec::new());
-    for _ in 0..HOPS {
-        let Some((request, response)) = reader.source() else { break };
-        let (from, saw) = (request.dest, missed.saw.as_ref().map_or("?", |saw| &*saw.0));
-        // Writing to a string cannot fail.
-        let _ = write!(text, "n{} asked {from} at {} and got {saw}; ", reader.node, Seconds(request.sent));
+
+    let operations = [missed.write, missed.read];
+    let mut text = reader.introduction(read);
+    let mut messages = Vec::new();
+    for _ in 0..HOPS_MAX {
+        let Some((request, response)) = reader.stale_call() else { break };
+        text += &reader.describe_call(request);
         messages.extend([request, response]);
-        let (Some(arrived), Some(node)) = (first(request), from.node()) else {
-            text += &reader.in_service(request)?;
-            return Some(Why::new(text, &messages, &[missed.write, missed.read]));
+
+        let (Some(arrived), Some(node)) = (arrival(request), request.dest.node()) else {
+            text += &reader.cause_in_service(request)?;
+            return Some(Why::new(text, &messages, &operations));
         };
-        (reader.node, reader.at) = (node, (arrived, response.sent));
+        reader = Reader { node, requested: arrived, responded: response.sent, ..reader };
     }
-    let (reason, of_reason) = reader.reason()?;
-    messages.extend(of_reason);
-    Some(Why::new(text + &reason, &messages, &[missed.write, missed.read]))
+
+    let cause = reader.cause()?;
+    messages.extend(cause.message);
+    Some(Why::new(text + &cause.text, &messages, &operations))
 }
 
 /// Explains why two operations did not see each other's writes: they overlapped.
-pub(super) fn crossed(
-    evidence: Evidence<'_>,
-    (one, other): (usize, usize),
-    names: &[String; 2],
-) -> Option<Why> {
-    let (first, second) = (evidence.operation(one)?, evidence.operation(other)?);
+pub(super) fn crossed(evidence: Evidence<'_>, operations: [usize; 2], names: &[String; 2]) -> Option<Why> {
+    let first = evidence.operation(operations[0])?;
+    let second = evidence.operation(operations[1])?;
     let overlap = first.interval.invoked <= second.interval.completed
         && second.interval.invoked <= first.interval.completed;
     if !overlap || first.answer().is_none() || second.answer().is_none() {
         return None;
     }
-    let of = |name: &str, of: &Invocation| {
-        let (from, to) = (Seconds(of.interval.invoked), Seconds(of.interval.completed));
-        format!("{name} (n{}, {from} to {to})", of.node)
+
+    let describe = |name: &str, invocation: &Invocation| {
+        let invoked = evidence.time(invocation.interval.invoked);
+        let completed = evidence.time(invocation.interval.completed);
+        format!("{name} (n{}, {invoked} to {completed})", invocation.node)
     };
-    Some(Why::new(
-        format!(
-            "{} and {} overlapped and were both acknowledged, though each had read before the other wrote",
-            of(&names[0], first),
-            of(&names[1], second)
-        ),
-        &[],
-        &[one, other],
-    ))
+    let sentence = format!(
+        "{} and {} overlapped and were both acknowledged, though each had read before the other wrote",
+        describe(&names[0], first),
+        describe(&names[1], second)
+    );
+    Some(Why::new(sentence, &[], &operations))
 }
 
 impl<'a> Reader<'a> {
     /// Names the read and the write, unless the value alone identifies them.
-    fn beginning(&self, read: &Invocation) -> String {
+    fn introduction(&self, read: &Invocation) -> String {
         if self.missed.mark.key.is_none() {
             return String::new();
         }
-        let (name, node) = (&self.missed.name, self.write.node);
-        let written = match self.write.answer() {
-            Some(_) => format!("n{node} acknowledged at {}", Seconds(self.write.interval.completed)),
-            None => format!("n{node} received at {}", Seconds(self.written)),
+
+        let Self { evidence, write, .. } = *self;
+        let written = match write.answer() {
+            Some(_) => format!("n{} acknowledged at {}", write.node, evidence.time(write.interval.completed)),
+            None => format!("n{} received at {}", write.node, evidence.time(self.written)),
         };
         format!(
-            "{} of n{} at {} misses {name}, which {written}: ",
+            "{} of n{} at {} misses {}, which {written}: ",
             read.operation.f,
             read.node,
-            Seconds(read.interval.completed)
+            evidence.time(read.interval.completed),
+            self.missed.name
         )
     }
 
+    /// The name of the value after the [introduction](Self::introduction).
     fn name(&self) -> &str {
         if self.missed.mark.key.is_some() { "it" } else { &self.missed.name }
     }
 
+    fn is_receiver(&self, entry: &Entry) -> bool {
+        entry.dest.node() == Some(self.node)
+    }
+
     /// Finds the last response to the node that has the key's old value. Returns the request and this response.
-    fn source(&self) -> Option<(&'a Entry, &'a Entry)> {
-        let (key, (_, value)) = (self.missed.mark.key.as_deref()?, self.missed.saw.as_ref()?);
-        let (from, to) = self.at;
-        let calls = self.evidence.calls(Address::Node(self.node), from, to).into_iter();
+    fn stale_call(&self) -> Option<(&'a Entry, &'a Entry)> {
+        let key = self.missed.mark.key.as_deref()?;
+        let (_, old_value) = self.missed.saw.as_ref()?;
+
+        let calls = self.evidence.calls(Address::Node(self.node), self.requested, self.responded);
         calls
-            .filter_map(|(request, response)| Some((request, response.filter(|entry| is_there(entry, to))?)))
-            .filter(|(request, response)| is_about(&request.body, key) && holds(&response.body, value))
+            .into_iter()
+            .filter_map(|Call { request, response }| Some((request, response?)))
+            .filter(|(_, response)| has_arrived(response, self.responded))
+            .filter(|(request, response)| has_key(&request.body, key) && has_value(&response.body, old_value))
             .max_by_key(|(_, response)| response.id)
     }
 
+    /// Describes the [call](Self::stale_call) that returned the old value.
+    fn describe_call(&self, request: &Entry) -> String {
+        let old_value = self.missed.saw.as_ref().map_or("?", |(name, _)| name);
+        let sent = self.evidence.time(request.sent);
+        format!("n{} asked {} at {sent} and got {old_value}; ", self.node, request.dest)
+    }
+
     /// Explains where the value was when a service responded without it.
-    fn in_service(&self, request: &Entry) -> Option<String> {
-        let (service, name) = (request.dest, self.name());
-        let to_it = || {
-            let (until, by) = (request.sent.min(self.write.interval.completed), self.write.node);
-            let all = self.evidence.carrying(&self.missed.mark, self.written, until);
-            all.filter(move |entry| entry.dest == service && entry.src.node() == Some(by))
-        };
-        if let Some(there) = to_it().find(|entry| is_there(entry, request.sent)) {
+    fn cause_in_service(&self, request: &Entry) -> Option<String> {
+        let evidence = self.evidence;
+        let service = request.dest;
+        let writer = Address::Node(self.write.node);
+        let name = self.name();
+
+        let until = request.sent.min(self.write.interval.completed);
+        let carrying = evidence.carrying(&self.missed.mark, self.written, until);
+        let sent_to_service: Vec<&Entry> =
+            carrying.filter(|entry| entry.src == writer && entry.dest == service).collect();
+        if let Some(delivered) = sent_to_service.iter().find(|entry| has_arrived(entry, request.sent)) {
+            let sent = evidence.time(delivered.sent);
             return Some(format!(
-                "{} had sent {name} to {service} at {}, but {service} returned an older value",
-                there.src,
-                Seconds(there.sent)
+                "{writer} had sent {name} to {service} at {sent}, but {service} returned an older value"
             ));
         }
-        let last = to_it().last()?;
-        let (sender, fate) = (last.src, self.evidence.fate(last));
-        Some(format!("{sender} sent {name} to {service} at {}, but {fate}", Seconds(last.sent)))
+
+        let last = sent_to_service.last()?;
+        let delivery = evidence.describe_delivery(last);
+        Some(format!("{writer} sent {name} to {service} at {}, but {delivery}", evidence.time(last.sent)))
     }
 
     /// Explains where the value was when the node responded without it.
-    fn reason(&self) -> Option<(String, Vec<&'a Entry>)> {
+    fn cause(&self) -> Option<Cause<'a>> {
         let Self { evidence, node, .. } = *self;
-        let (asked, answered) = self.at;
-        let name = self.name();
-        let mut carrying: Vec<&Entry> =
-            evidence.carrying(&self.missed.mark, self.written, answered).collect();
-        let completed = self.write.interval.completed;
-        let is_its_own = self.write.node == node && self.write.answer().is_some() && completed <= asked;
-        if !self.missed.is_unique {
-            // Messages of other nodes, and later messages of the writing node, can have the value of another write.
-            let is_of_it =
-                |entry: &&Entry| entry.src.node() == Some(self.write.node) && entry.sent <= completed;
-            let to_it = |entry: &&Entry| entry.dest.node() == Some(node);
-            let is_doubtful = carrying.iter().filter(|entry| to_it(entry)).any(|entry| !is_of_it(entry));
-            if is_doubtful && !is_its_own {
-                return None;
-            }
-            carrying.retain(is_of_it);
+        let carrying = self.messages_with_value()?;
+        let incoming: Vec<&Entry> =
+            carrying.iter().copied().filter(|entry| self.is_receiver(entry)).collect();
+
+        if let Some(&entry) = incoming.iter().find(|entry| has_arrived(entry, self.requested)) {
+            let arrived = arrival(entry)?;
+            let received =
+                format!("{}, where it arrived at {}", self.describe_sending(entry), evidence.time(arrived));
+            return Some(Cause { text: self.describe_loss(&received, arrived), message: Some(entry) });
         }
-        let to_it: Vec<&Entry> =
-            carrying.iter().copied().filter(|entry| entry.dest.node() == Some(node)).collect();
-        let sent = |entry: &Entry| {
-            let field = self.missed.mark.field(&entry.body).filter(|field| !field.is_empty());
-            let field = field.map_or_else(String::new, |field| format!(" in the field `{field}`"));
-            format!("{} sent {name} to n{node}{field}", entry.src)
-        };
-        if let Some(&entry) = to_it.iter().find(|entry| is_there(entry, asked)) {
-            let arrived = first(entry)?;
-            let received = format!("{}, where it arrived at {}", sent(entry), Seconds(arrived));
-            return Some((self.lacks(&received, arrived), vec![entry]));
-        }
-        if is_its_own {
+
+        if self.has_acknowledged_write() {
+            let completed = self.write.interval.completed;
             let acknowledged = match self.missed.mark.key {
                 Some(_) => format!("n{node} had acknowledged it itself"),
-                None => format!("n{node} had acknowledged {name} itself at {}", Seconds(completed)),
+                None => {
+                    format!("n{node} had acknowledged {} itself at {}", self.name(), evidence.time(completed))
+                }
             };
-            return Some((self.lacks(&acknowledged, completed), Vec::new()));
+            return Some(Cause { text: self.describe_loss(&acknowledged, completed), message: None });
         }
-        let Some(&last) = to_it.last() else { return self.never_sent(&carrying) };
+
+        let Some(&last) = incoming.last() else { return self.never_sent(&carrying) };
         // If a message arrived between the request and the response, it is unclear whether it was too late.
-        if first(last).is_some_and(|arrived| arrived <= answered) {
+        if has_arrived(last, self.responded) {
             return None;
         }
-        let often = match to_it.len() {
+        let times = match incoming.len() {
             1 => "once,".to_owned(),
             count => format!("{count} times, the last time"),
         };
-        let (sent, at, fate) = (sent(last), Seconds(last.sent), evidence.fate(last));
-        let retry = if first(last).is_none() { "; no node sent it there again before that read" } else { "" };
-        Some((format!("{sent} {often} at {at}; {fate}{retry}"), vec![last]))
+        let retry =
+            if arrival(last).is_none() { "; no node sent it there again before that read" } else { "" };
+        let text = format!(
+            "{} {times} at {}; {}{retry}",
+            self.describe_sending(last),
+            evidence.time(last.sent),
+            evidence.describe_delivery(last)
+        );
+        Some(Cause { text, message: Some(last) })
+    }
+
+    /// Whether the node itself acknowledged the write before it received the request.
+    fn has_acknowledged_write(&self) -> bool {
+        self.write.node == self.node
+            && self.write.answer().is_some()
+            && self.write.interval.completed <= self.requested
+    }
+
+    /// The messages with the written value before the node's response. `None` if a message to the node has the value, but
+    /// perhaps from another write.
+    fn messages_with_value(&self) -> Option<Vec<&'a Entry>> {
+        let mut carrying: Vec<&Entry> =
+            self.evidence.carrying(&self.missed.mark, self.written, self.responded).collect();
+        if self.missed.is_unique {
+            return Some(carrying);
+        }
+
+        // Messages of other nodes, and later messages of the writing node, can have the value of another write.
+        let is_from_write = |entry: &Entry| {
+            entry.src.node() == Some(self.write.node) && entry.sent <= self.write.interval.completed
+        };
+        let is_ambiguous = carrying.iter().any(|entry| self.is_receiver(entry) && !is_from_write(entry));
+        if is_ambiguous && !self.has_acknowledged_write() {
+            return None;
+        }
+        carrying.retain(|entry| is_from_write(entry));
+        Some(carrying)
+    }
+
+    /// States who sent the value to the node, and in which field.
+    fn describe_sending(&self, entry: &Entry) -> String {
+        let sent = format!("{} sent {} to n{}", entry.src, self.name(), self.node);
+        match self.missed.mark.field(&entry.body) {
+            Some(field) if !field.is_empty() => format!("{sent} in the field `{field}`"),
+            _ => sent,
+        }
     }
 
     /// Explains a missing value if no message to the node has the value in readable form.
-    fn never_sent(&self, carrying: &[&'a Entry]) -> Option<(String, Vec<&'a Entry>)> {
-        let Self { evidence, node, at: (asked, answered), .. } = *self;
-        let (name, mark) = (self.name(), &self.missed.mark);
-        let alone = match mark.key {
-            None => String::new(),
-            Some(_) if evidence.is_alone(node, asked, answered) => {
-                format!("; n{node} answered without asking another node")
-            }
-            // The node's answer depends on a response of another node or service.
-            Some(_) => return None,
-        };
-        if let Some(example) = carrying.first() {
-            let others: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect();
-            let what = match &mark.key {
-                Some(key) => format!("key {key} and {}", mark.value),
-                None => mark.value.to_string(),
-            };
-            let others = list(others);
-            let sentence = format!(
-                "no message with {what} was sent to n{node} before that read, only to {others}{alone}"
-            );
-            return Some((sentence, vec![example]));
+    fn never_sent(&self, carrying: &[&'a Entry]) -> Option<Cause<'a>> {
+        let Self { evidence, node, .. } = *self;
+        let is_keyed = self.missed.mark.key.is_some();
+        // The node's response can depend on a response of another node or service.
+        if is_keyed && !evidence.is_alone(node, self.requested, self.responded) {
+            return None;
         }
-        // Nodes can encode values. Then the only proof is that no message could contain the value.
-        let reached = evidence.reached(self.write, answered)?;
+
+        let Cause { mut text, message } = match carrying {
+            [] => self.unreachable()?,
+            _ => self.sent_elsewhere(carrying),
+        };
+        if is_keyed {
+            text = format!("{text}; n{node} answered without asking another node");
+        }
+        Some(Cause { text, message })
+    }
+
+    /// States that the messages with the value went to other receivers.
+    fn sent_elsewhere(&self, carrying: &[&'a Entry]) -> Cause<'a> {
+        let mark = &self.missed.mark;
+        let what = match &mark.key {
+            Some(key) => format!("key {key} and {}", mark.value),
+            None => mark.value.to_string(),
+        };
+        let receivers: BTreeSet<Address> = carrying.iter().map(|entry| entry.dest).collect();
+        let text = format!(
+            "no message with {what} was sent to n{} before that read, only to {}",
+            self.node,
+            list(receivers)
+        );
+        Cause { text, message: carrying.first().copied() }
+    }
+
+    /// Proves that no message can have brought the value to the node. This is the only proof if nodes encode values.
+    fn unreachable(&self) -> Option<Cause<'a>> {
+        let Self { evidence, node, .. } = *self;
+        let reached = evidence.reached(self.write, self.responded)?;
         if reached.contains_key(&Address::Node(node)) {
             return None;
         }
-        let has_it = |entry: &&Entry| reached.get(&entry.src).is_some_and(|since| *since <= entry.sent);
-        let sent = evidence.between_servers(self.written, answered);
-        let sent: Vec<&Entry> = sent.filter(has_it).filter(|entry| entry.dest.node() == Some(node)).collect();
-        let who = list(reached.keys());
+
+        let may_have_value =
+            |entry: &Entry| reached.get(&entry.src).is_some_and(|since| *since <= entry.sent);
+        let messages = evidence.between_servers(self.written, self.responded);
+        let sent: Vec<&Entry> =
+            messages.filter(|entry| may_have_value(entry) && self.is_receiver(entry)).collect();
+
+        let holders = list(reached.keys());
         let reason = match sent.last() {
             Some(last) => format!(
-                "{who} sent {} there since then, but no message had arrived; the last message was {} from {} at {}: {}",
+                "{holders} sent {} there since then, but no message had arrived; the last message was {}",
                 counted(sent.len(), "message"),
-                numbers(last).kind,
-                last.src,
-                Seconds(last.sent),
-                evidence.fate(last)
+                evidence.describe_message(last)
             ),
-            None => {
-                format!("only {who} could have it, and since then no message was sent from there to n{node}")
-            }
+            None => format!(
+                "only {holders} could have it, and since then no message was sent from there to n{node}"
+            ),
         };
-        let sentence = format!("{name} cannot have reached n{node}: {reason}{alone}");
-        Some((sentence, sent.last().copied().into_iter().collect()))
+        let text = format!("{} cannot have reached n{node}: {reason}", self.name());
+        Some(Cause { text, message: sent.last().copied() })
     }
 
     /// States that the node had the value, but that its response does not include it. Mentions a kill in between.
-    fn lacks(&self, had: &str, since: Instant) -> String {
-        let Self { evidence, node, at: (asked, answered), .. } = *self;
-        match evidence.killed(node, since, asked) {
-            Some(window) => {
-                format!("{had}; n{node} was killed at {} and restarted without it", Seconds(window.from))
+    fn describe_loss(&self, had: &str, since: Instant) -> String {
+        let Self { evidence, node, .. } = *self;
+        match evidence.kill_between(node, since, self.requested) {
+            Some(kill) => {
+                format!("{had}; n{node} was killed at {} and restarted without it", evidence.time(kill.from))
             }
-            None => format!("{had}, but its response at {} does not include it", Seconds(answered)),
+            None => {
+                format!("{had}, but its response at {} does not include it", evidence.time(self.responded))
+            }
         }
     }
 }

@@ -18,29 +18,49 @@ use self::evidence::Evidence;
 pub use self::reason::Why;
 use crate::time::Instant;
 use crate::workbench::checker::question::Question;
+use crate::workbench::history::Names;
 use crate::workbench::world::World;
+
+/// Maximum number of unresponsive nodes that are explained.
+const UNRESPONSIVE_MAX: usize = 3;
 
 /// Answers the questions for which the journal proves an answer. Returns each answer once.
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
-    let Some(evidence) = Evidence::of(world) else { return Vec::new() };
-    let of_silence =
-        silent.iter().take(SILENT_MAX).filter_map(|&(node, since)| unresponsive::why(evidence, node, since));
-    let of_questions = questions.iter().filter_map(|question| match question {
+    answer_with_names(world, silent, questions, &Names::default())
+}
+
+/// Like [`answer`], with the names that the checker's sentences use.
+pub(super) fn answer_with_names(
+    world: &World,
+    unresponsive: &[(usize, Instant)],
+    questions: &[Question],
+    names: &Names,
+) -> Vec<Why> {
+    let Some(evidence) = Evidence::new(world, names) else { return Vec::new() };
+
+    let mut causes = Vec::new();
+    for &(node, since) in unresponsive.iter().take(UNRESPONSIVE_MAX) {
+        causes.extend(unresponsive::why(evidence, node, since));
+    }
+    for question in questions {
+        causes.extend(find_cause(evidence, question));
+    }
+
+    let mut seen = BTreeSet::new();
+    causes.retain(|why| seen.insert(why.sentence.clone()));
+    causes
+}
+
+fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
+    match question {
         Question::Missed(missed) => missed::why(evidence, missed),
         Question::Doubled { write, what: (name, mark), read } => {
             doubled::shown_twice(evidence, *write, name, mark, *read)
         }
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
-        Question::Crossed { one, other, names } => missed::crossed(evidence, (*one, *other), names),
-    });
-    let mut all: Vec<Why> = of_silence.chain(of_questions).collect();
-    let mut known = BTreeSet::new();
-    all.retain(|why| known.insert(why.sentence.clone()));
-    all
+        Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
+    }
 }
-
-/// Maximum number of unresponsive nodes that are explained.
-const SILENT_MAX: usize = 3;

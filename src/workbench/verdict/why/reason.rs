@@ -10,7 +10,7 @@ pub struct Why {
     pub sentence: String,
     /// The ids of the messages.
     pub messages: Vec<u64>,
-    /// The places of the operations in the history.
+    /// The indexes of the operations in the history.
     pub operations: Vec<usize>,
 }
 

@@ -1,85 +1,112 @@
 //! Explains why a sum is incomplete: finds the adds that cannot have reached the node of the read.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
-use super::evidence::{Evidence, first, is_there, numbers};
+use super::evidence::{Evidence, arrival, has_arrived};
 use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::text::format::{Seconds, counted, list};
+use crate::workbench::text::format::{counted, list};
+
+/// Maximum number of missed adds that are marked as evidence.
+const ADDS_MAX: usize = 3;
+
+/// An acknowledged add that cannot have reached the node of the read.
+struct MissedAdd {
+    /// The index in the history.
+    index: usize,
+    node: usize,
+    /// When the request arrived at `node`.
+    arrived: Instant,
+    delta: i64,
+}
 
 pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
     if evidence.are_names_borrowed() {
         return None;
     }
-    let of_read = evidence.operation(read)?;
-    let node = of_read.node;
+
+    let invocation = evidence.operation(read)?;
+    let node = invocation.node;
     // A message that arrives before the response can still change the response.
-    let answered = of_read.interval.completed;
-    let reaches = reaching(evidence, node, answered);
-    let (mut sum, mut missed) = (0_i64, Vec::new());
-    for &(place, delta) in adds {
-        let add = evidence.operation(place)?;
-        let arrived = evidence.asked(add)?.arrived;
-        if reaches.get(&Address::Node(add.node)).is_none_or(|last| *last < arrived) {
-            sum = sum.checked_add(delta)?;
-            missed.push((arrived, add.node, place));
-        }
-    }
-    let is_alone = reaches.len() == 1;
-    let of_itself = || match evidence.killed(node, Instant::START, answered) {
-        Some(window) => {
-            format!(", from adds that n{node} itself acknowledged; it was killed at {}", Seconds(window.from))
-        }
-        None => format!(", from adds that n{node} itself acknowledged"),
-    };
-    let Some(&(since, ..)) = missed.iter().min() else {
+    let responded = invocation.interval.completed;
+    let last_chances = last_chances(evidence, node, responded);
+    let is_alone = last_chances.len() == 1;
+    let missed = missed_adds(evidence, adds, &last_chances)?;
+
+    let Some(since) = missed.iter().map(|add| add.arrived).min() else {
         // Adds of other nodes can have reached the node, but the journal does not show which of them it included.
-        let is_its_own = is_alone && missing > 0;
+        if !is_alone || missing <= 0 {
+            return None;
+        }
+        let own_adds = describe_own_adds(evidence, node, responded);
         let sentence =
-            format!("no message of another node reached n{node}, so {missing} is missing{}", of_itself());
-        return is_its_own.then(|| Why::new(sentence, &[], &[read]));
+            format!("no message of another node reached n{node}, so {missing} is missing, {own_adds}");
+        return Some(Why::new(sentence, &[], &[read]));
     };
-    let nodes: BTreeSet<Address> = missed.iter().map(|of| Address::Node(of.1)).collect();
-    let mut sentence = format!(
+
+    let nodes: BTreeSet<Address> = missed.iter().map(|add| Address::Node(add.node)).collect();
+    let mut clauses = vec![format!(
         "{} that {} acknowledged from {} on cannot have reached n{node}: no message that could include them arrived there \
          before the read",
         counted(missed.len(), "add"),
         list(&nodes),
-        Seconds(since)
-    );
-    let mut proof = Vec::new();
-    if let Some(last) = last_lost(evidence, node, &nodes, (since, answered)) {
-        // Writing to a string cannot fail.
-        let _ = write!(
-            sentence,
-            "; the last message sent was {} from {} at {}: {}",
-            numbers(last).kind,
-            last.src,
-            Seconds(last.sent),
-            evidence.fate(last)
-        );
-        proof.push(last);
+        evidence.time(since)
+    )];
+
+    let undelivered = last_undelivered(evidence, node, &nodes, since, responded);
+    if let Some(last) = undelivered {
+        clauses.push(format!("the last message sent was {}", evidence.describe_message(last)));
     }
-    let _ = match missing.checked_sub(sum)? {
-        0 => write!(sentence, "; their sum, {sum}, is the missing amount"),
+
+    let sum = missed.iter().try_fold(0_i64, |sum, add| sum.checked_add(add.delta))?;
+    clauses.push(match missing.checked_sub(sum)? {
+        0 => format!("their sum, {sum}, is the missing amount"),
         rest if is_alone && rest > 0 => {
-            write!(sentence, "; their sum is {sum}, and {rest} more is missing{}", of_itself())
+            let own_adds = describe_own_adds(evidence, node, responded);
+            format!("their sum is {sum}, and {rest} more is missing, {own_adds}")
         }
-        _ => write!(sentence, "; their sum is {sum}, and {missing} is missing"),
-    };
-    let operations: Vec<usize> = [read].into_iter().chain(missed.iter().map(|of| of.2).take(3)).collect();
-    Some(Why::new(sentence, &proof, &operations))
+        _ => format!("their sum is {sum}, and {missing} is missing"),
+    });
+
+    let mut operations = vec![read];
+    operations.extend(missed.iter().take(ADDS_MAX).map(|add| add.index));
+    Some(Why::new(clauses.join("; "), undelivered.as_slice(), &operations))
+}
+
+/// The adds that arrived after the [last chance](last_chances) of their node. `None` if the journal lacks an add.
+fn missed_adds(
+    evidence: Evidence<'_>,
+    adds: &[(usize, i64)],
+    last_chances: &BTreeMap<Address, Instant>,
+) -> Option<Vec<MissedAdd>> {
+    let mut missed = Vec::new();
+    for &(index, delta) in adds {
+        let add = evidence.operation(index)?;
+        let arrived = evidence.first_request(add)?.arrived;
+        if last_chances.get(&Address::Node(add.node)).is_none_or(|last| *last < arrived) {
+            missed.push(MissedAdd { index, node: add.node, arrived, delta });
+        }
+    }
+    Some(missed)
+}
+
+/// States that a node lost its own adds. Mentions a kill before the time `by`.
+fn describe_own_adds(evidence: Evidence<'_>, node: usize, by: Instant) -> String {
+    let adds = format!("from adds that n{node} itself acknowledged");
+    match evidence.kill_between(node, Instant::START, by) {
+        Some(kill) => format!("{adds}; it was killed at {}", evidence.time(kill.from)),
+        None => adds,
+    }
 }
 
 /// For each node and service, the last time at which it could send a value that reaches `node` before `by`.
-fn reaching(evidence: Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Address, Instant> {
+fn last_chances(evidence: Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Address, Instant> {
     let mut last = BTreeMap::from([(Address::Node(node), by)]);
     // A node forwards a value after the message that brought it, so follow the messages back in time.
     let all: Vec<&Entry> = evidence.between_servers(Instant::START, by).collect();
     for entry in all.into_iter().rev() {
-        if let Some(arrived) = first(entry)
+        if let Some(arrived) = arrival(entry)
             && last.get(&entry.dest).is_some_and(|last| arrived <= *last)
         {
             let sent = last.entry(entry.src).or_insert(entry.sent);
@@ -90,14 +117,15 @@ fn reaching(evidence: Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Addres
 }
 
 /// Returns the last message from the nodes `from` to `node` that did not arrive before the time `by`.
-fn last_lost<'a>(
+fn last_undelivered<'a>(
     evidence: Evidence<'a>,
     node: usize,
     from: &BTreeSet<Address>,
-    (since, by): (Instant, Instant),
+    since: Instant,
+    by: Instant,
 ) -> Option<&'a Entry> {
     let sent = evidence.between_servers(since, by);
     sent.filter(|entry| entry.dest.node() == Some(node) && from.contains(&entry.src))
-        .filter(|entry| !is_there(entry, by))
+        .filter(|entry| !has_arrived(entry, by))
         .last()
 }

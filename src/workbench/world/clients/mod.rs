@@ -13,49 +13,48 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-pub use self::operations::Operations;
-pub use self::probes::Silence;
+pub(crate) use self::operations::Operations;
+pub(crate) use self::probes::Probes;
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
-pub use self::unexpected::Unexpected;
+pub(crate) use self::unexpected::Unexpected;
 use super::plan::PlannedOperation;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
-use crate::workbench::cluster::{self, Breach, ToClient};
+use crate::workbench::cluster::{self, ProtocolError, ToClient};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Invocation;
 use crate::workbench::workload::{Client, RequestBody, Rpc, Workload};
 
-/// The cluster, with the reminders of clients.
-pub type Cluster = cluster::Cluster<Reminder>;
+/// The cluster, with the events of clients.
+pub(crate) type Cluster = cluster::Cluster<ClientEvent>;
 
 /// See the [module](self).
 #[derive(Debug)]
-pub struct Clients {
-    pub workload: &'static dyn Workload,
-    pub settings: Settings,
+pub(crate) struct Clients {
+    pub(crate) workload: &'static dyn Workload,
+    pub(crate) settings: Settings,
     /// Timeout of a request.
-    pub patience: Duration,
+    pub(crate) timeout: Duration,
     phase: Phase,
     /// Start of the operations.
-    pub started: Instant,
+    pub(crate) started: Instant,
     /// The end of the operations before the final phase.
-    pub ended: Instant,
+    pub(crate) ended: Instant,
     workers: Vec<Worker>,
     /// The role of each client, by its number. A client without an entry sent `init`.
     roles: Vec<Role>,
     /// The client of each process.
-    pub client_of: BTreeMap<usize, usize>,
-    /// The setup request of the workload.
-    setup: Option<Request>,
+    pub(crate) client_numbers: BTreeMap<usize, usize>,
+    setup: Option<SetupRequest>,
     /// Nodes that have not responded to the setup request.
     unprepared: Vec<usize>,
     /// Buffer for requests.
-    request: RequestBody,
+    request_body: RequestBody,
     schedule: Schedule,
-    pub operations: Operations,
-    pub unexpected: Unexpected,
-    pub silence: Silence,
+    pub(crate) operations: Operations,
+    pub(crate) unexpected: Unexpected,
+    pub(crate) probes: Probes,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,25 +72,25 @@ enum Phase {
     Done,
 }
 
-/// Reminders of clients.
+/// A scheduled event of the clients.
 #[derive(Clone, Copy, Debug)]
-pub enum Reminder {
+pub(crate) enum ClientEvent {
     /// The next operation is due.
-    Next,
+    OperationDue,
     /// A worker can start its next operation.
-    Go(usize),
+    WorkerReady(usize),
     /// A request of a worker times out.
     Timeout(usize),
     /// The setup request times out.
     SetupTimeout,
     /// The time limit is reached.
-    End,
+    TimeLimit,
     /// The recovery before the final phase is over.
     Recovered,
     /// A worker takes its next step in the final phase.
     FinalStep(usize),
     /// The time limit of the final phase is reached.
-    FinalEnd,
+    FinalTimeLimit,
     /// A worker probes its unresponsive node.
     Probe(usize),
 }
@@ -101,30 +100,30 @@ pub enum Reminder {
 struct Worker {
     process: usize,
     node: usize,
-    /// The number of the worker's client.
-    number: usize,
+    client_number: usize,
     /// The state of the worker's process.
     client: Box<dyn Client>,
     next_msg_id: u64,
-    waits: Option<Waits>,
+    pending: Option<PendingRequest>,
     /// Whether the worker has finished the final phase.
     is_done: bool,
 }
 
-/// The response that a worker waits for.
+/// A request of a worker without a response.
 #[derive(Debug)]
-struct Waits {
+struct PendingRequest {
     msg_id: u64,
     rpc: &'static Rpc,
     timeout: TimerKey,
-    /// The operation's place in the history.
+    /// The operation's index in the history.
     invocation: usize,
 }
 
-/// A request that is sent to several nodes. `members` are the JSON members of its body after the type.
+/// The request that each node gets after `init`.
 #[derive(Debug)]
-struct Request {
+struct SetupRequest {
     rpc: &'static Rpc,
+    /// The JSON members of the body after the type.
     members: Vec<u8>,
 }
 
@@ -147,94 +146,99 @@ impl Role {
 
 impl Clients {
     /// Clients before their first request. The operations are generated unless they are planned.
-    pub fn new(
+    pub(crate) fn new(
         workload: &'static dyn Workload,
         settings: Settings,
         planned: Option<Vec<PlannedOperation>>,
     ) -> Self {
-        let mut request = RequestBody::default();
-        workload.setup(&settings, &mut request);
-        let setup = request.take().map(|(rpc, members)| Request { rpc, members: members.to_vec() });
-        let worker = |place| Worker {
-            process: place,
-            node: settings.first_node + place % settings.nodes,
-            number: 0,
+        let mut request_body = RequestBody::default();
+        workload.setup(&settings, &mut request_body);
+        let setup = request_body.take().map(|(rpc, members)| SetupRequest { rpc, members: members.to_vec() });
+
+        let worker = |index| Worker {
+            process: index,
+            node: settings.first_node + index % settings.nodes,
+            client_number: 0,
             client: workload.client(&settings),
             next_msg_id: 1,
-            waits: None,
+            pending: None,
             is_done: false,
         };
+        let script = planned.map(|operations| Script::new(operations, settings.workers));
+
         Self {
             workload,
-            patience: workload.patience(&settings),
+            timeout: workload.patience(&settings),
             phase: Phase::Starting,
             started: Instant::START,
             ended: Instant::END,
             workers: (0..settings.workers).map(worker).collect(),
             roles: Vec::new(),
-            client_of: BTreeMap::new(),
+            client_numbers: BTreeMap::new(),
             setup,
             unprepared: Vec::new(),
-            request,
-            schedule: Schedule::new(
-                Rng::with_seed(!settings.seed),
-                planned.map(|operations| Script::new(operations, settings.workers)),
-            ),
+            request_body,
+            schedule: Schedule::new(Rng::with_seed(!settings.seed), script),
             operations: Operations::new(Rng::with_seed(settings.seed), workload.generator(&settings)),
             unexpected: Unexpected::default(),
-            silence: Silence::new(settings.node_numbers().end),
+            probes: Probes::new(settings.node_numbers().end),
             settings,
         }
     }
 
     /// Replaces the operations by the operations of a recorded history.
-    pub fn record(&mut self, history: Vec<Invocation>) {
-        self.client_of = history.iter().map(|of| (of.process, of.process)).collect();
+    pub(crate) fn record(&mut self, history: Vec<Invocation>) {
+        self.client_numbers =
+            history.iter().map(|invocation| (invocation.process, invocation.process)).collect();
         self.operations.history = history;
     }
 
     /// Handles a message of a node to the clients, or returns what is wrong with it.
-    pub fn take(&mut self, cluster: &mut Cluster, message: ToClient<'_>) -> Result<(), Breach> {
+    pub(crate) fn handle_message(
+        &mut self,
+        cluster: &mut Cluster,
+        message: ToClient<'_>,
+    ) -> Result<(), ProtocolError> {
         match message {
             // A restarted node needs the setup request again.
-            ToClient::Ready(node) if self.phase != Phase::Starting => self.set_up(cluster, node),
-            ToClient::Ready(_) if cluster.inits > 0 => {}
+            ToClient::Ready(node) if self.phase != Phase::Starting => self.send_setup(cluster, node),
+            ToClient::Ready(_) if cluster.pending_inits > 0 => {}
             ToClient::Ready(_) => self.prepare(cluster),
-            ToClient::Response(response) => return self.take_response(cluster, &response),
+            ToClient::Response(response) => return self.handle_response(cluster, &response),
         }
         Ok(())
     }
 
-    pub fn remind(&mut self, cluster: &mut Cluster, of: Reminder) {
-        match of {
-            Reminder::Next => self.next(cluster),
-            Reminder::Go(worker) => self.go(cluster, worker),
-            Reminder::Timeout(worker) => self.time_out(cluster, worker),
-            Reminder::SetupTimeout => self.give_up_setup(cluster),
-            Reminder::End if self.phase != Phase::Running => {}
-            Reminder::End => self.end(cluster),
-            Reminder::Recovered => self.start_final(cluster),
-            Reminder::FinalStep(worker) => self.go_on_finally(cluster, worker),
-            Reminder::FinalEnd => self.end_final(cluster),
-            Reminder::Probe(worker) => self.probe(cluster, worker),
+    pub(crate) fn handle_event(&mut self, cluster: &mut Cluster, event: ClientEvent) {
+        match event {
+            ClientEvent::OperationDue => self.start_due_operation(cluster),
+            ClientEvent::WorkerReady(worker) => self.start_operation(cluster, worker),
+            ClientEvent::Timeout(worker) => self.handle_timeout(cluster, worker),
+            ClientEvent::SetupTimeout => self.handle_setup_timeout(cluster),
+            ClientEvent::TimeLimit if self.phase != Phase::Running => {}
+            ClientEvent::TimeLimit => self.end_operations(cluster),
+            ClientEvent::Recovered => self.start_final_phase(cluster),
+            ClientEvent::FinalStep(worker) => self.take_final_step(cluster, worker),
+            ClientEvent::FinalTimeLimit => self.end_final_phase(cluster),
+            ClientEvent::Probe(worker) => self.probe(cluster, worker),
         }
     }
 
     /// Whether the test is over.
-    pub fn are_done(&self) -> bool {
+    pub(crate) fn are_done(&self) -> bool {
         self.phase == Phase::Done
     }
 
-    pub fn are_recovering(&self) -> bool {
+    pub(crate) fn are_recovering(&self) -> bool {
         self.phase == Phase::Recovering
     }
 
     /// Operations of the plan that have not started.
-    pub fn unstarted(&self) -> impl Iterator<Item = &PlannedOperation> {
+    pub(crate) fn unstarted(&self) -> impl Iterator<Item = &PlannedOperation> {
         self.schedule.script.iter().flat_map(Script::unstarted)
     }
 
-    fn open(&mut self, cluster: &mut Cluster, role: Role) -> usize {
+    fn open_client(&mut self, cluster: &mut Cluster, role: Role) -> usize {
         let number = cluster.open_client();
         self.roles.resize(number, Role::INIT);
         self.roles.push(role);
@@ -245,8 +249,10 @@ impl Clients {
     fn prepare(&mut self, cluster: &mut Cluster) {
         if self.setup.is_some() {
             self.unprepared = self.settings.node_numbers().collect();
-            self.settings.node_numbers().for_each(|node| self.set_up(cluster, node));
-            cluster.remind(cluster.now + self.patience, Reminder::SetupTimeout);
+            for node in self.settings.node_numbers() {
+                self.send_setup(cluster, node);
+            }
+            cluster.schedule(cluster.now + self.timeout, ClientEvent::SetupTimeout);
         }
         self.start_if_prepared(cluster);
     }
@@ -256,33 +262,37 @@ impl Clients {
         if self.phase != Phase::Starting || !self.unprepared.is_empty() {
             return;
         }
-        for place in 0..self.workers.len() {
-            self.workers[place].number = self.open(cluster, Role::Worker(place));
-            self.client_of.insert(self.workers[place].process, self.workers[place].number);
+
+        for worker in 0..self.workers.len() {
+            let number = self.open_client(cluster, Role::Worker(worker));
+            self.workers[worker].client_number = number;
+            self.client_numbers.insert(self.workers[worker].process, number);
         }
+
         self.phase = Phase::Running;
         self.started = cluster.now;
-        cluster.remind(self.started + self.settings.time_limit, Reminder::End);
+        cluster.schedule(self.started + self.settings.time_limit, ClientEvent::TimeLimit);
         cluster.start_faults();
+
         if self.schedule.script.is_some() {
-            self.expect_planned(cluster);
+            self.schedule_planned(cluster);
         } else if self.settings.rate.is_some() {
             self.schedule.start(self.workers.len(), self.started);
-            next_soon(cluster);
+            schedule_operation(cluster);
         } else {
             for worker in 0..self.workers.len() {
-                go_soon(cluster, worker);
+                schedule_worker(cluster, worker);
             }
         }
     }
 }
 
 /// Schedules the next operation for the next microsecond.
-fn next_soon(cluster: &mut Cluster) {
-    cluster.remind_last(cluster.now + TICK, Reminder::Next);
+fn schedule_operation(cluster: &mut Cluster) {
+    cluster.schedule_last(cluster.now + TICK, ClientEvent::OperationDue);
 }
 
 /// Schedules a worker's next operation for the next microsecond.
-fn go_soon(cluster: &mut Cluster, worker: usize) {
-    cluster.remind_last(cluster.now + TICK, Reminder::Go(worker));
+fn schedule_worker(cluster: &mut Cluster, worker: usize) {
+    cluster.schedule_last(cluster.now + TICK, ClientEvent::WorkerReady(worker));
 }

@@ -14,29 +14,29 @@ use crate::workbench::workload::Generator;
 
 /// See the [module](self).
 #[derive(Debug)]
-pub struct Operations {
+pub(crate) struct Operations {
     pub(super) generator: Box<dyn Generator>,
     /// Random numbers for the generator.
     pub(super) rng: Rng,
     /// The operations so far, in the order of their invocations.
-    pub history: Vec<Invocation>,
+    pub(crate) history: Vec<Invocation>,
     /// The outcome that an operation has while it is open. The next operation reuses its memory.
     pub(super) unfinished: Option<Outcome>,
     /// Length of the history at the start of the final phase, or 0.
-    before: usize,
+    phase_start: usize,
     /// Number of values in responses. The final phase counts from 0 again.
-    pub(super) values: usize,
+    values: usize,
     /// The limit that ended the operations early, and when.
-    pub cut_short: Option<(String, Instant)>,
+    pub(crate) cut_short: Option<(String, Instant)>,
     /// The newest results of each worker that are long lists, as indexes into `history`.
     lists: BTreeMap<usize, Vec<usize>>,
 }
 
 /// Minimum number of integers in a long list.
-const LONG: usize = 100;
+const LONG_LIST_MIN: usize = 100;
 
 /// Number of long lists of a worker after which the prefixes of the last list share its memory.
-const SHARED: usize = 32;
+const LISTS_PER_SHARE: usize = 32;
 
 impl Operations {
     pub(super) const fn new(rng: Rng, generator: Box<dyn Generator>) -> Self {
@@ -45,7 +45,7 @@ impl Operations {
             rng,
             history: Vec::new(),
             unfinished: None,
-            before: 0,
+            phase_start: 0,
             values: 0,
             cut_short: None,
             lists: BTreeMap::new(),
@@ -56,40 +56,55 @@ impl Operations {
         &self.history[invocation].operation
     }
 
-    /// Whether a limit is reached.
-    pub(super) fn are_full(&mut self, limits: &Limits, now: Instant) -> bool {
+    /// Returns whether a limit is reached, and notes the first such limit in `cut_short`.
+    pub(super) fn reach_limit(&mut self, limits: &Limits, now: Instant) -> bool {
         let Limits { operations, values, .. } = *limits;
-        let bound = if self.history.len() - self.before >= operations {
+        let limit = if self.history.len() - self.phase_start >= operations {
             format!("{} operations", thousands(operations))
         } else if self.values >= values {
             format!("{} values in responses", thousands(values))
         } else {
             return false;
         };
-        self.cut_short.get_or_insert((bound, now));
+        self.cut_short.get_or_insert((limit, now));
         true
     }
 
+    /// Records the result of a worker's operation.
+    pub(super) fn complete(&mut self, worker: usize, index: usize, outcome: Outcome, now: Instant) {
+        let invocation = &mut self.history[index];
+        self.unfinished = Some(mem::replace(&mut invocation.outcome, outcome));
+        invocation.interval.completed = now;
+
+        self.values += invocation.answer().map_or(0, Data::weight);
+        self.generator.completed(worker, invocation);
+        self.share(worker, index);
+    }
+
     /// Shares the memory of a worker's results, because each read of a growing set returns all elements again.
-    pub(super) fn share(&mut self, worker: usize, invocation: usize) {
+    fn share(&mut self, worker: usize, invocation: usize) {
         let list = self.history[invocation].answer().and_then(Data::as_ints);
-        if list.is_none_or(|list| list.len() < LONG) {
+        if list.is_none_or(|list| list.len() < LONG_LIST_MIN) {
             return;
         }
-        let places = self.lists.entry(worker).or_default();
-        places.push(invocation);
-        if places.len() == SHARED {
-            let take = |place: &usize| self.history[*place].outcome.value_mut().map(mem::take);
-            let mut lists: Vec<Data> = places.iter().filter_map(take).collect();
-            Data::share(&mut lists);
-            for (place, list) in places.drain(..).zip(lists) {
-                self.history[place].outcome = Outcome::Ok(list);
-            }
+
+        let indexes = self.lists.entry(worker).or_default();
+        indexes.push(invocation);
+        if indexes.len() < LISTS_PER_SHARE {
+            return;
+        }
+
+        let take_list = |index: &usize| self.history[*index].outcome.value_mut().map(mem::take);
+        let mut lists: Vec<Data> = indexes.iter().filter_map(take_list).collect();
+        Data::share(&mut lists);
+        for (index, list) in indexes.drain(..).zip(lists) {
+            self.history[index].outcome = Outcome::Ok(list);
         }
     }
 
     /// Starts the final phase. All limits apply to this phase separately.
-    pub(super) fn start_final(&mut self) {
-        (self.before, self.values) = (self.history.len(), 0);
+    pub(super) fn start_final_phase(&mut self) {
+        self.phase_start = self.history.len();
+        self.values = 0;
     }
 }

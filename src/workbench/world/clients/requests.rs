@@ -1,104 +1,109 @@
 //! Requests of clients, their responses and their timeouts.
 
-use super::{Clients, Cluster, Reminder, Request, Role, Waits, Worker};
+use super::{ClientEvent, Clients, Cluster, PendingRequest, Role, SetupRequest, Worker};
 use crate::time::{Duration, Instant};
-use crate::workbench::cluster::{Breach, Response};
-use crate::workbench::history::Outcome;
-use crate::workbench::workload::{CallFailure, MalformedReply, Rpc};
+use crate::workbench::cluster::{ProtocolError, ProtocolErrorKind, Response, ResponsePart};
+use crate::workbench::history::{ErrorKind, Outcome};
+use crate::workbench::workload::{CallFailure, MalformedReply, Rpc, Step};
 
 /// Maximum time from the start of the nodes to their responses to the setup request, if they lack processor time.
-const SETUP_WITHIN: Duration = Duration::from_secs(60);
+const SLOW_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Clients {
     /// Sends a request of an operation and starts its timeout.
-    pub(super) fn ask(
+    pub(super) fn send_request(
         &mut self,
         cluster: &mut Cluster,
-        place: usize,
+        worker: usize,
         invocation: usize,
         rpc: &'static Rpc,
         members: &[u8],
     ) {
-        let timeout = cluster.remind(cluster.now + self.patience, Reminder::Timeout(place));
-        let worker = &mut self.workers[place];
+        let timeout = cluster.schedule(cluster.now + self.timeout, ClientEvent::Timeout(worker));
+
+        let worker = &mut self.workers[worker];
         let msg_id = worker.next_msg_id;
         worker.next_msg_id += 1;
-        worker.waits = Some(Waits { msg_id, rpc, timeout, invocation });
-        cluster.request(worker.number, worker.node, msg_id, rpc.request, members);
+        worker.pending = Some(PendingRequest { msg_id, rpc, timeout, invocation });
+        cluster.request(worker.client_number, worker.node, msg_id, rpc.request, members);
     }
 
     /// Sends a node the setup request of the workload, from a new client.
-    pub(super) fn set_up(&mut self, cluster: &mut Cluster, node: usize) {
-        if let Some(Request { rpc, members }) = self.setup.take() {
-            let client = self.open(cluster, Role::Setup(node));
-            cluster.request(client, node, 1, rpc.request, &members);
-            self.setup = Some(Request { rpc, members });
-        }
+    pub(super) fn send_setup(&mut self, cluster: &mut Cluster, node: usize) {
+        let Some(setup) = self.setup.take() else { return };
+        let client = self.open_client(cluster, Role::Setup(node));
+        cluster.request(client, node, 1, setup.rpc.request, &setup.members);
+        self.setup = Some(setup);
     }
 
     /// Ends the test if a node has not responded to the setup request.
-    pub(super) fn give_up_setup(&mut self, cluster: &mut Cluster) {
-        let (Some(&node), Some(Request { rpc, .. })) = (self.unprepared.first(), &self.setup) else { return };
-        if cluster.nodes[node].is_slow && cluster.now < Instant::START + SETUP_WITHIN {
-            cluster.remind(cluster.now + self.patience, Reminder::SetupTimeout);
+    pub(super) fn handle_setup_timeout(&mut self, cluster: &mut Cluster) {
+        let Some(setup) = &self.setup else { return };
+        let Some(&node) = self.unprepared.first() else { return };
+
+        if cluster.nodes[node].is_slow && cluster.now < Instant::START + SLOW_SETUP_TIMEOUT {
+            cluster.schedule(cluster.now + self.timeout, ClientEvent::SetupTimeout);
         } else {
-            cluster.give_up(node, rpc.request, self.patience);
+            cluster.fail_for_timeout(node, setup.rpc.request, self.timeout);
         }
     }
 
     /// Handles the response to a setup request. The test goes on even if the response is wrong.
-    fn take_setup(
+    fn handle_setup_response(
         &mut self,
         cluster: &mut Cluster,
         node: usize,
         response: &Response<'_>,
-    ) -> Result<(), Breach> {
+    ) -> Result<(), ProtocolError> {
         self.roles[response.client] = Role::Closed { sent: 1 };
-        let reply = match &self.setup {
-            Some(Request { rpc, .. }) => (rpc.read(response.body), rpc),
-            None => return Ok(()),
-        };
-        let wrong = match reply {
-            (Err(MalformedReply(text)), rpc) => Some(format!("its response to `{}`: {text}", rpc.request)),
-            (Ok(Err(error)), rpc) => Some(format!(
-                "its response to `{}`: expected {:?}, found the error: {}",
-                rpc.request, rpc.reply, error.text
-            )),
-            (Ok(Ok(_)), _) => None,
-        };
-        let is_first = self.unprepared.contains(&node);
+        let Some(SetupRequest { rpc, .. }) = self.setup else { return Ok(()) };
+
+        let is_restarted = !self.unprepared.contains(&node);
         self.unprepared.retain(|unprepared| *unprepared != node);
         self.start_if_prepared(cluster);
         // A restarted node may still be busy: ignore its errors.
-        wrong.filter(|_| is_first).map_or(Ok(()), |reason| Err(Breach::of_response(reason)))
+        if is_restarted {
+            return Ok(());
+        }
+
+        match rpc.read(response.body) {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(error)) => {
+                let problem = format!("expected {:?}, found the error: {}", rpc.reply, error.text);
+                Err(wrong_response(rpc, ResponsePart::Error, &problem))
+            }
+            Err(MalformedReply(problem)) => Err(wrong_response(rpc, malformed_part(rpc, response), &problem)),
+        }
     }
 
     /// Handles a message of a node to a client.
-    pub(super) fn take_response(
+    pub(super) fn handle_response(
         &mut self,
         cluster: &mut Cluster,
         response: &Response<'_>,
-    ) -> Result<(), Breach> {
-        let &Response { node, client, in_reply_to, line, .. } = response;
+    ) -> Result<(), ProtocolError> {
+        let &Response { client, in_reply_to, line, .. } = response;
         match self.roles.get(client).copied().unwrap_or(Role::INIT) {
-            Role::Setup(node) if in_reply_to == Some(1) => return self.take_setup(cluster, node, response),
-            Role::Setup(_) => drop(self.unexpected.note(client, 1, in_reply_to, line)),
-            Role::Worker(place) => {
-                let worker = &self.workers[place];
-                let expected = worker.waits.as_ref().map(|waits| waits.msg_id);
+            Role::Setup(node) if in_reply_to == Some(1) => {
+                return self.handle_setup_response(cluster, node, response);
+            }
+            Role::Setup(_) => {
+                self.unexpected.note(client, 1, in_reply_to, line);
+            }
+            Role::Worker(worker) => {
                 // Another node can send the response for the node that got the request.
-                let (receiver, sent) = (worker.node, worker.next_msg_id - 1);
-                if in_reply_to.is_some() && in_reply_to == expected {
-                    self.silence.note_response(receiver);
-                    return self.take_expected(cluster, place, response);
+                let Worker { node, next_msg_id, ref mut pending, .. } = self.workers[worker];
+                if let Some(request) = pending.take_if(|request| Some(request.msg_id) == in_reply_to) {
+                    self.probes.note_response(node);
+                    return self.handle_expected(cluster, worker, &request, response);
                 }
-                if self.unexpected.note(client, sent, in_reply_to, line) {
-                    self.silence.note_response(receiver);
+                if self.unexpected.note(client, next_msg_id - 1, in_reply_to, line) {
+                    self.probes.note_response(node);
                 }
             }
             Role::Closed { sent } => {
                 if self.unexpected.note(client, sent, in_reply_to, line) {
-                    self.silence.note_response(node);
+                    self.probes.note_response(response.node);
                 }
             }
         }
@@ -106,43 +111,93 @@ impl Clients {
     }
 
     /// Handles the response that a worker waits for. A malformed response leaves the operation indeterminate.
-    fn take_expected(
+    fn handle_expected(
         &mut self,
         cluster: &mut Cluster,
-        place: usize,
+        worker: usize,
+        request: &PendingRequest,
         response: &Response<'_>,
-    ) -> Result<(), Breach> {
-        let Some(Waits { timeout, rpc, invocation, .. }) = self.workers[place].waits.take() else {
-            return Ok(());
-        };
-        cluster.forget(timeout);
-        let (client, operation) = (&mut self.workers[place].client, self.operations.operation(invocation));
-        let read = match &response.is_typed {
-            Err(error) if response.body.kind != "error" => Err(MalformedReply(error.to_string())),
-            _ => rpc.read(response.body),
-        };
-        let step = match read {
-            Ok(Ok(reply)) => client.reply(operation, reply, &mut self.request),
-            Ok(Err(error)) => Ok(client.failed(operation, &CallFailure::Error(error), &mut self.request)),
-            Err(malformed) => Err(malformed),
-        };
-        match step {
-            Ok(step) => self.take_step(cluster, place, invocation, step),
-            Err(MalformedReply(text)) => {
-                self.complete(cluster, place, invocation, Outcome::Info("malformed response".into()));
-                return Err(Breach::of_response(format!("its response to `{}`: {text}", rpc.request)));
+    ) -> Result<(), ProtocolError> {
+        cluster.cancel(request.timeout);
+        match self.pass_to_client(worker, request, response) {
+            Ok(step) => {
+                self.take_step(cluster, worker, request.invocation, step);
+                Ok(())
+            }
+            Err(error) => {
+                self.complete(
+                    cluster,
+                    worker,
+                    request.invocation,
+                    Outcome::Info("malformed response".into()),
+                );
+                Err(error)
             }
         }
-        Ok(())
     }
 
-    pub(super) fn time_out(&mut self, cluster: &mut Cluster, place: usize) {
-        let Worker { node, number, ref mut waits, .. } = self.workers[place];
-        let Some(Waits { invocation, msg_id, .. }) = waits.take() else { return };
-        self.silence.note_timeout(node);
-        self.unexpected.give_up(number, msg_id);
-        let (client, operation) = (&mut self.workers[place].client, self.operations.operation(invocation));
-        let step = client.failed(operation, &CallFailure::Timeout, &mut self.request);
-        self.take_step(cluster, place, invocation, step);
+    /// Checks a response and passes it to the worker's client. Returns the client's next step.
+    fn pass_to_client(
+        &mut self,
+        worker: usize,
+        request: &PendingRequest,
+        response: &Response<'_>,
+    ) -> Result<Step, ProtocolError> {
+        let rpc = request.rpc;
+        if let Err(error) = &response.header
+            && response.body.kind != "error"
+        {
+            return Err(wrong_response(rpc, ResponsePart::Header, &error.to_string()));
+        }
+
+        let client = &mut self.workers[worker].client;
+        let invocation = &mut self.operations.history[request.invocation];
+        match rpc.read(response.body) {
+            Ok(Ok(reply)) => client
+                .reply(&invocation.operation, reply, &mut self.request_body)
+                .map_err(|MalformedReply(problem)| wrong_response(rpc, ResponsePart::Value, &problem)),
+            Ok(Err(error)) => {
+                let kind = ErrorKind::Code(error.code);
+                let step =
+                    client.failed(&invocation.operation, &CallFailure::Error(error), &mut self.request_body);
+                // After an error, a client can also send another request, or end the operation as `ok`.
+                if matches!(step, Step::Done(Outcome::Fail(_) | Outcome::Info(_))) {
+                    invocation.error = Some(kind);
+                }
+                Ok(step)
+            }
+            Err(MalformedReply(problem)) => Err(wrong_response(rpc, malformed_part(rpc, response), &problem)),
+        }
+    }
+
+    /// Handles the timeout of a worker's request.
+    pub(super) fn handle_timeout(&mut self, cluster: &mut Cluster, worker: usize) {
+        let Worker { node, client_number, ref mut pending, ref mut client, .. } = self.workers[worker];
+        let Some(PendingRequest { invocation, msg_id, .. }) = pending.take() else { return };
+        self.probes.note_timeout(node);
+        self.unexpected.note_timeout(client_number, msg_id);
+
+        let operation = self.operations.operation(invocation);
+        let step = client.failed(operation, &CallFailure::Timeout, &mut self.request_body);
+        self.take_step(cluster, worker, invocation, step);
+    }
+}
+
+fn wrong_response(rpc: &Rpc, part: ResponsePart, problem: &str) -> ProtocolError {
+    ProtocolError {
+        kind: ProtocolErrorKind::WrongResponse { request: rpc.request, part },
+        reason: format!("its response to `{}`: {problem}", rpc.request),
+    }
+}
+
+/// The wrong part of a response that [`Rpc::read`] has rejected.
+fn malformed_part(rpc: &Rpc, response: &Response<'_>) -> ResponsePart {
+    let is_known = |name: &str| rpc.reply_fields.iter().any(|field| field.name == name);
+    if response.body.kind != rpc.reply {
+        ResponsePart::Type
+    } else if response.body.unknown_name(is_known).is_some() {
+        ResponsePart::UnknownField
+    } else {
+        ResponsePart::Field
     }
 }

@@ -20,12 +20,17 @@ pub(super) struct Schedule {
     /// The operations of a plan.
     pub(super) script: Option<Script>,
     rng: Rng,
-    /// Free workers, each with the time at which it became free.
-    free: VecDeque<(usize, Instant)>,
+    free: VecDeque<FreeWorker>,
     /// When the next operation is due.
     next_at: Instant,
     /// Whether an operation became due while no worker was free.
-    is_owed: bool,
+    is_operation_waiting: bool,
+}
+
+#[derive(Debug)]
+struct FreeWorker {
+    worker: usize,
+    since: Instant,
 }
 
 /// The worker for an operation that is due.
@@ -39,12 +44,12 @@ pub(super) enum Free {
 
 impl Schedule {
     pub(super) const fn new(rng: Rng, script: Option<Script>) -> Self {
-        Self { script, rng, free: VecDeque::new(), next_at: Instant::START, is_owed: false }
+        Self { script, rng, free: VecDeque::new(), next_at: Instant::START, is_operation_waiting: false }
     }
 
     /// Makes this many workers free and the first operation due.
     pub(super) fn start(&mut self, workers: usize, now: Instant) {
-        self.free = (0..workers).map(|worker| (worker, now)).collect();
+        self.free = (0..workers).map(|worker| FreeWorker { worker, since: now }).collect();
         self.next_at = now;
     }
 
@@ -52,11 +57,11 @@ impl Schedule {
     pub(super) fn take_free(&mut self, now: Instant) -> Free {
         match self.free.front() {
             None => {
-                self.is_owed = true;
+                self.is_operation_waiting = true;
                 Free::NoWorker
             }
-            Some(&(_, since)) if since >= now => Free::NextTick,
-            Some(&(worker, _)) => {
+            Some(free) if free.since >= now => Free::NextTick,
+            Some(&FreeWorker { worker, .. }) => {
                 self.free.pop_front();
                 Free::Worker(worker)
             }
@@ -64,9 +69,9 @@ impl Schedule {
     }
 
     /// Makes a worker free. Returns whether an operation waits for a worker.
-    pub(super) fn give_back(&mut self, worker: usize, now: Instant) -> bool {
-        self.free.push_back((worker, now));
-        std::mem::take(&mut self.is_owed)
+    pub(super) fn release(&mut self, worker: usize, now: Instant) -> bool {
+        self.free.push_back(FreeWorker { worker, since: now });
+        std::mem::take(&mut self.is_operation_waiting)
     }
 
     /// Chooses the random time at which the next operation is due. `rate` is in operations per second.
@@ -77,8 +82,8 @@ impl Schedule {
     )]
     pub(super) fn draw_next(&mut self, rate: f64, now: Instant) -> Instant {
         let pause = Duration::from_micros((self.rng.f64() * 2e6 / rate) as u64).max(TICK);
-        let behind = now - self.next_at > BEHIND_MAX;
-        self.next_at = if behind { now } else { self.next_at } + pause;
+        let last = if now - self.next_at > BEHIND_MAX { now } else { self.next_at };
+        self.next_at = last + pause;
         self.next_at
     }
 }

@@ -5,71 +5,71 @@ use std::mem;
 use super::operations::Operations;
 use super::schedule::{Free, TICK};
 use super::script::Script;
-use super::{Clients, Cluster, Phase, Reminder, Role, Worker, go_soon, next_soon};
+use super::{ClientEvent, Clients, Cluster, Phase, Role, Worker, schedule_operation, schedule_worker};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
-use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Operation, Outcome};
 use crate::workbench::workload::{GeneratorContext, Step};
 
 impl Clients {
     /// Starts the operation that is due.
-    pub(super) fn next(&mut self, cluster: &mut Cluster) {
-        if self.schedule.script.is_some() {
-            return self.next_planned(cluster);
+    pub(super) fn start_due_operation(&mut self, cluster: &mut Cluster) {
+        if self.phase != Phase::Running {
+            return;
         }
-        let is_due = |rate: &f64| *rate > 0.0 && self.phase == Phase::Running;
-        let Some(rate) = self.settings.rate.filter(is_due) else { return };
+        if let Some(script) = &mut self.schedule.script {
+            if let Some(worker) = script.take_due() {
+                self.schedule_planned(cluster);
+                self.start_operation(cluster, worker);
+            }
+            return;
+        }
+
+        let Some(rate) = self.settings.rate.filter(|rate| *rate > 0.0) else { return };
         match self.schedule.take_free(cluster.now) {
             Free::NoWorker => {}
-            Free::NextTick => next_soon(cluster),
+            Free::NextTick => schedule_operation(cluster),
             Free::Worker(worker) => {
-                self.go(cluster, worker);
+                self.start_operation(cluster, worker);
                 let next_at = self.schedule.draw_next(rate, cluster.now);
-                cluster.remind_last(next_at, Reminder::Next);
+                cluster.schedule_last(next_at, ClientEvent::OperationDue);
             }
         }
     }
 
     /// Schedules the next planned operation.
-    pub(super) fn expect_planned(&mut self, cluster: &mut Cluster) {
+    pub(super) fn schedule_planned(&mut self, cluster: &mut Cluster) {
         if let Some(at) = self.schedule.script.as_ref().and_then(Script::next_at) {
-            cluster.remind_last(self.started + at, Reminder::Next);
+            cluster.schedule_last(self.started + at, ClientEvent::OperationDue);
         }
-    }
-
-    /// Starts the planned operation that is due.
-    fn next_planned(&mut self, cluster: &mut Cluster) {
-        let is_running = self.phase == Phase::Running;
-        let Some(script) = self.schedule.script.as_mut().filter(|_| is_running) else { return };
-        let Some(worker) = script.take_due() else { return };
-        self.expect_planned(cluster);
-        self.go(cluster, worker);
     }
 
     /// Starts a worker's next operation.
-    pub(super) fn go(&mut self, cluster: &mut Cluster, worker: usize) {
+    pub(super) fn start_operation(&mut self, cluster: &mut Cluster, worker: usize) {
         if self.phase != Phase::Running {
             return;
         }
+
         let now = cluster.now;
         let mut planned = None;
         if let Some(script) = &mut self.schedule.script {
-            if self.workers[worker].waits.is_some() {
+            if self.workers[worker].pending.is_some() {
                 return;
             }
             planned = script.start(worker, now);
             if planned.is_none() {
                 if script.is_due(worker) {
-                    go_soon(cluster, worker);
+                    schedule_worker(cluster, worker);
                 }
                 return;
             }
         }
-        if self.operations.are_full(&self.settings.limits, now) {
-            cluster.remind(now, Reminder::End);
+
+        if self.operations.reach_limit(&self.settings.limits, now) {
+            cluster.schedule(now, ClientEvent::TimeLimit);
             return;
         }
+
         let Operations { generator, rng, .. } = &mut self.operations;
         let mut cx = GeneratorContext { rng, now, process: self.workers[worker].process };
         // Call the generator even for planned operations, because its state determines the final phase.
@@ -77,10 +77,11 @@ impl Clients {
         self.invoke(cluster, worker, planned.unwrap_or(generated));
     }
 
-    /// Starts an operation of a worker.
-    pub(super) fn invoke(&mut self, cluster: &mut Cluster, place: usize, operation: Operation) {
-        let Worker { process, node, ref mut client, .. } = self.workers[place];
-        let step = client.begin(&operation, &mut self.request);
+    /// Adds an operation to the history and takes its first step.
+    pub(super) fn invoke(&mut self, cluster: &mut Cluster, worker: usize, operation: Operation) {
+        let Worker { process, node, ref mut client, .. } = self.workers[worker];
+        let step = client.begin(&operation, &mut self.request_body);
+
         let Operations { history, unfinished, .. } = &mut self.operations;
         let invocation = history.len();
         history.push(Invocation {
@@ -93,78 +94,82 @@ impl Clients {
             is_probe: self.phase == Phase::Probing,
             error: None,
         });
-        self.take_step(cluster, place, invocation, step);
+
+        self.take_step(cluster, worker, invocation, step);
     }
 
     /// Sends the client's next request or ends the operation. A read-only operation is never indeterminate.
-    pub(super) fn take_step(&mut self, cluster: &mut Cluster, place: usize, invocation: usize, step: Step) {
+    pub(super) fn take_step(&mut self, cluster: &mut Cluster, worker: usize, invocation: usize, step: Step) {
         match step {
             Step::Done(outcome) => {
                 let is_idempotent = self.workload.is_idempotent(self.operations.operation(invocation).f);
                 let outcome = if is_idempotent { outcome.definite() } else { outcome };
-                self.complete(cluster, place, invocation, outcome);
+                self.complete(cluster, worker, invocation, outcome);
             }
             Step::Call => {
-                let mut request = mem::take(&mut self.request);
+                let mut request = mem::take(&mut self.request_body);
                 let (rpc, members) = request.take().expect("a client that calls has written a request");
-                self.ask(cluster, place, invocation, rpc, members);
-                self.request = request;
+                self.send_request(cluster, worker, invocation, rpc, members);
+                self.request_body = request;
             }
         }
     }
 
+    /// Ends the operation of a worker.
     pub(super) fn complete(
         &mut self,
         cluster: &mut Cluster,
-        place: usize,
+        worker: usize,
         invocation: usize,
         outcome: Outcome,
     ) {
-        let now = cluster.now;
-        let Operations { generator, history, values, unfinished, .. } = &mut self.operations;
-        let entry = &mut history[invocation];
-        *unfinished = Some(mem::replace(&mut entry.outcome, outcome));
-        entry.interval.completed = now;
-        *values += entry.answer().map_or(0, Data::weight);
-        generator.completed(place, entry);
-        self.operations.share(place, invocation);
-        let entry = &self.operations.history[invocation];
-        if entry.outcome.completion() == Completion::Info {
-            self.go_on_as_another(cluster, place);
+        let is_indeterminate = outcome.completion() == Completion::Info;
+        self.operations.complete(worker, invocation, outcome, cluster.now);
+        if is_indeterminate {
+            self.replace_client(cluster, worker);
         }
+        self.schedule_next_step(cluster, worker);
+    }
+
+    /// Schedules what a worker does after the end of its operation.
+    fn schedule_next_step(&mut self, cluster: &mut Cluster, worker: usize) {
+        let now = cluster.now;
         match self.phase {
             Phase::Running => {
                 if let Some(script) = &mut self.schedule.script {
-                    if script.end(place, now) {
-                        go_soon(cluster, place);
+                    if script.end(worker, now) {
+                        schedule_worker(cluster, worker);
                     }
                 } else if self.settings.rate.is_none() {
-                    go_soon(cluster, place);
-                } else if self.schedule.give_back(place, now) {
-                    next_soon(cluster);
+                    schedule_worker(cluster, worker);
+                } else if self.schedule.release(worker, now) {
+                    schedule_operation(cluster);
                 }
             }
             // The final phase ended while the worker waited for a response.
-            Phase::Final if self.workers[place].is_done => self.end_if_quiet(cluster),
+            Phase::Final if self.workers[worker].is_done => self.end_phase_if_idle(cluster),
             Phase::Final => {
-                cluster.remind(now + TICK, Reminder::FinalStep(place));
+                cluster.schedule(now + TICK, ClientEvent::FinalStep(worker));
             }
             Phase::Probing => {
-                cluster.remind(now + TICK, Reminder::Probe(place));
+                cluster.schedule(now + TICK, ClientEvent::Probe(worker));
             }
-            Phase::Ending => self.end_if_quiet(cluster),
+            Phase::Ending => self.end_phase_if_idle(cluster),
             Phase::Starting | Phase::Recovering | Phase::Done => {}
         }
     }
 
     /// Gives a worker a new process and a new client after an indeterminate operation.
-    fn go_on_as_another(&mut self, cluster: &mut Cluster, place: usize) {
-        let number = self.open(cluster, Role::Worker(place));
-        let (workers, worker) = (self.workers.len(), &mut self.workers[place]);
-        worker.process += workers;
-        self.client_of.insert(worker.process, number);
+    fn replace_client(&mut self, cluster: &mut Cluster, index: usize) {
+        let number = self.open_client(cluster, Role::Worker(index));
+        let worker_count = self.workers.len();
+        let worker = &mut self.workers[index];
+        self.roles[worker.client_number] = Role::Closed { sent: worker.next_msg_id - 1 };
+
+        worker.process += worker_count;
+        worker.client_number = number;
         worker.client = self.workload.client(&self.settings);
-        let sent = mem::replace(&mut worker.next_msg_id, 1) - 1;
-        self.roles[mem::replace(&mut worker.number, number)] = Role::Closed { sent };
+        worker.next_msg_id = 1;
+        self.client_numbers.insert(worker.process, number);
     }
 }

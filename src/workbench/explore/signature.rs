@@ -1,0 +1,173 @@
+//! The identity of a failure, to recognize it in another test.
+
+use std::fmt;
+
+use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::{FailureKind, ProtocolErrorKind, ResponsePart};
+use crate::workbench::verdict::Results;
+
+/// The most important reason why a test is invalid, without the nodes, clients, times and values that shrinking changes.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Signature<'a> {
+    /// A node ended the test or violated the protocol.
+    Failure(&'a FailureKind),
+    Unresponsive,
+    /// Each operation of this kind failed with error 10.
+    Unsupported(&'a str),
+    /// No final operation of this kind succeeded on a node.
+    Unread(&'a str),
+    /// The checker found wrong results, and the nodes sent each other no message.
+    Isolated,
+    /// The first anomaly that the checker found.
+    Anomaly(String),
+    /// The checker has no names for anomalies, and found only missing values.
+    MissingValues,
+    /// The checker has no names for anomalies, and found other wrong results.
+    WrongResults,
+    /// No operation of this kind succeeded.
+    NoSuccess(&'a str),
+    /// Fewer operations succeeded than the availability requires.
+    Unavailable,
+}
+
+impl<'a> Signature<'a> {
+    /// Returns `None` if the test is not invalid. The reasons have the order of [`Results::explain`].
+    pub(super) fn new(results: &'a Results) -> Option<Self> {
+        if results.verdict != Verdict::Invalid {
+            return None;
+        }
+
+        if let Some(failure) = results.failure.as_ref().or(results.breaches.first()) {
+            return Some(Self::Failure(&failure.kind));
+        }
+        if !results.silent.is_empty() {
+            return Some(Self::Unresponsive);
+        }
+        if let Some(f) = results.unsupported.first() {
+            return Some(Self::Unsupported(f));
+        }
+        if let Some((_, f)) = results.unread.first() {
+            return Some(Self::Unread(f));
+        }
+        if results.finding.verdict() == Verdict::Invalid {
+            return Some(Self::from_finding(results));
+        }
+
+        let mut without_success = results.stats.without_success.iter();
+        match without_success.find(|(_, verdict)| **verdict == Verdict::Invalid) {
+            Some((f, _)) => Some(Self::NoSuccess(f)),
+            None => Some(Self::Unavailable),
+        }
+    }
+
+    fn from_finding(results: &Results) -> Self {
+        if results.is_isolated {
+            return Self::Isolated;
+        }
+        match results.finding.anomalies().into_iter().next() {
+            Some(anomaly) => Self::Anomaly(anomaly),
+            None if results.finding.is_mere_lack() => Self::MissingValues,
+            None => Self::WrongResults,
+        }
+    }
+}
+
+/// Different signatures have different texts, because callers of `explore::signature` compare the texts.
+impl fmt::Display for Signature<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Failure(kind) => write_failure(kind, f),
+            Self::Unresponsive => f.write_str("unresponsive node"),
+            Self::Unsupported(operation) => write!(f, "{operation} is not supported"),
+            Self::Unread(operation) => write!(f, "no final {operation} succeeded on a node"),
+            Self::Isolated => f.write_str("no messages between nodes"),
+            Self::Anomaly(name) => write!(f, "anomaly: {name}"),
+            Self::MissingValues => f.write_str("missing values"),
+            Self::WrongResults => f.write_str("wrong results"),
+            Self::NoSuccess(operation) => write!(f, "no {operation} succeeded"),
+            Self::Unavailable => f.write_str("too few operations succeeded"),
+        }
+    }
+}
+
+fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match kind {
+        FailureKind::Protocol(kind) => {
+            f.write_str("protocol error: ")?;
+            write_protocol_error(kind, f)
+        }
+        FailureKind::Assertion(text) => write!(f, "assertion failed: {text}"),
+        FailureKind::Panic(location) => write!(f, "panic at {location}"),
+        FailureKind::Crash => f.write_str("crash"),
+        FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
+        FailureKind::UnreadInbox => f.write_str("stdin is not read"),
+        FailureKind::Limit => f.write_str("limit of the test"),
+    }
+}
+
+fn write_protocol_error(kind: &ProtocolErrorKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match kind {
+        ProtocolErrorKind::LineTooLong => f.write_str("line too long"),
+        ProtocolErrorKind::BlankLine => f.write_str("blank line"),
+        ProtocolErrorKind::NotJson { expected } => write!(f, "not JSON, expected {expected}"),
+        ProtocolErrorKind::InvalidEnvelope { field } => write!(f, "invalid {field} in a message"),
+        ProtocolErrorKind::UnknownKey => f.write_str("unknown key in a message"),
+        ProtocolErrorKind::UnknownSrc => f.write_str("unknown src"),
+        ProtocolErrorKind::UnknownDest => f.write_str("unknown dest"),
+        ProtocolErrorKind::MissingInReplyTo => f.write_str("no in_reply_to in a response"),
+        ProtocolErrorKind::InvalidHeader { field } => write!(f, "invalid {field} in a response"),
+        ProtocolErrorKind::WrongResponse { request, part } => {
+            let problem = match part {
+                ResponsePart::Header => "invalid type, msg_id or in_reply_to",
+                ResponsePart::Type => "wrong type",
+                ResponsePart::Error => "error",
+                ResponsePart::UnknownField => "unknown field",
+                ResponsePart::Field => "missing or invalid field",
+                ResponsePart::Value => "wrong value",
+            };
+            write!(f, "{problem} in the response to `{request}`")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::Instant;
+    use crate::wire::lines::{Line, NextLine};
+    use crate::workbench::environment::settings::Settings;
+    use crate::workbench::workload::echo::Echo;
+    use crate::workbench::world::World;
+
+    fn signature_after(event: impl FnOnce(&mut World)) -> String {
+        let mut world = World::new(&Echo, Settings::default()).unwrap();
+        event(&mut world);
+        Signature::new(&Results::of(&world)).unwrap().to_string()
+    }
+
+    #[test]
+    fn assertions_differ_by_their_text_but_not_by_node_or_state() {
+        let failed = |node, message| signature_after(|world| world.fail_assertion(node, message));
+        assert_eq!(failed(0, "rule 1; term = 3"), failed(1, "rule 1; term = 4"));
+        assert_ne!(failed(0, "rule 1; term = 3"), failed(0, "rule 2; term = 3"));
+    }
+
+    #[test]
+    fn panics_differ_by_their_location_but_not_by_their_text() {
+        let panicked = |message| signature_after(|world| world.fail_assertion(0, message));
+        assert_eq!(panicked("panic at a.rs:7:5: no key x"), panicked("panic at a.rs:7:5: no key y"));
+        assert_ne!(panicked("panic at a.rs:7:5: no key x"), panicked("panic at a.rs:9:5: no key x"));
+    }
+
+    #[test]
+    fn protocol_errors_differ_by_their_rule_but_not_by_their_values() {
+        let wrote = |line: &str| {
+            signature_after(|world| {
+                world.handle_line(Instant::START, 0, NextLine::Line(Line::new(line.as_bytes())))
+            })
+        };
+        let unknown_dest = wrote(r#"{"src":"n0","dest":"left","body":{}}"#);
+        assert_eq!(unknown_dest, wrote(r#"{"src":"n0","dest":"right","body":{}}"#));
+        assert_ne!(unknown_dest, wrote(r#"{"src":"left","dest":"n0","body":{}}"#));
+    }
+}
