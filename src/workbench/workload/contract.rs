@@ -1,4 +1,4 @@
-//! The traits of a workload, the types that they exchange, and the client that most workloads have.
+//! The traits of a workload, and the types that they exchange.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,16 +6,15 @@ use std::sync::Arc;
 use fastrand::Rng;
 use serde_json::Value as Json;
 
-use super::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
-use crate::json::text::excerpt;
-use crate::json::value::Value;
+pub use super::client::{CallFailure, Client, Step};
+use super::plain_client::PlainClient;
+use super::rpc::{RequestBody, Rpc};
 use crate::time::{Duration, Instant};
-use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::history::data::{Data, for_each_integer};
-use crate::workbench::history::{Invocation, Names, Operation, Outcome};
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Names, Operation};
 use crate::workbench::text::format::thousands;
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
@@ -48,7 +47,7 @@ pub trait Workload: fmt::Debug + Send + Sync {
     /// Creates the client of a process. By default, an operation sends the request of the same name. Its value is the
     /// only field of the request, or an object with all fields. Its result is the first field of the reply.
     fn client(&self, _: &Settings) -> Box<dyn Client> {
-        Box::new(PlainClient { rpcs: self.rpcs(), last: (Vec::new(), String::new()) })
+        Box::new(PlainClient::new(self.rpcs()))
     }
 
     /// Whether operations of this kind only read. By default, this is `true` for `read`. After a timeout, such an
@@ -178,131 +177,6 @@ pub enum FinalStep {
     Wait(Duration),
     /// The worker has finished.
     Done,
-}
-
-/// Runs the operations of one process, one at a time, by requests to one node.
-pub trait Client: fmt::Debug {
-    /// Starts an operation: writes its first request or returns its result.
-    fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step;
-
-    /// Handles the response to the last request.
-    ///
-    /// # Errors
-    /// A malformed response, which leaves the operation indeterminate.
-    fn reply(
-        &mut self,
-        operation: &Operation,
-        reply: Reply<'_>,
-        request: &mut RequestBody,
-    ) -> Result<Step, MalformedReply>;
-
-    /// Handles an error or a timeout of the last request. By default, this ends the operation.
-    fn failed(&mut self, operation: &Operation, failure: &CallFailure, request: &mut RequestBody) -> Step {
-        let _ = (operation, request);
-        Step::Done(failure.outcome())
-    }
-}
-
-/// The default client of a [`Workload`].
-#[derive(Debug)]
-struct PlainClient {
-    rpcs: Vec<&'static Rpc>,
-    /// The last list of integers in a reply, and its text without the closing bracket.
-    last: (Vec<i64>, String),
-}
-
-impl Client for PlainClient {
-    fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step {
-        let Some(rpc) = self.rpcs.iter().find(|rpc| rpc.request == operation.f) else {
-            return Step::Done(Outcome::Fail("no client sends this operation".into()));
-        };
-        request.call(rpc);
-        for field in rpc.fields {
-            let member = operation.value.get(field.name).filter(|_| rpc.fields.len() > 1);
-            request.field(field.name, member.unwrap_or(&operation.value));
-        }
-        Step::Call
-    }
-
-    fn reply(
-        &mut self,
-        operation: &Operation,
-        reply: Reply<'_>,
-        _: &mut RequestBody,
-    ) -> Result<Step, MalformedReply> {
-        Ok(Step::ok(match reply.rpc.reply_fields.first() {
-            None => operation.value.clone(),
-            Some(Field { name, shape: Shape::List(Shape::Integer), .. }) => self.list(reply, name),
-            Some(field) => reply.data(field.name),
-        }))
-    }
-}
-
-impl PlainClient {
-    /// Reads a list of integers. If it begins with the last list, as in most reads of a set, only the rest is parsed.
-    fn list(&mut self, reply: Reply<'_>, field: &str) -> Data {
-        let text = reply.get(field).map_or("", Value::raw);
-        let (integers, before) = &mut self.last;
-        let rest =
-            text.strip_prefix(&**before).filter(|rest| !integers.is_empty() && rest.starts_with([',', ']']));
-        if !rest.is_some_and(|rest| for_each_integer(rest, 0, |integer| integers.push(integer))) {
-            let data = reply.data(field);
-            let Data::Ints(all) = &data else {
-                integers.clear();
-                return data;
-            };
-            integers.clone_from(all);
-            before.clear();
-        }
-        let read = text.strip_suffix(']').unwrap_or_default();
-        before.push_str(&read[before.len()..]);
-        Data::Ints(integers.clone())
-    }
-}
-
-/// The next step of a client.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub enum Step {
-    /// Send the request that the client wrote.
-    Call,
-    /// End the operation with this result.
-    Done(Outcome),
-}
-
-impl Step {
-    /// Ends the operation as `ok` with this value.
-    pub fn ok(value: impl Into<Data>) -> Self {
-        Self::Done(Outcome::Ok(value.into()))
-    }
-}
-
-/// Why a request has no reply.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum CallFailure {
-    /// The node responded with an error.
-    Error(ErrorReply),
-    /// The request timed out.
-    Timeout,
-}
-
-impl CallFailure {
-    /// The result of an operation that ends with this failure.
-    pub fn outcome(&self) -> Outcome {
-        match self {
-            Self::Timeout => Outcome::Silence { is_indefinite: true },
-            Self::Error(ErrorReply { code, text }) => {
-                let reason = format!("{}{}", reason_prefix(*code), excerpt(text)).into();
-                if code.is_definite() { Outcome::Fail(reason) } else { Outcome::Info(reason) }
-            }
-        }
-    }
-}
-
-/// Prefix of the reason of an operation that ended with this error.
-pub(crate) fn reason_prefix(code: ErrorCode) -> String {
-    format!("error {}: ", code.0)
 }
 
 /// The result of a workload's checker.

@@ -17,6 +17,7 @@
 
 pub mod bank;
 pub mod broadcast;
+mod client;
 mod contract;
 pub mod counter;
 pub mod echo;
@@ -29,6 +30,7 @@ pub mod list_append;
 pub mod manual;
 mod object;
 mod pictures;
+mod plain_client;
 pub mod queue;
 mod reads_and_writes;
 mod rpc;
@@ -36,7 +38,7 @@ pub mod rw_register;
 mod transactions;
 pub mod unique_ids;
 
-pub(super) use self::contract::reason_prefix;
+pub(super) use self::client::reason_prefix;
 pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use fastrand::Rng;
 
 use super::*;
-use crate::workbench::checker::{ends, interval};
+use crate::workbench::checker::counter::Add;
+use crate::workbench::checker::{Completion, Interval, Verdict, ends, interval};
 
 fn anomalies(results: &ObjectResults) -> Vec<&str> {
     results.wrong.listed.iter().map(|wrong| wrong.anomaly).collect()
