@@ -1,8 +1,10 @@
 //! Checks a counter: each final read must return the sum of all adds.
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use super::{Completion, Findings, Interval, Place, Verdict, unchecked};
+use crate::workbench::history::Names;
 
 /// An add to the counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,13 @@ pub struct Read {
     pub value: i64,
 }
 
+impl Read {
+    /// The node and the time of the response.
+    pub(crate) const fn response(&self) -> Place {
+        Place { node: self.node, at: self.interval.completed }
+    }
+}
+
 /// The result of a counter check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -39,6 +48,8 @@ pub struct CounterResults {
     pub acceptable: Option<Vec<RangeInclusive<i64>>>,
     /// The wrong reads, in the order of the history.
     pub wrong: Findings<Read>,
+    /// The names in the explanations.
+    pub(crate) names: Arc<Names>,
 }
 
 /// Maximum number of ranges. The small deltas of a workload need only a few ranges.
@@ -49,41 +60,64 @@ pub const RANGES_MAX: usize = 10_000;
 /// As in Maelstrom, two reads can include different indeterminate adds.
 pub fn check(adds: &[Add], reads: &[Read]) -> CounterResults {
     let acceptable = acceptable(adds);
-    let is_wrong = |read: &&Read| {
-        acceptable.as_ref().is_some_and(|ranges| {
-            let after = ranges.partition_point(|range| *range.end() < read.value);
-            ranges.get(after).is_none_or(|range| !range.contains(&read.value))
-        })
+    let wrong: Findings<_> = match &acceptable {
+        Some(ranges) => reads.iter().filter(|read| !contains(ranges, read.value)).copied().collect(),
+        None => Findings::from_iter([]),
     };
-    let wrong: Findings<_> = reads.iter().filter(is_wrong).copied().collect();
-    let verdict = Verdict::of(!wrong.is_empty(), reads.is_empty() || acceptable.is_none());
-    let indefinite = adds.iter().filter(|add| add.completion == Completion::Info).count();
-    CounterResults { verdict, reads: reads.len(), indefinite, acceptable, wrong }
+
+    CounterResults {
+        verdict: Verdict::of(!wrong.is_empty(), reads.is_empty() || acceptable.is_none()),
+        reads: reads.len(),
+        indefinite: deltas(adds, Completion::Info).count(),
+        acceptable,
+        wrong,
+        names: Arc::default(),
+    }
 }
 
 /// Returns all sums of the successful adds and any of the indeterminate adds, as in [`CounterResults::acceptable`].
 pub(super) fn acceptable(adds: &[Add]) -> Option<Vec<RangeInclusive<i64>>> {
-    let of = |completion| adds.iter().filter(move |add| add.completion == completion).map(|add| add.delta);
-    let definite = i64::try_from(of(Completion::Ok).map(i128::from).sum::<i128>()).ok()?;
-    let mut sums = vec![definite..=definite];
-    for delta in of(Completion::Info).filter(|&delta| delta != 0) {
-        for without in 0..sums.len() {
-            let (start, end) = sums[without].clone().into_inner();
-            sums.push(start.checked_add(delta)?..=end.checked_add(delta)?);
+    let acknowledged: i128 = deltas(adds, Completion::Ok).map(i128::from).sum();
+    let acknowledged = i64::try_from(acknowledged).ok()?;
+
+    let mut sums = vec![acknowledged..=acknowledged];
+    for delta in deltas(adds, Completion::Info).filter(|&delta| delta != 0) {
+        // Each sum so far is possible without this add and with it.
+        for index in 0..sums.len() {
+            let start = sums[index].start().checked_add(delta)?;
+            let end = sums[index].end().checked_add(delta)?;
+            sums.push(start..=end);
         }
-        sums.sort_unstable_by_key(|range| *range.start());
-        sums.dedup_by(|range, last| {
-            let is_joined = *range.start() <= last.end().saturating_add(1);
-            if is_joined {
-                *last = *last.start()..=*last.end().max(range.end());
-            }
-            is_joined
-        });
+
+        merge(&mut sums);
         if sums.len() > RANGES_MAX {
             return None;
         }
     }
     Some(sums)
+}
+
+/// The amounts of the adds with this result.
+fn deltas(adds: &[Add], completion: Completion) -> impl Iterator<Item = i64> {
+    adds.iter().filter(move |add| add.completion == completion).map(|add| add.delta)
+}
+
+/// Sorts ranges, and joins those that overlap or are adjacent.
+fn merge(ranges: &mut Vec<RangeInclusive<i64>>) {
+    ranges.sort_unstable_by_key(|range| *range.start());
+    ranges.dedup_by(|range, previous| {
+        let is_joined = *range.start() <= previous.end().saturating_add(1);
+        if is_joined {
+            *previous = *previous.start()..=*previous.end().max(range.end());
+        }
+        is_joined
+    });
+}
+
+/// Whether one of the sorted, disjoint ranges contains the value.
+pub(super) fn contains(ranges: &[RangeInclusive<i64>], value: i64) -> bool {
+    let index = ranges.partition_point(|range| *range.end() < value);
+    ranges.get(index).is_some_and(|range| range.contains(&value))
 }
 
 impl CounterResults {
@@ -98,13 +132,14 @@ impl CounterResults {
             ));
             return sentences;
         };
+
         let expected = format!(
             "expected {}: the sum of the acknowledged adds and any of the {} indeterminate adds",
             any_of(acceptable),
             self.indefinite
         );
         self.wrong.explain(&mut sentences, |read| {
-            let place = Place { node: read.node, at: read.interval.completed };
+            let place = self.names.place(read.response());
             format!("the final read of {place} returned {}, {expected}", read.value)
         });
         sentences
@@ -114,15 +149,21 @@ impl CounterResults {
 /// Formats ranges as `3, 5 to 7 or 9`. Of many ranges, it formats only the first: `3, 5 to 7, …`.
 fn any_of(ranges: &[RangeInclusive<i64>]) -> String {
     const SHOWN: usize = 8;
-    let text = |range: &RangeInclusive<i64>| match (range.start(), range.end()) {
-        (start, end) if start == end => start.to_string(),
-        (start, end) => format!("{start} to {end}"),
-    };
-    let text = ranges.iter().take(SHOWN).map(text).collect::<Vec<_>>().join(", ");
-    match text.rsplit_once(", ") {
-        _ if ranges.len() > SHOWN => text + ", …",
-        Some((others, last)) => format!("{others} or {last}"),
-        None => text,
+
+    let mut texts: Vec<_> = ranges.iter().take(SHOWN).map(range_text).collect();
+    if ranges.len() > SHOWN {
+        return texts.join(", ") + ", …";
+    }
+
+    let last = texts.pop().unwrap_or_default();
+    if texts.is_empty() { last } else { format!("{} or {last}", texts.join(", ")) }
+}
+
+fn range_text(range: &RangeInclusive<i64>) -> String {
+    if range.start() == range.end() {
+        range.start().to_string()
+    } else {
+        format!("{} to {}", range.start(), range.end())
     }
 }
 
@@ -142,6 +183,63 @@ mod tests {
     fn read(value: i64) -> Read {
         let at = Instant::from_micros(12_500_000);
         Read { node: 2, interval: Interval { invoked: at, completed: at }, value }
+    }
+
+    /// A test case of Maelstrom has the same values.
+    #[test]
+    fn a_read_returns_the_sum_of_the_acknowledged_adds() {
+        let adds = [add(2, Completion::Ok), add(3, Completion::Ok)];
+        assert_eq!(check(&adds, &[read(5)]).verdict, Verdict::Valid);
+
+        let report = check(&adds, &[read(5), read(4)]);
+        assert_eq!(report.acceptable, Some(vec![5..=5]));
+        assert_eq!(report.wrong.listed, [read(4)]);
+    }
+
+    #[test]
+    fn a_failed_add_does_not_count() {
+        let adds = [add(1, Completion::Ok), add(2, Completion::Fail)];
+        assert_eq!(check(&adds, &[read(1)]).verdict, Verdict::Valid);
+        assert_eq!(check(&adds, &[read(3)]).verdict, Verdict::Invalid);
+    }
+
+    #[test]
+    fn an_indeterminate_add_counts_wholly_or_not_at_all() {
+        let adds = [add(2, Completion::Info)];
+        assert_eq!(check(&adds, &[read(0), read(2)]).verdict, Verdict::Valid);
+        assert_eq!(check(&adds, &[read(1)]).verdict, Verdict::Invalid);
+    }
+
+    #[test]
+    fn a_history_without_reads_is_unknown() {
+        let report = check(&[], &[]);
+        assert_eq!(report.verdict, Verdict::Unknown);
+        assert_eq!(report.acceptable, Some(vec![0..=0]));
+        assert_eq!(report.explain(), ["no final read succeeded, so nothing was checked"]);
+    }
+
+    #[test]
+    fn thousands_of_small_indeterminate_adds_are_one_range() {
+        let adds: Vec<_> = (0..5_000).map(|number| add(number % 10 - 5, Completion::Info)).collect();
+        assert_eq!(check(&adds, &[]).acceptable, Some(vec![-7_500..=5_000]));
+    }
+
+    #[test]
+    fn the_maximum_number_of_ranges_is_checked() {
+        // Nine adds of each of four amounts have 10,000 sums. All are even, so no two are adjacent.
+        let mut adds = [2, 20, 200, 2_000].map(|delta| [add(delta, Completion::Info); 9]).concat();
+        assert_eq!(acceptable(&adds).map(|ranges| ranges.len()), Some(RANGES_MAX));
+
+        adds.push(add(2, Completion::Info));
+        assert_eq!(acceptable(&adds), None);
+    }
+
+    #[test]
+    fn an_explanation_lists_at_most_eight_ranges() {
+        let ranges: Vec<_> = (0..9).map(|number| 2 * number..=2 * number).collect();
+        assert_eq!(any_of(&ranges[..1]), "0");
+        assert_eq!(any_of(&ranges[..8]), "0, 2, 4, 6, 8, 10, 12 or 14");
+        assert_eq!(any_of(&ranges), "0, 2, 4, 6, 8, 10, 12, 14, …");
     }
 
     /// A test case of Maelstrom has the same values.
@@ -185,7 +283,7 @@ mod tests {
             adds in prop::collection::vec((-20..20i64, 0..3usize), 0..10),
         ) {
             let completions = [Completion::Ok, Completion::Fail, Completion::Info];
-            let adds: Vec<_> = adds.into_iter().map(|(delta, ended)| add(delta, completions[ended])).collect();
+            let adds: Vec<_> = adds.into_iter().map(|(delta, result)| add(delta, completions[result])).collect();
             let mut sums = BTreeSet::from([0]);
             for Add { delta, completion } in &adds {
                 sums = match completion {
@@ -194,6 +292,7 @@ mod tests {
                     Completion::Info => sums.iter().flat_map(|&sum| [sum, sum + delta]).collect(),
                 };
             }
+
             let report = check(&adds, &[]);
             prop_assert_eq!(report.verdict, Verdict::Unknown);
             let ranges = report.acceptable.unwrap();

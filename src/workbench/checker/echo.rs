@@ -1,6 +1,9 @@
 //! Checks echoes: each response must have the value of its request.
 
+use std::sync::Arc;
+
 use super::{Findings, Place, Verdict, unchecked};
+use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 
 /// A request with its response.
@@ -26,6 +29,8 @@ pub struct EchoResults {
     pub mismatches: Findings<Mismatch>,
     /// Responses with a definite error, in order.
     pub refused: Findings<Refused>,
+    /// The names in the explanations.
+    pub(crate) names: Arc<Names>,
 }
 
 /// A response with an error.
@@ -54,20 +59,34 @@ pub struct Mismatch {
 
 /// Checks that each response has the value of its request. White space, escapes and the order of keys do not count.
 pub fn check<'a>(exchanges: impl IntoIterator<Item = Exchange<'a>>) -> EchoResults {
-    let mut answered = 0;
-    let is_wrong = |of: &Exchange<'_>| !of.received.is_ok_and(|received| of.sent.is_same(received));
-    let wrong: Vec<_> = exchanges.into_iter().inspect(|_| answered += 1).filter(is_wrong).collect();
-    let mismatch = |&Exchange { answered, sent, received }: &Exchange<'_>| {
-        let received = received.ok()?.to_string();
-        Some(Mismatch { answered, sent: sent.to_string(), received })
-    };
-    let refused = |&Exchange { answered, sent, received }: &Exchange<'_>| {
-        let reason = received.err()?.to_owned();
-        Some(Refused { answered, sent: sent.to_string(), reason })
-    };
-    let mismatches = wrong.iter().filter_map(mismatch).collect();
-    let refused = wrong.iter().filter_map(refused).collect();
-    EchoResults { verdict: Verdict::of(!wrong.is_empty(), answered == 0), answered, mismatches, refused }
+    let mut responses = 0;
+    let mut mismatches = Vec::new();
+    let mut refused = Vec::new();
+    for Exchange { answered, sent, received } in exchanges {
+        responses += 1;
+        match received {
+            Ok(received) if sent.is_same(received) => {}
+            Ok(received) => {
+                mismatches.push(Mismatch {
+                    answered,
+                    sent: sent.to_string(),
+                    received: received.to_string(),
+                });
+            }
+            Err(reason) => {
+                refused.push(Refused { answered, sent: sent.to_string(), reason: reason.to_owned() });
+            }
+        }
+    }
+
+    let is_invalid = !mismatches.is_empty() || !refused.is_empty();
+    EchoResults {
+        verdict: Verdict::of(is_invalid, responses == 0),
+        answered: responses,
+        mismatches: mismatches.into_iter().collect(),
+        refused: refused.into_iter().collect(),
+        names: Arc::default(),
+    }
 }
 
 impl EchoResults {
@@ -75,10 +94,10 @@ impl EchoResults {
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no echo succeeded");
         self.mismatches.explain(&mut sentences, |Mismatch { answered, sent, received }| {
-            format!("wrong echo of {answered}: {received}, expected {sent}")
+            format!("wrong echo of {}: {received}, expected {sent}", self.names.place(*answered))
         });
         self.refused.explain(&mut sentences, |Refused { answered, sent, reason }| {
-            format!("wrong echo of {answered}: {reason}, expected {sent}")
+            format!("wrong echo of {}: {reason}, expected {sent}", self.names.place(*answered))
         });
         sentences
     }
@@ -89,26 +108,45 @@ mod tests {
     use super::*;
     use crate::time::Instant;
 
+    fn exchange<'a>(sent: &'a Data, received: Result<&'a Data, &'a str>) -> Exchange<'a> {
+        Exchange { answered: Place { node: 1, at: Instant::from_micros(250_000) }, sent, received }
+    }
+
+    #[track_caller]
+    fn assert_results(exchanges: &[Exchange<'_>], verdict: Verdict, explanations: &[&str]) {
+        let report = check(exchanges.iter().copied());
+        assert_eq!(report.verdict, verdict);
+        assert_eq!(report.answered, exchanges.len());
+        assert_eq!(report.explain(), explanations);
+    }
+
     #[test]
     fn a_response_must_have_the_value_of_its_request() {
-        let answered = Place { node: 1, at: Instant::from_micros(250_000) };
-        let map = |members: [(&str, Data); 2]| Data::Map(members.map(|(key, of)| (key.into(), of)).to_vec());
-        let (one, two) = (map([("a", 1.into()), ("b", 2.into())]), map([("b", 2.into()), ("a", 1.into())]));
-        let (five, six) = ("Please echo 5".into(), "Please echo 6".into());
-        let same = Exchange { answered, sent: &one, received: Ok(&two) };
-        let other = Exchange { answered, sent: &five, received: Ok(&six) };
-        let refused = Exchange { answered, sent: &five, received: Err("error 11: busy") };
+        let five = "Please echo 5".into();
+        let six = "Please echo 6".into();
+        let same = exchange(&five, Ok(&five));
+        assert_results(&[same], Verdict::Valid, &[]);
+
         let mismatch = r#"wrong echo of n1 at 0.250 s: "Please echo 6", expected "Please echo 5""#;
+        assert_results(&[same, exchange(&five, Ok(&six))], Verdict::Invalid, &[mismatch]);
+    }
+
+    #[test]
+    fn the_order_of_keys_does_not_count() {
+        let sent = Data::Map(vec![("a".into(), 1.into()), ("b".into(), 2.into())]);
+        let received = Data::Map(vec![("b".into(), 2.into()), ("a".into(), 1.into())]);
+        assert_results(&[exchange(&sent, Ok(&received))], Verdict::Valid, &[]);
+    }
+
+    #[test]
+    fn a_definite_error_is_invalid() {
+        let sent = "Please echo 5".into();
         let error = r#"wrong echo of n1 at 0.250 s: error 11: busy, expected "Please echo 5""#;
-        for (exchanges, verdict, reasons) in [
-            (&[][..], Verdict::Unknown, &["no echo succeeded, so nothing was checked"][..]),
-            (&[same], Verdict::Valid, &[]),
-            (&[same, other], Verdict::Invalid, &[mismatch]),
-            (&[refused], Verdict::Invalid, &[error]),
-        ] {
-            let report = check(exchanges.iter().copied());
-            assert_eq!((report.verdict, report.answered), (verdict, exchanges.len()));
-            assert_eq!(report.explain(), reasons);
-        }
+        assert_results(&[exchange(&sent, Err("error 11: busy"))], Verdict::Invalid, &[error]);
+    }
+
+    #[test]
+    fn a_history_without_responses_is_unknown() {
+        assert_results(&[], Verdict::Unknown, &["no echo succeeded, so nothing was checked"]);
     }
 }

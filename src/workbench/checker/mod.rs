@@ -42,11 +42,13 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    const fn of(is_wrong: bool, is_unsure: bool) -> Self {
-        match (is_wrong, is_unsure) {
-            (true, _) => Self::Invalid,
-            (false, true) => Self::Unknown,
-            (false, false) => Self::Valid,
+    const fn of(is_invalid: bool, is_unknown: bool) -> Self {
+        if is_invalid {
+            Self::Invalid
+        } else if is_unknown {
+            Self::Unknown
+        } else {
+            Self::Valid
         }
     }
 
@@ -102,9 +104,9 @@ impl<T> FromIterator<T> for Findings<T> {
     }
 }
 
-/// If `is_so`, returns the sentence that nothing was checked for this reason.
-fn unchecked(is_so: bool, reason: &str) -> Vec<String> {
-    is_so.then(|| format!("{reason}, so nothing was checked")).into_iter().collect()
+/// Starts the explanations of a checker. If `is_unchecked`, the first one states that nothing was checked.
+fn unchecked(is_unchecked: bool, reason: &str) -> Vec<String> {
+    if is_unchecked { vec![format!("{reason}, so nothing was checked")] } else { Vec::new() }
 }
 
 /// Quantiles of durations. As in Jepsen, quantile q of n sorted durations has the index n·q, rounded down.
@@ -127,7 +129,9 @@ impl Quantiles {
     /// Returns the quantiles of these durations, or `None` if there are no durations.
     pub fn of(mut spans: Vec<Duration>) -> Option<Self> {
         spans.sort_unstable();
-        let (&min, &max) = (spans.first()?, spans.last()?);
+        let min = *spans.first()?;
+        let max = *spans.last()?;
+
         let percentile = |percent| spans[spans.len() * percent / 100];
         Some(Self { min, median: percentile(50), p95: percentile(95), p99: percentile(99), max })
     }
@@ -166,19 +170,30 @@ const fn interval(from: u64, to: u64) -> Interval {
     Interval { invoked: Instant::from_micros(from), completed: Instant::from_micros(to) }
 }
 
-/// Returns the final states of all orders that the times of the operations allow. `next` applies an operation to a state.
+/// Returns the final states of all orders that the times of the operations allow. `apply` returns the possible states after
+/// an operation.
 #[cfg(test)]
 fn ends<O: Copy, S: Clone + Ord>(
-    left: &[(Interval, Completion, O)],
+    remaining: &[(Interval, Completion, O)],
     state: &S,
-    next: &dyn Fn(O, &S) -> Vec<S>,
+    apply: &dyn Fn(O, &S) -> Vec<S>,
 ) -> std::collections::BTreeSet<S> {
-    let is_end = left.iter().all(|of| of.1 == Completion::Info);
-    let mut states: std::collections::BTreeSet<S> = is_end.then(|| state.clone()).into_iter().collect();
-    for (place, &(interval, _, operation)) in left.iter().enumerate() {
-        if !left.iter().any(|of| of.1 == Completion::Ok && of.0.completed < interval.invoked) {
-            let rest = [&left[..place], &left[place + 1..]].concat();
-            states.extend(next(operation, state).iter().flat_map(|state| ends(&rest, state, next)));
+    let mut states = std::collections::BTreeSet::new();
+    if remaining.iter().all(|&(_, completion, _)| completion == Completion::Info) {
+        states.insert(state.clone());
+    }
+
+    for (index, &(interval, _, operation)) in remaining.iter().enumerate() {
+        let must_wait = remaining.iter().any(|&(other, completion, _)| {
+            completion == Completion::Ok && other.completed < interval.invoked
+        });
+        if must_wait {
+            continue;
+        }
+
+        let others = [&remaining[..index], &remaining[index + 1..]].concat();
+        for next in apply(operation, state) {
+            states.extend(ends(&others, &next, apply));
         }
     }
     states
@@ -207,23 +222,48 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_spans_that_occurred() {
-        let of = |micros: &[u64]| {
-            Quantiles::of(micros.iter().map(|&micros| Duration::from_micros(micros)).collect())
-        };
-        let all = |quantiles: Quantiles| {
-            let Quantiles { min, median, p95, p99, max } = quantiles;
-            [min, median, p95, p99, max].map(Duration::as_micros)
-        };
-        assert_eq!(of(&[]), None);
-        assert_eq!(of(&[7]).map(all), Some([7; 5]));
-        assert_eq!(of(&[2, 1]).map(all), Some([1, 2, 2, 2, 2]));
-        let hundred: Vec<_> = (0..100).rev().collect();
-        assert_eq!(of(&hundred).map(all), Some([0, 50, 95, 99, 99]));
+    fn five_findings_need_no_sentence_about_further_findings() {
+        let mut sentences = Vec::new();
+        Findings::from_iter(0..5).explain(&mut sentences, ToString::to_string);
+        assert_eq!(sentences, ["0", "1", "2", "3", "4"]);
     }
 
     #[test]
-    fn a_place_reads_as_people_say_it() {
+    fn a_violation_is_invalid_even_in_an_insufficient_history() {
+        assert_eq!(Verdict::of(true, true).name(), "invalid");
+        assert_eq!(Verdict::of(false, true).name(), "unknown");
+        assert_eq!(Verdict::of(false, false).name(), "valid");
+    }
+
+    fn quantiles(micros: &[u64]) -> Option<Quantiles> {
+        Quantiles::of(micros.iter().copied().map(Duration::from_micros).collect())
+    }
+
+    #[test]
+    fn quantiles_are_durations_that_occurred() {
+        let micros =
+            |Quantiles { min, median, p95, p99, max }| [min, median, p95, p99, max].map(Duration::as_micros);
+        assert_eq!(quantiles(&[]), None);
+        assert_eq!(quantiles(&[7]).map(micros), Some([7; 5]));
+        assert_eq!(quantiles(&[2, 1]).map(micros), Some([1, 2, 2, 2, 2]));
+
+        let hundred: Vec<_> = (0..100).rev().collect();
+        assert_eq!(quantiles(&hundred).map(micros), Some([0, 50, 95, 99, 99]));
+    }
+
+    #[test]
+    fn quantiles_are_formatted_in_milliseconds_or_seconds() {
+        let quantiles = quantiles(&[500, 1_500, 1_200_000]).unwrap();
+        assert_eq!(quantiles.to_string(), "1.5 ms median, 1.2 s at 99 %, 1.2 s at most");
+        assert_eq!(quantiles.row(), "0.500 · 1.50 · 1,200 · 1,200 · 1,200");
+        assert_eq!(
+            quantiles.json(),
+            serde_json::json!({"0": 0.5, "0.5": 1.5, "0.95": 1200.0, "0.99": 1200.0, "1": 1200.0})
+        );
+    }
+
+    #[test]
+    fn a_place_is_formatted_as_a_node_and_a_time() {
         let place = Place { node: 2, at: Instant::from_micros(61_203_999) };
         assert_eq!(place.to_string(), "n2 at 61.203 s");
     }

@@ -3,7 +3,7 @@
 /// Maximum number of wrong operations for which a checker creates questions.
 pub(crate) const QUESTIONS_MAX: usize = 3;
 
-/// A question about the cause of an anomaly. Operations are given by their places in the history.
+/// A question about the cause of an anomaly. Operations are given by their indices in the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Question {

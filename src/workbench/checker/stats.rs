@@ -85,25 +85,23 @@ pub struct Counts {
 
 /// Counts operations and checks the availability.
 pub fn check(operations: &[CountedOperation<'_>], availability: Availability) -> Stats {
-    let timed = || operations.iter().filter(|operation| !operation.is_final);
-    let began = timed().map(|operation| operation.interval.invoked).min();
-    // Operations that never completed do not extend the duration.
-    let completed = timed().map(|operation| operation.interval.completed);
-    let ended = completed.filter(|&at| at < Instant::END).max();
-    let span = ended.unwrap_or(Instant::START).saturating_since(began.unwrap_or(Instant::START));
+    let duration = duration(operations);
+    let all = Counts::of(operations, duration);
 
     let mut by_kind = BTreeMap::<&str, Vec<&CountedOperation<'_>>>::new();
     for operation in operations {
         by_kind.entry(operation.kind).or_default().push(operation);
     }
-    let kinds: BTreeMap<_, _> = by_kind
-        .iter()
-        .map(|(&kind, those)| (kind.to_owned(), Counts::of(those.iter().copied(), span)))
-        .collect();
-    let without_success = by_kind.iter().filter(|(kind, _)| kinds[**kind].ok == 0);
-    let without_success: BTreeMap<_, _> =
-        without_success.map(|(&kind, those)| (kind.to_owned(), without_success_verdict(those))).collect();
-    let all = Counts::of(operations, span);
+
+    let mut kinds = BTreeMap::new();
+    let mut without_success = BTreeMap::new();
+    for (kind, operations) in by_kind {
+        let counts = Counts::of(operations.iter().copied(), duration);
+        if counts.ok == 0 {
+            without_success.insert(kind.to_owned(), without_success_verdict(&operations));
+        }
+        kinds.insert(kind.to_owned(), counts);
+    }
 
     let is_available = match availability {
         Availability::None => true,
@@ -115,30 +113,50 @@ pub fn check(operations: &[CountedOperation<'_>], availability: Availability) ->
     Stats { verdict, all, kinds, without_success, availability, is_available }
 }
 
-/// The verdict on a kind without a success: unknown if nearly all failures have an excuse.
+/// The time from the first request to the last response, without the final phase.
+fn duration(operations: &[CountedOperation<'_>]) -> Duration {
+    let mut first_request = Instant::END;
+    let mut last_response = Instant::START;
+    for CountedOperation { interval, .. } in operations.iter().filter(|operation| !operation.is_final) {
+        first_request = first_request.min(interval.invoked);
+        // Operations that never completed do not extend the duration.
+        if interval.completed < Instant::END {
+            last_response = last_response.max(interval.completed);
+        }
+    }
+    last_response.saturating_since(first_request)
+}
+
+/// The verdict on a kind without a success: unknown if at least nine of ten failures have an excuse.
 fn without_success_verdict(operations: &[&CountedOperation<'_>]) -> Verdict {
-    let of = |excuse| operations.iter().filter(|operation| operation.excuse == excuse).count();
-    let may_be_right = of(Some(Excuse::State)) < REFUSALS_MAX && 10 * of(None) <= operations.len();
-    if may_be_right { Verdict::Unknown } else { Verdict::Invalid }
+    let refusals = operations.iter().filter(|operation| operation.excuse == Some(Excuse::State)).count();
+    let unexcused = operations.iter().filter(|operation| operation.excuse.is_none()).count();
+    let may_be_correct = refusals < REFUSALS_MAX && 10 * unexcused <= operations.len();
+    if may_be_correct { Verdict::Unknown } else { Verdict::Invalid }
 }
 
 impl Counts {
     #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
-    fn of<'a>(operations: impl IntoIterator<Item = &'a CountedOperation<'a>>, span: Duration) -> Self {
-        let (mut fail, mut info, mut timed, mut latencies) = (0, 0, 0, Vec::new());
+    fn of<'a>(operations: impl IntoIterator<Item = &'a CountedOperation<'a>>, duration: Duration) -> Self {
+        let mut fail = 0;
+        let mut info = 0;
+        let mut ok_before_final_phase: usize = 0;
+        let mut latencies = Vec::new();
         for CountedOperation { interval, completion, is_final, .. } in operations {
             match completion {
                 Completion::Ok => {
-                    timed += usize::from(!is_final);
+                    if !is_final {
+                        ok_before_final_phase += 1;
+                    }
                     latencies.push(interval.completed - interval.invoked);
                 }
                 Completion::Fail => fail += 1,
                 Completion::Info => info += 1,
             }
         }
-        let ok = latencies.len();
-        let rate = timed as f64 * 1e6 / span.as_micros().max(1) as f64;
-        Self { ok, fail, info, rate, latencies: Quantiles::of(latencies) }
+
+        let rate = ok_before_final_phase as f64 * 1e6 / duration.as_micros().max(1) as f64;
+        Self { ok: latencies.len(), fail, info, rate, latencies: Quantiles::of(latencies) }
     }
 
     /// Number of operations.
@@ -168,13 +186,14 @@ impl Stats {
             sentences
                 .push(format!("no {kind} succeeded: {fail} failed, {info} are indeterminate; {meaning}"));
         }
+
         if !self.is_available {
-            let wanted = match self.availability {
+            let expected = match self.availability {
                 Availability::AtLeast(fraction) => format!("at least {:.2} %", 100.0 * fraction),
                 _ => "all".to_owned(),
             };
             sentences.push(format!(
-                "{} of {} operations succeeded ({:.2} %), expected {wanted}",
+                "{} of {} operations succeeded ({:.2} %), expected {expected}",
                 self.all.ok,
                 self.all.total(),
                 100.0 * self.all.ok_fraction()
@@ -219,7 +238,8 @@ mod tests {
             let operations: Vec<_> = excuses.iter().flat_map(repeated).collect();
             check(&operations, Availability::None).verdict
         };
-        let (state, faults) = (Some(Excuse::State), Some(Excuse::Faults));
+        let state = Some(Excuse::State);
+        let faults = Some(Excuse::Faults);
         for (excuses, expected) in [
             (&[(2, faults)][..], Verdict::Unknown),
             (&[(1, faults), (1, None)], Verdict::Invalid),
@@ -231,6 +251,23 @@ mod tests {
         ] {
             assert_eq!(verdict(excuses), expected, "{excuses:?}");
         }
+    }
+
+    #[test]
+    fn excused_failures_are_explained_as_possible_on_a_correct_node() {
+        let failed =
+            CountedOperation { excuse: Some(Excuse::Faults), ..operation("cas", 0, 1, Completion::Fail) };
+        assert_eq!(
+            check(&[failed], Availability::None).explain(),
+            [
+                "no cas succeeded: 1 failed, 0 are indeterminate; a correct node can fail these requests. Maelstrom \
+              reports this as invalid"
+            ]
+        );
+    }
+
+    #[test]
+    fn each_kind_needs_its_own_success() {
         let operations = [operation("read", 0, 1, Completion::Ok), operation("add", 2, 3, Completion::Info)];
         let report = check(&operations, Availability::None);
         let sentence = "no add succeeded: 0 failed, 1 are indeterminate; at least one has to succeed";
@@ -244,13 +281,21 @@ mod tests {
         assert_eq!(check(&operations, Availability::Total).verdict, Verdict::Valid);
         operations.push(operation("echo", 2, 3, Completion::Fail));
         assert_eq!(check(&operations, Availability::AtLeast(0.75)).verdict, Verdict::Valid);
-        for (availability, wanted) in
+        for (availability, expected) in
             [(Availability::Total, "all"), (Availability::AtLeast(0.76), "at least 76.00 %")]
         {
             let report = check(&operations, availability);
-            let sentence = format!("3 of 4 operations succeeded (75.00 %), expected {wanted}");
+            let sentence = format!("3 of 4 operations succeeded (75.00 %), expected {expected}");
             assert_eq!((report.verdict, report.explain()), (Verdict::Invalid, vec![sentence]));
         }
+    }
+
+    #[test]
+    fn a_success_in_the_final_phase_counts_but_not_for_the_rate() {
+        let last = CountedOperation { is_final: true, ..operation("read", 12_000, 12_001, Completion::Ok) };
+        let report = check(&[operation("read", 1_000, 1_500, Completion::Ok), last], Availability::None);
+        assert_eq!(report.all.ok, 2);
+        assert!((report.all.rate - 2.0).abs() < 1e-9);
     }
 
     #[test]

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use smallvec::SmallVec;
 
 use super::{Findings, Place, Verdict, unchecked};
+use crate::workbench::history::Names;
 use crate::workbench::history::canonical::canonical;
 
 /// An id that a node returned.
@@ -32,6 +34,8 @@ pub struct UniqueIdsResults {
     pub duplicated: Findings<Duplicate>,
     /// The lowest and the highest id. Integers of up to 128 bits come first, by value. Other ids follow, by text.
     pub range: Option<(String, String)>,
+    /// The names in the explanations.
+    pub(crate) names: Arc<Names>,
 }
 
 /// An id that was returned more than once.
@@ -48,21 +52,34 @@ pub struct Duplicate {
     pub again: Place,
 }
 
+/// The responses with each id, in order. The key is the canonical text of the id.
+type Responses<'a> = HashMap<Cow<'a, str>, SmallVec<[&'a Id; 2]>>;
+
 /// Checks ids, which are in the order of their responses. `attempted` is the number of requests.
 ///
 /// As in Maelstrom, white space, escapes and the order of keys do not count, but `1`, `1.0` and `"1"` are three ids.
 pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
-    let mut responses = HashMap::<Cow<'_, str>, SmallVec<[&Id; 2]>>::with_capacity(ids.len());
+    let mut responses = Responses::with_capacity(ids.len());
     for id in ids {
         responses.entry(canonical(&id.raw)).or_default().push(id);
     }
-    let text = |id| responses[id][0].raw.clone();
-    let lowest = responses.keys().min_by_key(|id| order(id)).map(text);
-    let range = lowest.zip(responses.keys().max_by_key(|id| order(id)).map(text));
 
+    let duplicated = duplicates(&responses);
+    UniqueIdsResults {
+        verdict: Verdict::of(!duplicated.is_empty(), ids.is_empty()),
+        attempted,
+        acknowledged: ids.len(),
+        duplicated,
+        range: range(&responses),
+        names: Arc::default(),
+    }
+}
+
+/// Returns the ids with several responses, the most frequent first.
+fn duplicates(responses: &Responses<'_>) -> Findings<Duplicate> {
     let mut duplicated: Vec<_> = responses.iter().filter(|(_, responses)| responses.len() > 1).collect();
     duplicated.sort_by_key(|(id, responses)| (Reverse(responses.len()), order(id)));
-    let duplicated: Findings<_> = duplicated
+    duplicated
         .into_iter()
         .map(|(_, responses)| Duplicate {
             id: responses[0].raw.clone(),
@@ -70,9 +87,14 @@ pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
             first: responses[0].answered,
             again: responses[1].answered,
         })
-        .collect();
-    let verdict = Verdict::of(!duplicated.is_empty(), ids.is_empty());
-    UniqueIdsResults { verdict, attempted, acknowledged: ids.len(), duplicated, range }
+        .collect()
+}
+
+/// Returns the lowest and the highest id, each with the text of its first response.
+fn range(responses: &Responses<'_>) -> Option<(String, String)> {
+    let (_, lowest) = responses.iter().min_by_key(|(id, _)| order(id))?;
+    let (_, highest) = responses.iter().max_by_key(|(id, _)| order(id))?;
+    Some((lowest[0].raw.clone(), highest[0].raw.clone()))
 }
 
 /// Returns the sort key of an id: integers come first, by value. Other ids follow, by text.
@@ -86,6 +108,8 @@ impl UniqueIdsResults {
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no request for an id succeeded");
         self.duplicated.explain(&mut sentences, |Duplicate { id, count, first, again }| {
+            let first = self.names.place(*first);
+            let again = self.names.place(*again);
             format!("duplicate id: {id} was returned {count} times, first by {first}, then by {again}")
         });
         sentences
@@ -98,16 +122,28 @@ mod tests {
     use crate::time::Instant;
 
     fn check_texts(texts: &[&str]) -> UniqueIdsResults {
-        let place = |node| Place { node, at: Instant::from_micros(1_000_000 + 1_000 * node as u64) };
-        let id = |(node, &raw): (usize, &&str)| Id { answered: place(node), raw: raw.to_owned() };
-        check(9, &texts.iter().enumerate().map(id).collect::<Vec<_>>())
+        let ids = texts.iter().enumerate().map(|(node, &raw)| {
+            let at = Instant::from_micros(1_000_000 + 1_000 * node as u64);
+            Id { answered: Place { node, at }, raw: raw.to_owned() }
+        });
+        check(9, &ids.collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn values_of_different_types_are_different_ids() {
+        let report = check_texts(&["1", "\"1\"", "1.0", "true", "null", "[1]", "-7", "{\"a\":1}"]);
+        assert_eq!((report.verdict, report.attempted, report.acknowledged), (Verdict::Valid, 9, 8));
+    }
+
+    #[test]
+    fn a_history_without_ids_is_unknown() {
+        let report = check_texts(&[]);
+        assert_eq!(report.verdict, Verdict::Unknown);
+        assert_eq!(report.explain(), ["no request for an id succeeded, so nothing was checked"]);
     }
 
     #[test]
     fn equal_json_values_are_duplicates() {
-        let report = check_texts(&["1", "\"1\"", "1.0", "true", "null", "[1]", "-7", "{\"a\":1}"]);
-        assert_eq!((report.verdict, report.attempted, report.acknowledged), (Verdict::Valid, 9, 8));
-
         let report = check_texts(&["5", "7", r#"{"a":1,"b":2}"#, "7", r#"{"b":2, "a":1}"#, "7"]);
         assert_eq!((report.verdict, report.duplicated.total), (Verdict::Invalid, 2));
         assert_eq!(
@@ -129,6 +165,5 @@ mod tests {
         ] {
             assert_eq!(check_texts(texts).range, range.map(|(low, high)| (low.to_owned(), high.to_owned())));
         }
-        assert_eq!(check_texts(&[]).verdict, Verdict::Unknown);
     }
 }

@@ -4,34 +4,50 @@ use std::collections::BTreeMap;
 
 use super::results::{ObjectResults, Wrong};
 
-/// A read of all balances: the place of the read in the history, then each account with its balance.
+/// A read of all balances: the index of the read in the history, then each account with its balance.
 pub type Balances = (usize, Vec<(String, Option<i64>)>);
 
 /// Checks that all reads have the same total, and that no balance is negative. If `total` is not given, the most frequent total
 /// is expected.
 pub fn check_bank(reads: &[Balances], total: Option<i128>) -> ObjectResults {
-    let sum = |balances: &[(String, Option<i64>)]| -> i128 {
-        balances.iter().filter_map(|&(_, balance)| balance).map(i128::from).sum()
-    };
-    let mut totals = BTreeMap::<i128, usize>::new();
-    for (_, balances) in reads {
-        *totals.entry(sum(balances)).or_default() += 1;
+    let total = total.unwrap_or_else(|| most_frequent_total(reads));
+    let wrong = reads.iter().filter_map(|read| check_read(read, total));
+    ObjectResults::new(reads.len(), wrong, None)
+}
+
+/// Returns the first anomaly of a read, if it has one.
+fn check_read((operation, balances): &Balances, expected_total: i128) -> Option<Wrong> {
+    let wrong = |anomaly, text| Some(Wrong { operation: *operation, anomaly, text });
+    if balances.is_empty() {
+        return wrong("missing-balance", "a read returned no account".to_owned());
     }
-    let total = total.or_else(|| Some(*totals.iter().max_by_key(|&(_, count)| count)?.0)).unwrap_or_default();
-    let wrong = reads.iter().filter_map(|(operation, balances)| {
-        let is_wrong = |(_, balance): &&(String, Option<i64>)| balance.is_none_or(|balance| balance < 0);
-        let (anomaly, text) = match (balances.iter().find(is_wrong), sum(balances)) {
-            (Some((account, Some(balance))), _) => {
-                ("negative-balance", format!("account {account} has {balance}"))
-            }
-            (Some((account, None)), _) => ("missing-balance", format!("account {account} has no balance")),
-            (None, _) if balances.is_empty() => ("missing-balance", "a read returned no account".to_owned()),
-            (None, found) if found != total => {
-                ("wrong-total", format!("a read returned balances with a total of {found}, expected {total}"))
-            }
-            _ => return None,
+
+    for (account, balance) in balances {
+        let Some(balance) = *balance else {
+            return wrong("missing-balance", format!("account {account} has no balance"));
         };
-        Some(Wrong { operation: *operation, anomaly, text })
-    });
-    ObjectResults::of(reads.len(), wrong, None)
+        if balance < 0 {
+            return wrong("negative-balance", format!("account {account} has {balance}"));
+        }
+    }
+
+    let total = sum(balances);
+    if total != expected_total {
+        let text = format!("a read returned balances with a total of {total}, expected {expected_total}");
+        return wrong("wrong-total", text);
+    }
+    None
+}
+
+/// Returns the total that most reads have. Of equally frequent totals, it returns the greatest.
+fn most_frequent_total(reads: &[Balances]) -> i128 {
+    let mut counts = BTreeMap::<i128, usize>::new();
+    for (_, balances) in reads {
+        *counts.entry(sum(balances)).or_default() += 1;
+    }
+    counts.into_iter().max_by_key(|&(_, count)| count).map_or(0, |(total, _)| total)
+}
+
+fn sum(balances: &[(String, Option<i64>)]) -> i128 {
+    balances.iter().filter_map(|&(_, balance)| balance).map(i128::from).sum()
 }

@@ -1,53 +1,91 @@
 //! Checks all reads of a counter.
 
-use std::iter;
-
 use super::results::{ObjectResults, Wrong};
 use crate::workbench::checker::counter::{self, Add};
 use crate::workbench::checker::{Completion, Interval};
 
-/// A read of a counter: its place in the history, its times and its value.
+/// A read of a counter: its index in the history, its times and its value.
 pub type CounterRead = (usize, Interval, i64);
+
+/// Maximum number of optional adds for an exact check. Above it, only the least and the greatest sum are compared.
+const EXACT_ADDS_MAX: usize = 64;
 
 /// Checks that each read returns a possible sum. The sum includes all adds that completed before the read was invoked. It can
 /// include adds that were invoked before the read completed.
 pub fn check_counter(adds: &[(Interval, Add)], reads: &[CounterRead]) -> ObjectResults {
-    // Maximum number of open adds for an exact check. Above it, only the least and the greatest sum are compared.
-    const EXACT: usize = 64;
-
     let mut adds: Vec<_> = adds.iter().filter(|(_, add)| add.completion != Completion::Fail).collect();
-    adds.sort_by_cached_key(|(interval, _)| interval.invoked);
-    let mut adds = adds.into_iter().peekable();
+    adds.sort_by_key(|(interval, _)| interval.invoked);
+    let mut later_adds = adds.into_iter().peekable();
+
     let mut reads: Vec<&CounterRead> = reads.iter().collect();
-    reads.sort_by_cached_key(|(_, interval, _)| interval.invoked);
-    // The sum of the adds that completed before the read, and the adds that are still open.
-    let (mut sum, mut open) = (0_i128, Vec::new());
+    reads.sort_by_key(|(_, interval, _)| interval.invoked);
+
+    let mut completed_sum = 0;
+    let mut open_adds = Vec::new();
     let mut wrong = Vec::new();
-    for &&(operation, interval, value) in &reads {
-        open.extend(iter::from_fn(|| adds.next_if(|(of, _)| of.invoked <= interval.completed)));
-        open.retain(|(of, add)| {
-            let is_done = add.completion == Completion::Ok && of.completed < interval.invoked;
-            sum += if is_done { i128::from(add.delta) } else { 0 };
-            !is_done
+    for &&(operation, read, value) in &reads {
+        while let Some(add) = later_adds.next_if(|(interval, _)| interval.invoked <= read.completed) {
+            open_adds.push(add);
+        }
+        open_adds.retain(|(interval, add)| {
+            let is_completed = add.completion == Completion::Ok && interval.completed < read.invoked;
+            if is_completed {
+                completed_sum += i128::from(add.delta);
+            }
+            !is_completed
         });
-        let may = open.iter().filter(|(of, add)| of.invoked <= interval.completed && add.delta != 0);
-        let may: Vec<Add> = may.map(|(_, add)| Add { completion: Completion::Info, ..*add }).collect();
-        let bound =
-            |of: fn(i64, i64) -> i64| sum + may.iter().map(|add| i128::from(of(add.delta, 0))).sum::<i128>();
-        let (least, greatest) = (bound(i64::min), bound(i64::max));
-        let is_sum = || {
-            let difference = i64::try_from(i128::from(value) - sum);
-            counter::acceptable(&may).is_none_or(|ranges| {
-                difference.is_ok_and(|difference| ranges.iter().any(|range| range.contains(&difference)))
-            })
-        };
-        if !(least..=greatest).contains(&i128::from(value)) || may.len() <= EXACT && !is_sum() {
-            let expected =
-                if least == greatest { least.to_string() } else { format!("{least} to {greatest}") };
-            let text = format!("a read returned {value}, expected {expected}");
+
+        // An earlier read that took longer can have opened adds that began after this read.
+        let optional = open_adds
+            .iter()
+            .filter(|(interval, add)| interval.invoked <= read.completed && add.delta != 0)
+            .map(|(_, add)| Add { completion: Completion::Info, ..*add });
+        let sums = Sums { required: completed_sum, optional: optional.collect() };
+        if !sums.contains(value) {
+            let text = format!("a read returned {value}, expected {}", sums.describe());
             wrong.push(Wrong { operation, anomaly: "wrong-value", text });
         }
     }
-    wrong.sort_by_cached_key(|wrong| wrong.operation);
-    ObjectResults::of(reads.len(), wrong, None)
+
+    wrong.sort_by_key(|wrong| wrong.operation);
+    ObjectResults::new(reads.len(), wrong, None)
+}
+
+/// The values that one read can return.
+struct Sums {
+    /// The sum of the adds that the read must include.
+    required: i128,
+    /// The adds that the read can include, as indeterminate adds.
+    optional: Vec<Add>,
+}
+
+impl Sums {
+    fn least(&self) -> i128 {
+        self.required + self.optional.iter().map(|add| i128::from(add.delta.min(0))).sum::<i128>()
+    }
+
+    fn greatest(&self) -> i128 {
+        self.required + self.optional.iter().map(|add| i128::from(add.delta.max(0))).sum::<i128>()
+    }
+
+    /// Whether the read can return this value. If the sums are too many to list, any value within the bounds is accepted.
+    fn contains(&self, value: i64) -> bool {
+        let value = i128::from(value);
+        if value < self.least() || value > self.greatest() {
+            return false;
+        }
+        if self.optional.len() > EXACT_ADDS_MAX {
+            return true;
+        }
+
+        let Some(ranges) = counter::acceptable(&self.optional) else { return true };
+        i64::try_from(value - self.required).is_ok_and(|difference| counter::contains(&ranges, difference))
+    }
+
+    /// Formats the bounds as `3 to 7`, or as `3` if they are equal.
+    fn describe(&self) -> String {
+        let least = self.least();
+        let greatest = self.greatest();
+        if least == greatest { least.to_string() } else { format!("{least} to {greatest}") }
+    }
 }

@@ -1,6 +1,6 @@
 //! Checks objects that all clients share: a bank, a queue, and a counter. For the counter, all reads are checked.
 //!
-//! Each check takes operations and returns the wrong operations with their places in the history.
+//! Each check takes operations and returns the wrong operations with their indices in the history.
 
 mod bank;
 mod counter;

@@ -19,7 +19,7 @@ pub struct Enqueue {
 /// An attempt to take elements out of a queue.
 #[derive(Clone, Debug)]
 pub struct Dequeue {
-    /// The place of the operation in the history.
+    /// The index of the operation in the history.
     pub operation: usize,
     /// The elements that the operation returned.
     pub elements: Vec<String>,
@@ -36,46 +36,75 @@ pub struct Dequeue {
 /// An element that was never dequeued is lost if a later dequeue found the queue empty, unless an indeterminate dequeue can
 /// have returned this element.
 pub fn check_queue(enqueues: &[Enqueue], dequeues: &[Dequeue]) -> ObjectResults {
-    // For each element: its enqueues, and the number of its dequeues.
-    let mut elements = BTreeMap::<&str, (Vec<&Enqueue>, usize)>::new();
+    let mut elements = BTreeMap::<&str, Element<'_>>::new();
     for enqueue in enqueues.iter().filter(|enqueue| enqueue.completion != Completion::Fail) {
-        elements.entry(&enqueue.element).or_default().0.push(enqueue);
+        elements.entry(&enqueue.element).or_default().enqueues.push(enqueue);
     }
+
     let mut wrong = Vec::new();
     for dequeue in dequeues {
-        for element in &dequeue.elements {
-            let (sources, count) = elements.entry(element).or_default();
-            *count += 1;
-            let (anomaly, text) = if sources.iter().all(|of| of.interval.invoked > dequeue.interval.completed)
-            {
-                ("unexpected-element", format!("{element} was dequeued, but not enqueued before"))
-            } else if *count > sources.len() {
-                let text =
-                    format!("{element} was dequeued {count} times, but enqueued {} times", sources.len());
-                ("duplicate-element", text)
-            } else {
-                continue;
-            };
-            wrong.push(Wrong { operation: dequeue.operation, anomaly, text });
+        for name in &dequeue.elements {
+            let element = elements.entry(name).or_default();
+            element.dequeues += 1;
+            wrong.extend(element.check_dequeue(name, dequeue));
         }
     }
-    let last_empty = dequeues.iter().filter(|of| of.is_empty).max_by_key(|of| of.interval.invoked);
-    let left = elements.into_values().flat_map(|(sources, count)| {
-        sources.into_iter().filter(|of| of.completion == Completion::Ok).skip(count)
-    });
-    let (lost, left): (Vec<_>, Vec<_>) = left.partition(|enqueue| {
-        last_empty.is_some_and(|empty| enqueue.interval.completed < empty.interval.invoked)
-    });
-    let open = dequeues.iter().filter(|of| of.completion == Completion::Info).count();
-    if let Some(empty) = last_empty.filter(|_| lost.len() > open) {
-        wrong.extend(lost.iter().map(|Enqueue { element, .. }| Wrong {
-            operation: empty.operation,
-            anomaly: "lost-element",
-            text: format!("{element} was acknowledged and never dequeued, but the queue is empty"),
-        }));
+
+    let mut remaining: Vec<_> = elements.values().flat_map(Element::never_dequeued).collect();
+    let empty_dequeues = dequeues.iter().filter(|dequeue| dequeue.is_empty);
+    if let Some(empty) = empty_dequeues.max_by_key(|dequeue| dequeue.interval.invoked) {
+        let missing: Vec<_> =
+            remaining.extract_if(.., |enqueue| enqueue.interval.completed < empty.interval.invoked).collect();
+        let indeterminate = dequeues.iter().filter(|dequeue| dequeue.completion == Completion::Info).count();
+        if missing.len() > indeterminate {
+            wrong.extend(missing.into_iter().map(|enqueue| lost(enqueue, empty)));
+        }
     }
-    let doubt = (!left.is_empty()).then(|| {
-        format!("{} acknowledged elements were never dequeued, and can still be in the queue", left.len())
-    });
-    ObjectResults::of(enqueues.len() + dequeues.len(), wrong, doubt)
+
+    let unknown_reason = match remaining.len() {
+        0 => None,
+        count => {
+            Some(format!("{count} acknowledged elements were never dequeued, and can still be in the queue"))
+        }
+    };
+    ObjectResults::new(enqueues.len() + dequeues.len(), wrong, unknown_reason)
+}
+
+/// The operations on one element.
+#[derive(Default)]
+struct Element<'a> {
+    /// The enqueues that did not fail.
+    enqueues: Vec<&'a Enqueue>,
+    /// Number of dequeues that returned the element so far.
+    dequeues: usize,
+}
+
+impl<'a> Element<'a> {
+    /// Checks the latest dequeue that returned the element.
+    fn check_dequeue(&self, name: &str, dequeue: &Dequeue) -> Option<Wrong> {
+        let operation = dequeue.operation;
+        if self.enqueues.iter().all(|enqueue| enqueue.interval.invoked > dequeue.interval.completed) {
+            let text = format!("{name} was dequeued, but not enqueued before");
+            return Some(Wrong { operation, anomaly: "unexpected-element", text });
+        }
+
+        let enqueues = self.enqueues.len();
+        if self.dequeues > enqueues {
+            let text = format!("{name} was dequeued {} times, but enqueued {enqueues} times", self.dequeues);
+            return Some(Wrong { operation, anomaly: "duplicate-element", text });
+        }
+        None
+    }
+
+    /// The acknowledged enqueues for which there is no dequeue.
+    fn never_dequeued(&self) -> impl Iterator<Item = &'a Enqueue> {
+        let acknowledged = self.enqueues.iter().filter(|enqueue| enqueue.completion == Completion::Ok);
+        acknowledged.copied().skip(self.dequeues)
+    }
+}
+
+/// The anomaly of an element that was missing when a dequeue found the queue empty.
+fn lost(enqueue: &Enqueue, empty: &Dequeue) -> Wrong {
+    let text = format!("{} was acknowledged and never dequeued, but the queue is empty", enqueue.element);
+    Wrong { operation: empty.operation, anomaly: "lost-element", text }
 }

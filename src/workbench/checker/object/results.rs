@@ -6,7 +6,7 @@ use crate::workbench::checker::{Findings, Verdict};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Wrong {
-    /// The place of the operation in the history.
+    /// The index of the operation in the history.
     pub operation: usize,
     /// The name of the anomaly.
     pub anomaly: &'static str,
@@ -29,10 +29,17 @@ pub struct ObjectResults {
 }
 
 impl ObjectResults {
-    pub(super) fn of(checked: usize, wrong: impl IntoIterator<Item = Wrong>, doubt: Option<String>) -> Self {
+    /// `unknown_reason` makes the verdict unknown, unless an operation is wrong.
+    pub(super) fn new(
+        checked: usize,
+        wrong: impl IntoIterator<Item = Wrong>,
+        unknown_reason: Option<String>,
+    ) -> Self {
         let wrong: Findings<_> = wrong.into_iter().collect();
-        let doubt =
-            doubt.or_else(|| (checked == 0).then(|| "no read succeeded, so nothing was checked".to_owned()));
+        let doubt = match unknown_reason {
+            None if checked == 0 => Some("no read succeeded, so nothing was checked".to_owned()),
+            reason => reason,
+        };
         Self { verdict: Verdict::of(!wrong.is_empty(), doubt.is_some()), checked, wrong, doubt }
     }
 

@@ -6,13 +6,13 @@
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::mem;
+use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 
 use super::{Completion, Findings, Interval, Place, Quantiles, Verdict, unchecked};
 use crate::time::{Duration, Instant};
-use crate::workbench::text::format::Seconds;
+use crate::workbench::history::Names;
 
 /// An attempt to add an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +62,8 @@ pub struct SetFullResults {
     pub denied: Findings<Denied>,
     /// The time from the moment when an element was known to the moment when it was stable.
     pub stable_latencies: Option<Quantiles>,
+    /// The names in the explanations and the picture.
+    pub(crate) names: Arc<Names>,
 }
 
 /// A known element that a read does not show.
@@ -120,139 +122,154 @@ pub struct Denied {
 ///
 /// If a read begins with the previous read of its node, only its new elements are looked up.
 pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
-    let mut elements = HashMap::<i64, Element, RandomState>::default();
-    for Add { element, interval, completion } in adds {
-        let element = elements.entry(*element).or_insert(Element::NEW);
-        let refused = (*completion == Completion::Fail).then_some(interval.completed);
-        element.refused =
-            if element.invoked == Instant::END { refused } else { element.refused.and(refused) };
-        element.invoked = element.invoked.min(interval.invoked);
-        if *completion == Completion::Ok {
-            element.acknowledged = element.acknowledged.min(interval.completed);
-        }
+    let mut elements = Elements::default();
+    for add in adds {
+        elements.entry(add.element).or_insert(Element::NEW).record_add(add);
     }
-    let mut reads: Vec<_> = reads.iter().collect();
-    reads.sort_by_cached_key(|read| read.interval.invoked);
-    note_reads(&reads, &mut elements);
-    let mut elements: Vec<_> = elements.into_iter().collect();
-    elements.sort_by_cached_key(|(value, _)| *value);
 
-    let read = |number: usize| reads.get(number.wrapping_sub(1));
-    let (mut lost, mut stale, mut never_read) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut duplicated, mut unexpected, mut denied) = (Vec::new(), Vec::new(), Vec::new());
-    let mut stable_latencies = Vec::new();
-    for (value, element) in &elements {
-        let (value, first) = (*value, read(element.first.1));
-        if let Some(first) = first.filter(|first| first.interval.completed < element.invoked) {
-            let invoked = Some(element.invoked).filter(|invoked| *invoked < Instant::END);
-            unexpected.push(Unexpected { element: value, read: first.ended(), invoked });
-            if invoked.is_none() {
-                continue;
-            }
-        }
-        let lacking = if element.shown < reads.len() { reads.len() } else { element.lacking };
-        let known = first.map_or(Instant::END, |read| read.interval.completed).min(element.acknowledged);
-        let missing = read(lacking).filter(|read| read.interval.invoked > known).map(|from| Missing {
-            element: value,
-            known,
-            from: from.began(),
-            last_shown: read(element.shown).map(|read| read.began()),
-            is_stable_in_maelstrom: element.shown > lacking,
-        });
-        match (missing, element.refused.zip(first)) {
-            (_, Some((refused, first))) => {
-                denied.push(Denied { element: value, refused, read: first.ended() });
-            }
-            (Some(missing), _) if missing.last_shown.is_none_or(|shown| shown.at <= missing.from.at) => {
-                lost.push(missing);
-            }
-            (Some(missing), _) => {
-                stale.push(missing);
-                stable_latencies.push(missing.from.at - known);
-            }
-            (None, _) if first.is_some() => stable_latencies.push(Duration::ZERO),
-            (None, _) => never_read.push(value),
-        }
-        let (copies, Reverse(number)) = element.most_copies;
-        if let Some(read) = read(number) {
-            duplicated.push(Duplicate { element: value, copies, read: read.ended() });
-        }
+    let reads = Reads::new(reads);
+    let mut previous_chain_end = NO_READ;
+    for chain in chains(&reads, &reads.numbers_by_node()) {
+        record_chain(&reads, chain, previous_chain_end, &mut elements);
+        previous_chain_end = chain[chain.len() - 1];
     }
-    let is_wrong = !(lost.is_empty() && unexpected.is_empty() && denied.is_empty());
-    let count = |is: fn(&Element) -> bool| elements.iter().filter(|(_, element)| is(element)).count();
-    SetFullResults {
-        verdict: Verdict::of(is_wrong, stable_latencies.is_empty()),
-        attempts: count(|element| element.invoked < Instant::END),
-        acknowledged: count(|element| element.acknowledged < Instant::END),
-        stable: stable_latencies.len(),
-        lost: lost.into_iter().collect(),
-        stale: stale.into_iter().collect(),
-        never_read: never_read.into_iter().collect(),
-        duplicated: duplicated.into_iter().collect(),
-        unexpected: unexpected.into_iter().collect(),
-        denied: denied.into_iter().collect(),
-        stable_latencies: Quantiles::of(stable_latencies),
+
+    let mut elements: Vec<_> = elements.into_iter().collect();
+    elements.sort_unstable_by_key(|(value, _)| *value);
+    let mut classes = Classes::default();
+    for (value, element) in &elements {
+        classes.insert(*value, element, &reads);
+    }
+    classes.into_results()
+}
+
+/// The position of a read in the order of invocations, counted from 1.
+type ReadNumber = usize;
+
+/// The number before the first read.
+const NO_READ: ReadNumber = 0;
+
+/// The reads in the order of their invocations.
+struct Reads<'a>(Vec<&'a Read<'a>>);
+
+impl<'a> Reads<'a> {
+    fn new(reads: &'a [Read<'a>]) -> Self {
+        let mut reads: Vec<_> = reads.iter().collect();
+        reads.sort_by_key(|read| read.interval.invoked);
+        Self(reads)
+    }
+
+    /// The read with this number, which must exist.
+    fn at(&self, number: ReadNumber) -> &'a Read<'a> {
+        self.0[number - 1]
+    }
+
+    /// The read with this number, if there is one.
+    fn get(&self, number: ReadNumber) -> Option<&'a Read<'a>> {
+        self.0.get(number.checked_sub(1)?).copied()
+    }
+
+    const fn last_number(&self) -> ReadNumber {
+        self.0.len()
+    }
+
+    /// The numbers of all reads, sorted by node and then by invocation.
+    fn numbers_by_node(&self) -> Vec<ReadNumber> {
+        let mut numbers: Vec<_> = (1..=self.last_number()).collect();
+        numbers.sort_by_key(|&number| self.at(number).node);
+        numbers
     }
 }
 
-/// Records which reads show each element. `reads` are in the order of their invocations.
+/// Splits reads into chains, and sorts the chains by their last reads.
 ///
 /// A *chain* is a sequence of reads in which each read begins with the previous read. So an element is missing
 /// from a chain up to some read, and is present from then on.
-fn note_reads(reads: &[&Read<'_>], elements: &mut HashMap<i64, Element, RandomState>) {
-    let read = |number: usize| reads[number - 1];
-    let mut numbers: Vec<usize> = (1..=reads.len()).collect();
-    numbers.sort_by_cached_key(|&number| read(number).node);
-    let mut chains: Vec<_> =
-        numbers.chunk_by(|&a, &b| a < b && read(b).elements.starts_with(read(a).elements)).collect();
-    chains.sort_by_cached_key(|chain| chain[chain.len() - 1]);
-    // The last read of the previous chain.
-    let mut before = 0;
-    for chain in chains {
-        let last = chain[chain.len() - 1];
-        // The earliest response from each read on.
-        let mut firsts: Vec<_> =
-            chain.iter().map(|&number| (read(number).interval.completed, number)).collect();
-        for place in (1..chain.len()).rev() {
-            firsts[place - 1] = firsts[place - 1].min(firsts[place]);
-        }
-        let (mut previous, mut known) = (0, 0);
-        for (&number, first) in chain.iter().zip(firsts) {
-            for &value in &read(number).elements[known..] {
-                let element = elements.entry(value).or_insert(Element::NEW);
-                if element.shown == last {
-                    element.copies += 1;
-                    element.most_copies = element.most_copies.max((element.copies, Reverse(number)));
-                    continue;
-                }
-                let in_other_chain = if element.shown < before { before } else { 0 };
-                element.lacking = element.lacking.max(in_other_chain).max(previous);
-                (element.shown, element.copies, element.first) = (last, 1, element.first.min(first));
+fn chains<'a>(reads: &Reads<'_>, numbers: &'a [ReadNumber]) -> Vec<&'a [ReadNumber]> {
+    let mut chains: Vec<_> = numbers
+        .chunk_by(|&read, &next| read < next && reads.at(next).elements.starts_with(reads.at(read).elements))
+        .collect();
+    chains.sort_by_key(|chain| chain[chain.len() - 1]);
+    chains
+}
+
+/// Records which reads of a chain show each element. All chains that end earlier must be recorded already.
+fn record_chain(
+    reads: &Reads<'_>,
+    chain: &[ReadNumber],
+    previous_chain_end: ReadNumber,
+    elements: &mut Elements,
+) {
+    let chain_end = chain[chain.len() - 1];
+    let mut previous_read = NO_READ;
+    let mut previous_length = 0;
+    for (&number, earliest) in chain.iter().zip(earliest_responses(reads, chain)) {
+        let values = reads.at(number).elements;
+        for &value in &values[previous_length..] {
+            let element = elements.entry(value).or_insert(Element::NEW);
+            if element.last_shown == chain_end {
+                element.record_copy(number);
+                continue;
             }
-            (previous, known) = (number, read(number).elements.len());
+
+            if element.last_shown < previous_chain_end {
+                element.last_missing = element.last_missing.max(previous_chain_end);
+            }
+            element.last_missing = element.last_missing.max(previous_read);
+            element.last_shown = chain_end;
+            element.first_shown = element.first_shown.min(earliest);
+            element.copies = 1;
         }
-        before = last;
+
+        previous_read = number;
+        previous_length = values.len();
     }
 }
 
-/// The state of an element. Reads are numbered from 1. Any other number means that there is no read.
+/// The response to a read. Responses are ordered by their times.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Response {
+    at: Instant,
+    read: ReadNumber,
+}
+
+impl Response {
+    /// Later than every response. No read has its number.
+    const NONE: Self = Self { at: Instant::END, read: ReadNumber::MAX };
+}
+
+/// Returns for each read of a chain the earliest response to this read or a later one.
+fn earliest_responses(reads: &Reads<'_>, chain: &[ReadNumber]) -> Vec<Response> {
+    let mut responses: Vec<_> =
+        chain.iter().map(|&read| Response { at: reads.at(read).interval.completed, read }).collect();
+    for index in (1..responses.len()).rev() {
+        responses[index - 1] = responses[index - 1].min(responses[index]);
+    }
+    responses
+}
+
+type Elements = HashMap<i64, Element, RandomState>;
+
+/// The adds and reads of one element.
 struct Element {
     /// The time at which a client first tried to add the element, or [`Instant::END`].
     invoked: Instant,
     /// The time at which an add was first acknowledged, or [`Instant::END`].
     acknowledged: Instant,
-    /// When the add failed, if it did.
+    /// When the first add failed, if all adds failed.
     refused: Option<Instant>,
-    /// The earliest response that shows the element: its time, and the number of its read.
-    first: (Instant, usize),
-    /// The number of the last read that shows the element.
-    shown: usize,
-    /// The number of the last read before `shown` that does not show the element.
-    lacking: usize,
+    /// The earliest response that shows the element.
+    first_shown: Response,
+    /// The last read that shows the element.
+    last_shown: ReadNumber,
+    /// The last read before `last_shown` that does not show the element.
+    last_missing: ReadNumber,
     /// Number of copies in the last read that shows the element.
     copies: usize,
-    /// The maximum number of copies, if it is more than one, and the first read with this number of copies.
-    most_copies: (usize, Reverse<usize>),
+    /// The maximum number of copies in one read, but at least 1.
+    copies_max: usize,
+    /// The first read with `copies_max` copies, if they are more than one.
+    most_duplicated: ReadNumber,
 }
 
 impl Element {
@@ -260,20 +277,147 @@ impl Element {
         invoked: Instant::END,
         acknowledged: Instant::END,
         refused: None,
-        first: (Instant::END, usize::MAX),
-        shown: 0,
-        lacking: 0,
+        first_shown: Response::NONE,
+        last_shown: NO_READ,
+        last_missing: NO_READ,
         copies: 0,
-        most_copies: (1, Reverse(0)),
+        copies_max: 1,
+        most_duplicated: NO_READ,
     };
+
+    fn record_add(&mut self, add: &Add) {
+        if add.completion != Completion::Fail {
+            self.refused = None;
+        } else if !self.is_attempted() {
+            self.refused = Some(add.interval.completed);
+        }
+
+        self.invoked = self.invoked.min(add.interval.invoked);
+        if add.completion == Completion::Ok {
+            self.acknowledged = self.acknowledged.min(add.interval.completed);
+        }
+    }
+
+    /// Records that a read shows the element once more.
+    fn record_copy(&mut self, read: ReadNumber) {
+        self.copies += 1;
+        if (self.copies, Reverse(read)) > (self.copies_max, Reverse(self.most_duplicated)) {
+            self.copies_max = self.copies;
+            self.most_duplicated = read;
+        }
+    }
+
+    /// Whether a client tried to add the element.
+    fn is_attempted(&self) -> bool {
+        self.invoked != Instant::END
+    }
+
+    /// Describes the last read without the element, if the element was known before that read was invoked.
+    fn missing(&self, value: i64, reads: &Reads<'_>) -> Option<Missing> {
+        let is_in_last_read = self.last_shown == reads.last_number();
+        let read = reads.get(if is_in_last_read { self.last_missing } else { reads.last_number() })?;
+        let known = self.first_shown.at.min(self.acknowledged);
+        if read.interval.invoked <= known {
+            return None;
+        }
+
+        Some(Missing {
+            element: value,
+            known,
+            from: read.invocation(),
+            last_shown: reads.get(self.last_shown).map(Read::invocation),
+            is_stable_in_maelstrom: is_in_last_read,
+        })
+    }
+}
+
+/// The elements, sorted into the classes of [`SetFullResults`].
+#[derive(Default)]
+struct Classes {
+    attempts: usize,
+    acknowledged: usize,
+    lost: Vec<Missing>,
+    stale: Vec<Missing>,
+    never_read: Vec<i64>,
+    duplicated: Vec<Duplicate>,
+    unexpected: Vec<Unexpected>,
+    denied: Vec<Denied>,
+    /// One latency for each stable element.
+    stable_latencies: Vec<Duration>,
+}
+
+impl Classes {
+    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>) {
+        let first_read = reads.get(element.first_shown.read);
+        if let Some(read) = first_read
+            && read.interval.completed < element.invoked
+        {
+            let invoked = element.is_attempted().then_some(element.invoked);
+            self.unexpected.push(Unexpected { element: value, read: read.response(), invoked });
+        }
+        if !element.is_attempted() {
+            return;
+        }
+
+        self.attempts += 1;
+        if element.acknowledged != Instant::END {
+            self.acknowledged += 1;
+        }
+
+        if let (Some(refused), Some(read)) = (element.refused, first_read) {
+            self.denied.push(Denied { element: value, refused, read: read.response() });
+        } else if let Some(missing) = element.missing(value, reads) {
+            self.insert_missing(missing);
+        } else if first_read.is_some() {
+            self.stable_latencies.push(Duration::ZERO);
+        } else {
+            self.never_read.push(value);
+        }
+
+        if let Some(read) = reads.get(element.most_duplicated) {
+            self.duplicated.push(Duplicate {
+                element: value,
+                copies: element.copies_max,
+                read: read.response(),
+            });
+        }
+    }
+
+    fn insert_missing(&mut self, missing: Missing) {
+        let is_shown_later = missing.last_shown.is_some_and(|shown| shown.at > missing.from.at);
+        if is_shown_later {
+            self.stale.push(missing);
+            self.stable_latencies.push(missing.from.at - missing.known);
+        } else {
+            self.lost.push(missing);
+        }
+    }
+
+    fn into_results(self) -> SetFullResults {
+        let is_invalid = !self.lost.is_empty() || !self.unexpected.is_empty() || !self.denied.is_empty();
+        SetFullResults {
+            verdict: Verdict::of(is_invalid, self.stable_latencies.is_empty()),
+            attempts: self.attempts,
+            acknowledged: self.acknowledged,
+            stable: self.stable_latencies.len(),
+            lost: self.lost.into_iter().collect(),
+            stale: self.stale.into_iter().collect(),
+            never_read: self.never_read.into_iter().collect(),
+            duplicated: self.duplicated.into_iter().collect(),
+            unexpected: self.unexpected.into_iter().collect(),
+            denied: self.denied.into_iter().collect(),
+            stable_latencies: Quantiles::of(self.stable_latencies),
+            names: Arc::default(),
+        }
+    }
 }
 
 impl Read<'_> {
-    const fn began(&self) -> Place {
+    const fn invocation(&self) -> Place {
         Place { node: self.node, at: self.interval.invoked }
     }
 
-    const fn ended(&self) -> Place {
+    const fn response(&self) -> Place {
         Place { node: self.node, at: self.interval.completed }
     }
 }
@@ -281,44 +425,72 @@ impl Read<'_> {
 impl SetFullResults {
     /// Explains the verdict.
     pub fn explain(&self) -> Vec<String> {
+        let names = &*self.names;
         let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no read shows an added value");
+
         // Only the first lost element gets the note about Maelstrom.
-        let mut is_said = false;
+        let mut has_note = false;
         self.lost.explain(&mut sentences, |missing| {
-            let Missing { element, known, from, last_shown, is_stable_in_maelstrom } = missing;
-            let shown =
-                last_shown.map(|read| format!(", last shown by the read of {read}")).unwrap_or_default();
-            let unnoticed = if *is_stable_in_maelstrom && !mem::replace(&mut is_said, true) {
-                ". Maelstrom does not report this: the last read that was invoked shows it"
-            } else {
-                ""
-            };
-            let known = Seconds(*known);
-            format!(
-                "lost value {element}: known at {known}, missing from the read of {from}{shown}{unnoticed}"
-            )
+            let mut sentence = missing.explain(names);
+            if missing.is_stable_in_maelstrom && !has_note {
+                sentence += ". Maelstrom does not report this: the last read that was invoked shows it";
+                has_note = true;
+            }
+            sentence
         });
-        self.denied.explain(&mut sentences, |Denied { element, refused, read }| {
-            format!(
-                "refused value {element}: its add failed at {}, but the read of {read} shows it. Maelstrom does not \
-                 report this: it ignores refused values",
-                Seconds(*refused)
-            )
-        });
-        self.unexpected.explain(&mut sentences, |Unexpected { element, read, invoked }| {
-            let added = match invoked {
-                Some(invoked) => format!("before its add at {}", Seconds(*invoked)),
-                None => "but no client added it".to_owned(),
-            };
-            format!(
-                "unexpected value {element}: the read of {read} shows it, {added}. Maelstrom does not report this: it \
-                 checks only whether added values are present"
-            )
-        });
-        self.duplicated.explain(&mut sentences, |Duplicate { element, copies, read }| {
-            format!("note: the read of {read} has {copies} copies of value {element}, which is valid")
-        });
+
+        self.denied.explain(&mut sentences, |denied| denied.explain(names));
+        self.unexpected.explain(&mut sentences, |unexpected| unexpected.explain(names));
+        self.duplicated.explain(&mut sentences, |duplicate| duplicate.explain(names));
         sentences
+    }
+}
+
+impl Missing {
+    fn explain(&self, names: &Names) -> String {
+        let value = names.value(self.element);
+        let known = names.time(self.known);
+        let read = names.place(self.from);
+        let shown = match self.last_shown {
+            Some(read) => format!(", last shown by the read of {}", names.place(read)),
+            None => String::new(),
+        };
+        format!("lost value {value}: known at {known}, missing from the read of {read}{shown}")
+    }
+}
+
+impl Denied {
+    fn explain(&self, names: &Names) -> String {
+        let value = names.value(self.element);
+        let refused = names.time(self.refused);
+        let read = names.place(self.read);
+        format!(
+            "refused value {value}: its add failed at {refused}, but the read of {read} shows it. Maelstrom does not \
+             report this: it ignores refused values"
+        )
+    }
+}
+
+impl Unexpected {
+    fn explain(&self, names: &Names) -> String {
+        let value = names.value(self.element);
+        let read = names.place(self.read);
+        let added = match self.invoked {
+            Some(invoked) => format!("before its add at {}", names.time(invoked)),
+            None => "but no client added it".to_owned(),
+        };
+        format!(
+            "unexpected value {value}: the read of {read} shows it, {added}. Maelstrom does not report this: it \
+             checks only whether added values are present"
+        )
+    }
+}
+
+impl Duplicate {
+    fn explain(&self, names: &Names) -> String {
+        let value = names.value(self.element);
+        let read = names.place(self.read);
+        format!("note: the read of {read} has {} copies of value {value}, which is valid", self.copies)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Single cases, and a comparison with the definition on random histories.
+//! An example for each rule, and a comparison with the definition on random histories.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,157 @@ const fn read(elements: &[i64], from: u64, to: u64) -> Read<'_> {
     Read { node: 3, interval: interval(from, to), elements }
 }
 
+/// The class of an element. A latency is in microseconds.
+#[derive(Debug, PartialEq)]
+enum Class {
+    Stable,
+    Stale { latency: u64 },
+    Lost,
+    NeverRead,
+}
+
+/// Returns the class of the only element of a history.
+fn class(adds: &[Add], reads: &[Read<'_>]) -> Class {
+    let report = check(adds, reads);
+    let latency = report.stable_latencies.map(|latencies| latencies.max.as_micros());
+    match (report.verdict, report.lost.total, report.stale.total, report.never_read.total, latency) {
+        (Verdict::Valid, 0, 0, 0, Some(0)) => Class::Stable,
+        (Verdict::Valid, 0, 1, 0, Some(latency)) => Class::Stale { latency },
+        (Verdict::Invalid, 1, 0, 0, None) => Class::Lost,
+        (Verdict::Unknown, 0, 0, 1, None) => Class::NeverRead,
+        _ => panic!("the element has no single class: {report:?}"),
+    }
+}
+
 #[test]
-fn the_report_says_which_element_and_where() {
+fn an_acknowledged_element_is_in_every_later_read() {
+    let adds = [add(7, 10, 20)];
+    assert_eq!(class(&adds, &[read(&[7], 30, 40)]), Class::Stable);
+    assert_eq!(class(&adds, &[read(&[], 30, 40)]), Class::Lost);
+}
+
+#[test]
+fn a_missing_element_is_stale_if_a_later_read_shows_it() {
+    let adds = [add(7, 10, 20)];
+    assert_eq!(class(&adds, &[read(&[], 30, 40), read(&[7], 50, 60)]), Class::Stale { latency: 10 });
+    assert_eq!(class(&adds, &[read(&[7], 30, 40), read(&[], 50, 60)]), Class::Lost);
+}
+
+#[test]
+fn a_read_that_is_concurrent_with_the_add_need_not_show_the_element() {
+    let adds = [add(7, 10, 20)];
+    for from in [5, 19, 20] {
+        assert_eq!(class(&adds, &[read(&[], from, 40)]), Class::NeverRead);
+        assert_eq!(class(&adds, &[read(&[], from, 40), read(&[7], 50, 60)]), Class::Stable);
+    }
+    assert_eq!(class(&adds, &[read(&[], 21, 40), read(&[7], 50, 60)]), Class::Stale { latency: 1 });
+}
+
+#[test]
+fn an_element_is_known_from_the_first_response_that_shows_it() {
+    let indeterminate = [Add { completion: Completion::Info, ..add(7, 10, 5_000) }];
+    assert_eq!(class(&indeterminate, &[read(&[], 30, 40)]), Class::NeverRead);
+
+    let shown = read(&[7], 15, 30);
+    assert_eq!(class(&indeterminate, &[shown, read(&[], 31, 40)]), Class::Lost);
+    assert_eq!(class(&indeterminate, &[shown, read(&[], 29, 40)]), Class::Stable);
+    assert_eq!(
+        class(&indeterminate, &[shown, read(&[], 35, 40), read(&[7], 36, 37)]),
+        Class::Stale { latency: 5 }
+    );
+    assert_eq!(class(&[add(7, 10, 5_000)], &[shown, read(&[], 31, 40)]), Class::Lost);
+}
+
+#[test]
+fn reads_count_in_the_order_of_their_invocations() {
+    let early = read(&[], 30, 90);
+    let late = read(&[7], 50, 60);
+    assert_eq!(class(&[add(7, 10, 20)], &[late, early]), Class::Stale { latency: 10 });
+    assert_eq!(class(&[add(7, 10, 20)], &[early, late]), Class::Stale { latency: 10 });
+}
+
+#[test]
+fn an_element_is_lost_if_one_of_two_simultaneous_last_reads_lacks_it() {
+    let with = read(&[7], 50, 60);
+    let without = read(&[], 50, 60);
+    assert_eq!(class(&[add(7, 10, 20)], &[with, without]), Class::Lost);
+    assert_eq!(class(&[add(7, 10, 20)], &[without, with]), Class::Lost);
+}
+
+#[test]
+fn several_adds_of_an_element_count_as_one() {
+    let adds = [add(7, 50, 60), add(7, 10, 20)];
+    let report = check(&adds, &[read(&[7], 15, 30)]);
+    assert_eq!((report.attempts, report.acknowledged, report.stable), (1, 1, 1));
+    assert_eq!(class(&adds, &[read(&[], 30, 40)]), Class::Lost);
+}
+
+#[test]
+fn a_history_without_reads_is_unknown() {
+    assert_eq!(class(&[add(7, 10, 20)], &[]), Class::NeverRead);
+    assert_eq!(
+        check(&[add(7, 10, 20)], &[]).explain(),
+        ["no read shows an added value, so nothing was checked"]
+    );
+}
+
+#[test]
+fn a_read_shows_no_element_before_its_add() {
+    let adds = [add(7, 10, 20)];
+    assert_eq!(class(&adds, &[read(&[7], 0, 10)]), Class::Stable);
+
+    let report = check(&adds, &[read(&[7], 0, 9)]);
+    assert_eq!((report.verdict, report.unexpected.total), (Verdict::Invalid, 1));
+}
+
+#[test]
+fn a_read_shows_no_element_without_an_add() {
+    let report = check(&[], &[read(&[i64::MIN, 0, i64::MAX], 30, 40)]);
+    assert_eq!((report.verdict, report.unexpected.total, report.attempts), (Verdict::Invalid, 3, 0));
+}
+
+#[test]
+fn a_read_shows_no_element_whose_adds_all_failed() {
+    let failed = |from, to| Add { completion: Completion::Fail, ..add(7, from, to) };
+    let reads = [read(&[7], 5_000, 6_000)];
+    let report = check(&[failed(0, 1_000), failed(2_000, 3_000)], &reads);
+    assert_eq!((report.verdict, report.attempts, report.acknowledged), (Verdict::Invalid, 1, 0));
+    assert_eq!(
+        report.explain(),
+        [
+            "refused value 7: its add failed at 0.001 s, but the read of n3 at 0.006 s shows it. Maelstrom does not \
+          report this: it ignores refused values"
+        ]
+    );
+
+    assert_eq!(class(&[failed(0, 10), add(7, 20, 30)], &reads), Class::Stable);
+    assert_eq!(class(&[add(7, 0, 10), failed(20, 30)], &reads), Class::Stable);
+}
+
+#[test]
+fn copies_are_valid_and_reported_with_the_first_read_that_has_the_most() {
+    let on_node = |node, elements, at| Read { node, ..read(elements, at, at) };
+    let reads = [on_node(0, &[7, 7][..], 30), on_node(1, &[7, 7, 7], 40), on_node(0, &[7, 7, 7], 50)];
+    let report = check(&[add(7, 10, 20)], &reads);
+    assert_eq!(report.verdict, Verdict::Valid);
+    assert_eq!(report.duplicated.listed, [Duplicate { element: 7, copies: 3, read: reads[1].response() }]);
+}
+
+#[test]
+fn explanations_use_the_values_and_lines_of_a_recorded_history() {
+    let mut names = Names::default();
+    names.events = (1..=4).map(|line| (line, None)).collect();
+    let element = names.number(&"apple".into(), None);
+
+    let report = check(&[add(element, 0, 1_000)], &[read(&[], 2_000, 3_000)]);
+    assert_eq!(
+        SetFullResults { names: Arc::new(names), ..report }.explain(),
+        ["lost value apple: known at line 2, missing from the read of n3 at line 3"]
+    );
+}
+
+#[test]
+fn explanations_name_the_element_and_the_read() {
     let adds = [add(7, 1_000_000, 1_500_000), add(8, 1_000_000, 1_500_000), add(9, 3_000_000, 3_500_000)];
     let reads = [read(&[7, 9, 8, 5, 8], 1_600_000, 1_700_000), read(&[8], 2_000_000, 2_250_000)];
     let report = check(&adds, &reads);
@@ -36,15 +185,18 @@ fn the_report_says_which_element_and_where() {
 }
 
 #[test]
-fn what_maelstrom_does_instead_is_said_once() {
+fn only_the_first_lost_element_has_the_note_about_maelstrom() {
     let adds = [add(7, 10, 20), add(8, 10, 20)];
-    let said = |reads: &[Read<'_>]| {
+    let notes = |reads: &[Read<'_>]| {
         let sentences = check(&adds, reads).explain();
-        sentences.iter().map(|of| of.contains("Maelstrom does not report this")).collect::<Vec<_>>()
+        sentences
+            .iter()
+            .map(|sentence| sentence.contains("Maelstrom does not report this"))
+            .collect::<Vec<_>>()
     };
     // Maelstrom uses only the read that was invoked last.
-    assert_eq!(said(&[read(&[], 50, 60), read(&[7, 8], 50, 60)]), [true, false]);
-    assert_eq!(said(&[read(&[7, 8], 50, 60), read(&[], 50, 60)]), [false, false]);
+    assert_eq!(notes(&[read(&[], 50, 60), read(&[7, 8], 50, 60)]), [true, false]);
+    assert_eq!(notes(&[read(&[7, 8], 50, 60), read(&[], 50, 60)]), [false, false]);
 }
 
 #[test]
@@ -56,41 +208,87 @@ fn elements_can_be_any_integers_and_be_added_twice() {
     assert_eq!(report.unexpected.total, 3);
 }
 
-/// Applies the definition in the documentation of the module. The lists are: lost, stale with the latency, never read,
-/// duplicated, unexpected, denied, and immediately stable elements.
-fn by_definition(adds: &[Add], reads: &[Read<'_>]) -> [Vec<(i64, u64)>; 7] {
-    let mut fates: [Vec<(i64, u64)>; 7] = Default::default();
-    let added = adds.iter().map(|add| add.element);
-    let values: BTreeSet<_> = added.chain(reads.iter().flat_map(|read| read.elements).copied()).collect();
-    for value in values {
+/// The elements of each class. Times and latencies are in microseconds.
+#[derive(Debug, Default, PartialEq)]
+struct Summary {
+    lost: Vec<i64>,
+    /// Each element with its latency.
+    stale: Vec<(i64, u64)>,
+    never_read: Vec<i64>,
+    /// Each element with its maximum number of copies.
+    duplicated: Vec<(i64, usize)>,
+    /// Each element with the time of the first response that shows it.
+    unexpected: Vec<(i64, Instant)>,
+    /// Each element with the time of the first response that shows it.
+    denied: Vec<(i64, Instant)>,
+    /// Number of stable elements, including the stale ones.
+    stable: usize,
+}
+
+impl Summary {
+    fn from_results(report: &SetFullResults) -> Self {
+        let latency = |missing: &Missing| (missing.from.at - missing.known).as_micros();
+        Self {
+            lost: report.lost.listed.iter().map(|lost| lost.element).collect(),
+            stale: report.stale.listed.iter().map(|stale| (stale.element, latency(stale))).collect(),
+            never_read: report.never_read.listed.clone(),
+            duplicated: report.duplicated.listed.iter().map(|found| (found.element, found.copies)).collect(),
+            unexpected: report.unexpected.listed.iter().map(|found| (found.element, found.read.at)).collect(),
+            denied: report.denied.listed.iter().map(|found| (found.element, found.read.at)).collect(),
+            stable: report.stable,
+        }
+    }
+
+    /// Applies the definition in the documentation of the module.
+    fn by_definition(adds: &[Add], reads: &[Read<'_>]) -> Self {
+        let mut values: BTreeSet<_> = adds.iter().map(|add| add.element).collect();
+        values.extend(reads.iter().flat_map(|read| read.elements));
+
+        let mut summary = Self::default();
+        for value in values {
+            summary.insert(value, adds, reads);
+        }
+        summary
+    }
+
+    fn insert(&mut self, value: i64, adds: &[Add], reads: &[Read<'_>]) {
         let copies = |read: &Read<'_>| read.elements.iter().filter(|&&other| other == value).count();
         let (showing, lacking): (Vec<&Read<'_>>, Vec<_>) = reads.iter().partition(|read| copies(read) > 0);
         let first_shown = showing.iter().map(|read| read.interval.completed).min();
         let Some(add) = adds.iter().find(|add| add.element == value) else {
-            fates[4].push((value, first_shown.unwrap().as_micros()));
-            continue;
+            self.unexpected.push((value, first_shown.unwrap()));
+            return;
         };
-        let most = reads.iter().map(copies).max();
-        fates[3].extend(most.filter(|&most| most > 1).map(|most| (value, most as u64)));
-        let early = first_shown.filter(|&shown| shown < add.interval.invoked);
-        fates[4].extend(early.map(|shown| (value, shown.as_micros())));
-        if let Some(shown) = first_shown.filter(|_| add.completion == Completion::Fail) {
-            fates[5].push((value, shown.as_micros()));
-            continue;
+
+        if let Some(most @ 2..) = reads.iter().map(copies).max() {
+            self.duplicated.push((value, most));
         }
+        if let Some(shown) = first_shown {
+            if shown < add.interval.invoked {
+                self.unexpected.push((value, shown));
+            }
+            if add.completion == Completion::Fail {
+                self.denied.push((value, shown));
+                return;
+            }
+        }
+
         let acknowledged = (add.completion == Completion::Ok).then_some(add.interval.completed);
         let known = acknowledged.into_iter().chain(first_shown).min();
-        let invoked = |reads: &[&Read<'_>]| reads.iter().map(|read| read.interval.invoked).max();
-        let missing = invoked(&lacking).zip(known).filter(|(missing, known)| missing > known);
-        let (fate, latency) = match missing {
-            Some((missing, _)) if invoked(&showing) <= Some(missing) => (0, 0),
-            Some((missing, known)) => (1, (missing - known).as_micros()),
-            None if showing.is_empty() => (2, 0),
-            None => (6, 0),
-        };
-        fates[fate].push((value, latency));
+        let last_invoked = |reads: &[&Read<'_>]| reads.iter().map(|read| read.interval.invoked).max();
+        match (last_invoked(&lacking), known) {
+            (Some(missing), Some(known)) if missing > known => {
+                if last_invoked(&showing) > Some(missing) {
+                    self.stale.push((value, (missing - known).as_micros()));
+                    self.stable += 1;
+                } else {
+                    self.lost.push(value);
+                }
+            }
+            _ if showing.is_empty() => self.never_read.push(value),
+            _ => self.stable += 1,
+        }
     }
-    fates
 }
 
 proptest! {
@@ -103,8 +301,8 @@ proptest! {
         reads in prop::collection::vec((0..40u64, 0..10u64, 0..5usize, 0..4usize), 0..12),
     ) {
         let completions = [Completion::Ok, Completion::Info, Completion::Fail];
-        let add = |(element, (from, took, ended)): (i64, (u64, u64, usize))| {
-            Add { completion: completions[ended], ..add(element, from, from + took) }
+        let add = |(element, (from, took, result)): (i64, (u64, u64, usize))| {
+            Add { completion: completions[result], ..add(element, from, from + took) }
         };
         let adds: Vec<_> = (0..).zip(adds).map(add).collect();
         // Reads return beginnings of a few lists, and later reads are usually longer.
@@ -113,24 +311,16 @@ proptest! {
             Read { node: list % 3, ..read(shown, from, from + took) }
         };
         let reads: Vec<_> = reads.into_iter().map(read).collect();
-        let expected = by_definition(&adds, &reads);
+        let expected = Summary::by_definition(&adds, &reads);
 
         let report = check(&adds, &reads);
-        let latency = |of: &Missing| (of.from.at - of.known).as_micros();
-        let found: [Vec<(i64, u64)>; 6] = [
-            report.lost.listed.iter().map(|of| (of.element, 0)).collect(),
-            report.stale.listed.iter().map(|of| (of.element, latency(of))).collect(),
-            report.never_read.listed.iter().map(|&element| (element, 0)).collect(),
-            report.duplicated.listed.iter().map(|of| (of.element, of.copies as u64)).collect(),
-            report.unexpected.listed.iter().map(|of| (of.element, of.read.at.as_micros())).collect(),
-            report.denied.listed.iter().map(|of| (of.element, of.read.at.as_micros())).collect(),
-        ];
-        prop_assert_eq!(&found[..], &expected[..6]);
-        let [lost, stale, _, _, unexpected, denied, stable] = expected;
-        let latencies: Vec<_> = stale.iter().chain(&stable).map(|of| Duration::from_micros(of.1)).collect();
-        prop_assert_eq!(report.stable, latencies.len());
-        prop_assert_eq!(report.stable_latencies, Quantiles::of(latencies.clone()));
-        let is_wrong = [lost, unexpected, denied].iter().any(|found| !found.is_empty());
-        prop_assert_eq!(report.verdict, Verdict::of(is_wrong, latencies.is_empty()));
+        prop_assert_eq!(&Summary::from_results(&report), &expected);
+
+        let mut latencies: Vec<_> = expected.stale.iter().map(|&(_, micros)| Duration::from_micros(micros)).collect();
+        latencies.resize(expected.stable, Duration::ZERO);
+        prop_assert_eq!(report.stable_latencies, Quantiles::of(latencies));
+
+        let is_invalid = expected.lost.len() + expected.unexpected.len() + expected.denied.len() > 0;
+        prop_assert_eq!(report.verdict, Verdict::of(is_invalid, expected.stable == 0));
     }
 }
