@@ -65,40 +65,60 @@ impl Workload for Bank {
         Some(FINAL_PHASE)
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        let answer = answer.filter(|_| operation.f == "read")?;
-        let is_balance = |of: &Data| matches!(of, Data::Int(_) | Data::Null);
-        let has_balances = match answer {
-            Data::Map(accounts) => accounts.iter().all(|(_, balance)| is_balance(balance)),
-            list => list.item_count().is_some() && list.items().all(|balance| is_balance(&balance)),
-        };
-        (!has_balances).then_some(
-            "the value of a read to be a map of accounts and balances, which are integers of 64 bits",
-        )
+    fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+        if operation.f != READ.request || are_balances(result?) {
+            return None;
+        }
+        Some("the value of a read to be a map of accounts and balances, which are integers of 64 bits")
     }
 
     fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        let balances = |data: &Data| match data {
-            Data::Map(accounts) => {
-                let name =
-                    |account: &Data| account.as_text().map_or_else(|| account.to_string(), str::to_owned);
-                accounts.iter().map(|(account, balance)| (name(account), balance.as_int())).collect()
+        let mut reads = Vec::new();
+        for (index, invocation) in history.iter().enumerate() {
+            if invocation.operation.f == READ.request
+                && let Some(result) = invocation.answer()
+            {
+                reads.push((index, balances(result)));
             }
-            list => list
-                .items()
-                .zip(0..)
-                .map(|(balance, account)| (account.to_string(), balance.as_int()))
-                .collect(),
-        };
-        let reads = history.iter().enumerate().filter(|(_, of)| of.operation.f == "read");
-        let reads: Vec<_> = reads.filter_map(|(place, of)| Some((place, balances(of.answer()?)))).collect();
+        }
         Box::new(object::check_bank(&reads, None))
+    }
+}
+
+/// Whether the result of a read is a map or a list of balances.
+fn are_balances(result: &Data) -> bool {
+    let is_balance = |value: &Data| matches!(value, Data::Int(_) | Data::Null);
+    match result {
+        Data::Map(accounts) => accounts.iter().all(|(_, balance)| is_balance(balance)),
+        list => list.item_count().is_some() && list.items().all(|balance| is_balance(&balance)),
+    }
+}
+
+/// Returns each account of a read with its balance. In a list, the account is the index.
+fn balances(result: &Data) -> Vec<(String, Option<i64>)> {
+    match result {
+        Data::Map(accounts) => {
+            accounts.iter().map(|(account, balance)| (account_name(account), balance.as_int())).collect()
+        }
+        list => {
+            list.items().enumerate().map(|(index, balance)| (index.to_string(), balance.as_int())).collect()
+        }
+    }
+}
+
+/// The name of an account, without quotes.
+fn account_name(account: &Data) -> String {
+    match account.as_text() {
+        Some(text) => text.to_owned(),
+        None => account.to_string(),
     }
 }
 
 fn transfer(rng: &mut Rng) -> Operation {
     let from = rng.i64(ACCOUNTS);
     let to = (from + rng.i64(1..ACCOUNTS.end)) % ACCOUNTS.end;
-    let members = [("from", from), ("to", to), ("amount", rng.i64(1..=5))];
+    let amount = rng.i64(1..=5);
+
+    let members = [("from", from), ("to", to), ("amount", amount)];
     Operation::new("transfer", Data::Map(members.map(|(name, value)| (name.into(), value.into())).into()))
 }

@@ -1,14 +1,16 @@
 //! `broadcast`: every message reaches every node.
 
+use std::sync::Arc;
+
 use super::contract::{Fact, Finding, Generator, Workload};
-use super::growing_set::{check, generator, misfit};
+use super::growing_set;
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Map, Text};
 use super::rpc::{Field, RequestBody, Rpc};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
 static TOPOLOGY: Rpc =
     Rpc::new("topology", "topology_ok", "Suggests neighbours; each node gets it once, after `init`").takes(
@@ -45,7 +47,7 @@ impl Workload for Broadcast {
     }
 
     fn generator(&self, settings: &Settings) -> Box<dyn Generator> {
-        generator(BROADCAST.request, settings)
+        growing_set::generator(BROADCAST.request, settings)
     }
 
     fn writes_once(&self, f: &str) -> bool {
@@ -53,7 +55,7 @@ impl Workload for Broadcast {
     }
 
     fn setup(&self, settings: &Settings, request: &mut RequestBody) {
-        let name = |place| settings.node_name(settings.first_node + place);
+        let name = |index| settings.node_name(settings.first_node + index);
         let neighbours = (0..settings.nodes).map(|node| {
             let neighbours = settings.topology.neighbours(node, settings.nodes);
             (name(node), neighbours.into_iter().map(name).collect::<Vec<_>>())
@@ -69,11 +71,15 @@ impl Workload for Broadcast {
         vec![("topology", settings.topology.to_string())]
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        misfit(operation, answer)
+    fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+        growing_set::expected_value(operation, result)
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        Box::new(check(history))
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+        Box::new(growing_set::check(history, names))
     }
 }

@@ -105,10 +105,10 @@ pub trait Workload: fmt::Debug + Send + Sync {
         (value.clone(), Vec::new())
     }
 
-    /// Checks the value of an operation in an imported history, or its result `answer`. Returns what was expected if the
+    /// Checks the value of an operation in an imported history, or its `result`. Returns what was expected if the
     /// value is invalid.
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        let _ = (operation, answer);
+    fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+        let _ = (operation, result);
         None
     }
 
@@ -197,7 +197,7 @@ pub trait Finding: fmt::Debug {
         Vec::new()
     }
 
-    /// Places of the wrong operations in the history, the most severe first. The report shows them first.
+    /// Indices of the wrong operations in the history, the most severe first. The report shows them first.
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         Vec::new()
     }
@@ -226,7 +226,7 @@ pub trait Finding: fmt::Debug {
     fn facts(&self) -> Vec<Fact> {
         let details = self.details();
         let shown = details.iter().filter(|detail| !detail.label.is_empty());
-        shown.map(|detail| (detail.label, text(&detail.value))).collect()
+        shown.map(|detail| (detail.label, page_text(&detail.value))).collect()
     }
 
     /// Further lines for the summary on the terminal.
@@ -263,25 +263,29 @@ impl Detail {
 }
 
 /// Formats a value for the page: `1,234`, `a, b`, `–` for null.
-fn text(value: &Json) -> String {
-    const SHOWN: usize = 40;
-    let list = |mut items: Vec<String>| {
-        if items.len() > SHOWN {
-            items.splice(SHOWN.., [format!("and {} more", items.len() - SHOWN)]);
-        }
-        if items.is_empty() { "none".to_owned() } else { items.join(", ") }
-    };
+fn page_text(value: &Json) -> String {
     match value {
         Json::Null => "–".to_owned(),
         Json::String(text) => text.clone(),
-        Json::Array(items) => list(items.iter().map(text).collect()),
+        Json::Array(items) => page_list(&items.iter().map(page_text).collect::<Vec<_>>()),
         Json::Object(members) => {
-            list(members.iter().map(|(name, of)| format!("{name}: {}", text(of))).collect())
+            let members = members.iter().map(|(name, value)| format!("{name}: {}", page_text(value)));
+            page_list(&members.collect::<Vec<_>>())
         }
-        other => {
-            let count = other.as_u64().and_then(|count| usize::try_from(count).ok());
-            count.map_or_else(|| other.to_string(), thousands)
-        }
+        other => match other.as_u64().map(usize::try_from) {
+            Some(Ok(count)) => thousands(count),
+            _ => other.to_string(),
+        },
+    }
+}
+
+/// Joins the first items of a list for the page, and counts the others.
+fn page_list(items: &[String]) -> String {
+    const SHOWN: usize = 40;
+    match items.len() {
+        0 => "none".to_owned(),
+        1..=SHOWN => items.join(", "),
+        count => format!("{}, and {} more", items[..SHOWN].join(", "), count - SHOWN),
     }
 }
 

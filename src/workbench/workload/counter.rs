@@ -1,5 +1,7 @@
 //! `g-counter`, `pn-counter` and `counter`.
 
+use std::sync::Arc;
+
 use serde_json::json;
 
 use super::contract::{Detail, Finding, Generator, Workload};
@@ -8,10 +10,10 @@ use super::rpc::Shape::Integer;
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
-use crate::workbench::checker::{Interval, Place, Verdict, counter, object};
+use crate::workbench::checker::{Completion, Verdict, counter, object};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, answered_at};
 
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds to the counter").takes(&[Field::new(
     "delta",
@@ -62,12 +64,21 @@ macro_rules! workloads {
                 Some(FINAL_PHASE)
             }
 
-            fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-                misfit(operation, answer)
+            fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+                expected_value(operation, result)
             }
 
-            fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-                $check(history)
+            fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+                self.check_with_names(history, settings, &Arc::default())
+            }
+
+            fn check_with_names(
+                &self,
+                history: &[Invocation],
+                _: &Settings,
+                names: &Arc<Names>,
+            ) -> Box<dyn Finding> {
+                $check(history, names)
             }
         }
     )*};
@@ -79,39 +90,66 @@ workloads! {
     CurrentCounter, "counter", "A counter; each read returns the current value", -5..5, check_all;
 }
 
-fn misfit(operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-    let (value, expected) = match (operation.f, answer) {
-        ("read", answer) => (answer?, "the value of a read to be an integer of 64 bits"),
-        _ => (&operation.value, "the value to be the added number, an integer of 64 bits"),
-    };
-    value.as_int().is_none().then_some(expected)
+/// Returns what was expected if the value of an operation is invalid.
+fn expected_value(operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+    match operation.f {
+        "read" if result?.as_int().is_some() => None,
+        "read" => Some("the value of a read to be an integer of 64 bits"),
+        _ if operation.value.as_int().is_some() => None,
+        _ => Some("the value to be the added number, an integer of 64 bits"),
+    }
 }
 
-fn adds(history: &[Invocation]) -> Vec<(Interval, counter::Add)> {
-    let adds = history.iter().filter(|of| of.operation.f == "add");
-    let add = |of: &Invocation| {
-        let add = counter::Add { delta: of.operation.value.as_int()?, completion: of.outcome.completion() };
-        Some((of.interval, add))
-    };
-    adds.filter_map(add).collect()
+/// Converts an operation if it is an add.
+fn as_add(invocation: &Invocation) -> Option<counter::Add> {
+    if invocation.operation.f != ADD.request {
+        return None;
+    }
+    let delta = invocation.operation.value.as_int()?;
+    Some(counter::Add { delta, completion: invocation.outcome.completion() })
 }
 
-/// The successful reads, each with its place in the history and its value.
-fn reads(history: &[Invocation]) -> impl Iterator<Item = (usize, &Invocation, i64)> {
-    let reads = history.iter().enumerate().filter(|(_, of)| of.operation.f == "read");
-    reads.filter_map(|(place, of)| Some((place, of, of.answer()?.as_int()?)))
+/// Converts an operation if it is a successful read.
+fn as_read(invocation: &Invocation) -> Option<counter::Read> {
+    if invocation.operation.f != READ.request {
+        return None;
+    }
+    let value = invocation.answer()?.as_int()?;
+    Some(counter::Read { node: invocation.node, interval: invocation.interval, value })
 }
 
-fn check_all(history: &[Invocation]) -> Box<dyn Finding> {
-    let reads: Vec<_> = reads(history).map(|(place, of, value)| (place, of.interval, value)).collect();
-    Box::new(object::check_counter(&adds(history), &reads))
+/// Checks all reads. The explanations have no clients or times, so they need no names.
+fn check_all(history: &[Invocation], _: &Arc<Names>) -> Box<dyn Finding> {
+    let mut adds = Vec::new();
+    let mut reads = Vec::new();
+    for (index, invocation) in history.iter().enumerate() {
+        if let Some(add) = as_add(invocation) {
+            adds.push((invocation.interval, add));
+        } else if let Some(read) = as_read(invocation) {
+            reads.push((index, read.interval, read.value));
+        }
+    }
+    Box::new(object::check_counter(&adds, &reads))
 }
 
-fn check_final(history: &[Invocation]) -> Box<dyn Finding> {
-    let adds: Vec<_> = adds(history).into_iter().map(|(_, add)| add).collect();
-    let reads = reads(history).filter(|(_, of, _)| of.is_final);
-    let reads = reads.map(|(_, of, value)| counter::Read { node: of.node, interval: of.interval, value });
-    Box::new(counter::check(&adds, &reads.collect::<Vec<_>>()))
+/// Checks the final reads.
+fn check_final(history: &[Invocation], names: &Arc<Names>) -> Box<dyn Finding> {
+    let adds: Vec<_> = history.iter().filter_map(as_add).collect();
+    let reads: Vec<_> = history.iter().filter(|invocation| invocation.is_final).filter_map(as_read).collect();
+    Box::new(counter::CounterResults { names: Arc::clone(names), ..counter::check(&adds, &reads) })
+}
+
+/// The acknowledged adds that changed the counter, each as its index in the history and its amount.
+fn effective_adds(history: &[Invocation]) -> Vec<(usize, i64)> {
+    let mut adds = Vec::new();
+    for (index, invocation) in history.iter().enumerate() {
+        if let Some(counter::Add { delta, completion: Completion::Ok }) = as_add(invocation)
+            && delta != 0
+        {
+            adds.push((index, delta));
+        }
+    }
+    adds
 }
 
 impl Finding for counter::CounterResults {
@@ -124,34 +162,32 @@ impl Finding for counter::CounterResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let answered = |read: &counter::Read| Place { node: read.node, at: read.interval.completed };
-        answered_at(history, self.wrong.listed.iter().map(answered))
+        answered_at(history, self.wrong.listed.iter().map(counter::Read::response))
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
         // With indeterminate additions the missing amount is unknown.
-        let Some([sum]) = self.acceptable.as_deref().filter(|_| self.indefinite == 0) else {
+        if self.indefinite > 0 {
             return Vec::new();
-        };
-        let adds =
-            history.iter().enumerate().filter(|(_, of)| of.operation.f == "add" && of.answer().is_some());
-        let adds = adds.filter_map(|(place, of)| Some((place, of.operation.value.as_int()?)));
-        let adds: Vec<_> = adds.filter(|(_, delta)| *delta != 0).collect();
-        let question = |read: &counter::Read| {
-            let is_it = |of: &Invocation| (of.node, of.interval) == (read.node, read.interval);
-            Some(Question::Sum {
-                read: history.iter().position(is_it)?,
-                missing: sum.start().checked_sub(read.value)?,
-                adds: adds.clone(),
-            })
-        };
-        self.wrong.listed.iter().take(QUESTIONS_MAX).filter_map(question).collect()
+        }
+        let Some([sum]) = self.acceptable.as_deref() else { return Vec::new() };
+
+        let adds = effective_adds(history);
+        let questions = self.wrong.listed.iter().take(QUESTIONS_MAX).filter_map(|wrong| {
+            let read = history.iter().position(|invocation| {
+                invocation.node == wrong.node && invocation.interval == wrong.interval
+            })?;
+            let missing = sum.start().checked_sub(wrong.value)?;
+            Some(Question::Sum { read, missing, adds: adds.clone() })
+        });
+        questions.collect()
     }
 
     fn details(&self) -> Vec<Detail> {
-        let ranges = self.acceptable.as_ref();
-        let ranges =
-            ranges.map(|of| of.iter().map(|range| json!([range.start(), range.end()])).collect::<Vec<_>>());
+        let ranges: Option<Vec<_>> = self
+            .acceptable
+            .as_ref()
+            .map(|ranges| ranges.iter().map(|range| json!([range.start(), range.end()])).collect());
         vec![
             Detail::new("final_reads", "final reads", self.reads),
             Detail::new("wrong", "wrong", self.wrong.total),

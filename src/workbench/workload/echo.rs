@@ -1,12 +1,14 @@
 //! `echo`: nodes return the value of each request.
 
+use std::sync::Arc;
+
 use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
 use crate::workbench::checker::{Verdict, echo};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, Outcome, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome, answered_at};
 
 static ECHO: Rpc = Rpc::new(
     "echo",
@@ -34,7 +36,8 @@ impl Workload for Echo {
     }
 
     fn generator(&self, _: &Settings) -> Box<dyn Generator> {
-        Box::new(Sayings((0..128).map(|number| format!("Please echo {number}")).collect()))
+        let texts = (0..128).map(|number| format!("Please echo {number}")).collect();
+        Box::new(Requests { texts })
     }
 
     /// Maelstrom records the whole body of the response.
@@ -45,27 +48,36 @@ impl Workload for Echo {
         }
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        let exchanges = history.iter().filter_map(|invocation| {
-            let received = match &invocation.outcome {
-                Outcome::Ok(value) => Ok(value),
-                Outcome::Fail(reason) => Err(&**reason),
-                Outcome::Info(_) | Outcome::Silence { .. } => return None,
-            };
-            let (answered, sent) = (invocation.answered(), &invocation.operation.value);
-            Some(echo::Exchange { answered, sent, received })
-        });
-        Box::new(echo::check(exchanges))
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
     }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+        let results = echo::check(history.iter().filter_map(as_exchange));
+        Box::new(echo::EchoResults { names: Arc::clone(names), ..results })
+    }
+}
+
+/// Converts an operation if it has a definite response.
+fn as_exchange(invocation: &Invocation) -> Option<echo::Exchange<'_>> {
+    let received = match &invocation.outcome {
+        Outcome::Ok(value) => Ok(value),
+        Outcome::Fail(reason) => Err(&**reason),
+        Outcome::Info(_) | Outcome::Silence { .. } => return None,
+    };
+    Some(echo::Exchange { answered: invocation.answered(), sent: &invocation.operation.value, received })
 }
 
 /// Generates `Please echo 0` to `Please echo 127`.
 #[derive(Debug)]
-struct Sayings(Vec<String>);
+struct Requests {
+    texts: Vec<String>,
+}
 
-impl Generator for Sayings {
+impl Generator for Requests {
     fn next(&mut self, _: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        Operation::new("echo", &*self.0[usize::from(cx.rng.u8(0..128))])
+        let index = usize::from(cx.rng.u8(0..128));
+        Operation::new("echo", self.texts[index].as_str())
     }
 }
 

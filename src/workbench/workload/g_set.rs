@@ -1,14 +1,16 @@
 //! `g-set`: a set that only grows.
 
+use std::sync::Arc;
+
 use super::contract::{Finding, Generator, Workload};
-use super::growing_set::{check, generator, misfit};
+use super::growing_set;
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds an element, which has to reach every node")
     .takes(&[Field::new("element", Integer, "the element, which is unique", "7")]);
@@ -42,7 +44,7 @@ impl Workload for GSet {
     }
 
     fn generator(&self, settings: &Settings) -> Box<dyn Generator> {
-        generator(ADD.request, settings)
+        growing_set::generator(ADD.request, settings)
     }
 
     fn writes_once(&self, f: &str) -> bool {
@@ -53,11 +55,15 @@ impl Workload for GSet {
         Some(FINAL_PHASE)
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        misfit(operation, answer)
+    fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+        growing_set::expected_value(operation, result)
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        Box::new(check(history))
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+        Box::new(growing_set::check(history, names))
     }
 }

@@ -1,6 +1,7 @@
 //! Shared parts of `broadcast` and `g-set`, whose clients add consecutive integers and read all elements.
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use super::contract::{Detail, Finding, Generator, Picture};
 use super::pictures;
@@ -9,7 +10,7 @@ use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question}
 use crate::workbench::checker::{Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, answered_at};
 
 /// Range of the first element, which is random.
 ///
@@ -18,7 +19,7 @@ use crate::workbench::history::{Invocation, Operation, answered_at};
 const FIRST: RangeInclusive<i64> = 100_000..=900_000;
 
 /// Creates the generator. `add` is the operation that adds an element.
-pub fn generator(add: &'static str, settings: &Settings) -> Box<dyn Generator> {
+pub(super) fn generator(add: &'static str, settings: &Settings) -> Box<dyn Generator> {
     let mut next = None;
     reads_and_writes(settings, move |rng| {
         let element = next.unwrap_or_else(|| rng.i64(FIRST));
@@ -28,13 +29,15 @@ pub fn generator(add: &'static str, settings: &Settings) -> Box<dyn Generator> {
 }
 
 /// Returns what was expected if the value of an operation is invalid.
-pub fn misfit(operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-    if operation.f == "read" {
-        let expected = "the value of a read to be a list of integers of 64 bits";
-        return elements(answer?).is_none().then_some(expected);
+pub(super) fn expected_value(operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+    match operation.f {
+        "read" => match elements(result?) {
+            Some(_) => None,
+            None => Some("the value of a read to be a list of integers of 64 bits"),
+        },
+        _ if operation.value.as_int().is_some() => None,
+        _ => Some("the value to be the element that is added, an integer of 64 bits"),
     }
-    let expected = "the value to be the element that is added, an integer of 64 bits";
-    operation.value.as_int().is_none().then_some(expected)
 }
 
 /// The elements in the result of a read. `null` is an empty list.
@@ -42,15 +45,28 @@ fn elements(value: &Data) -> Option<&[i64]> {
     if *value == Data::Null { Some(&[]) } else { value.as_ints() }
 }
 
-pub fn check(history: &[Invocation]) -> set_full::SetFullResults {
-    let add = |of: &Invocation| {
-        let (element, completion) = (of.operation.value.as_int()?, of.outcome.completion());
-        Some(set_full::Add { element, interval: of.interval, completion })
-    };
-    let reads = history.iter().filter(|of| of.operation.f == "read").filter_map(|of| {
-        Some(set_full::Read { node: of.node, interval: of.interval, elements: elements(of.answer()?)? })
-    });
-    set_full::check(&history.iter().filter_map(add).collect::<Vec<_>>(), &reads.collect::<Vec<_>>())
+pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::SetFullResults {
+    let adds: Vec<_> = history.iter().filter_map(as_add).collect();
+    let reads: Vec<_> = history.iter().filter_map(as_read).collect();
+    set_full::SetFullResults { names: Arc::clone(names), ..set_full::check(&adds, &reads) }
+}
+
+fn as_add(invocation: &Invocation) -> Option<set_full::Add> {
+    let element = invocation.operation.value.as_int()?;
+    Some(set_full::Add {
+        element,
+        interval: invocation.interval,
+        completion: invocation.outcome.completion(),
+    })
+}
+
+/// Converts an operation if it is a successful read.
+fn as_read(invocation: &Invocation) -> Option<set_full::Read<'_>> {
+    if invocation.operation.f != "read" {
+        return None;
+    }
+    let elements = elements(invocation.answer()?)?;
+    Some(set_full::Read { node: invocation.node, interval: invocation.interval, elements })
 }
 
 impl Finding for set_full::SetFullResults {
@@ -69,23 +85,8 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let question = |missing: &set_full::Missing| {
-            let adds = |of: &Invocation| {
-                of.operation.f != "read" && of.operation.value.as_int() == Some(missing.element)
-            };
-            let lacks = |of: &Invocation| {
-                (of.node, of.interval.invoked) == (missing.from.node, missing.from.at)
-                    && of
-                        .answer()
-                        .and_then(Data::as_ints)
-                        .is_some_and(|read| !read.contains(&missing.element))
-            };
-            let (write, read) = (history.iter().position(adds)?, history.iter().position(lacks)?);
-            let mark = Mark::value(&missing.element);
-            Some(Question::Missed(Missed::new(write, missing.element.to_string(), mark, read)))
-        };
         let missing = self.lost.listed.iter().chain(&self.stale.listed);
-        missing.filter_map(question).take(QUESTIONS_MAX).collect()
+        missing.filter_map(|missing| question(missing, history, &self.names)).take(QUESTIONS_MAX).collect()
     }
 
     fn is_mere_lack(&self) -> bool {
@@ -93,8 +94,6 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn details(&self) -> Vec<Detail> {
-        let elements =
-            |of: &[set_full::Missing]| of.iter().map(|missing| missing.element).collect::<Vec<_>>();
         let latencies = self.stable_latencies.as_ref().map(Quantiles::json);
         vec![
             Detail::new("attempts", "attempts to add", self.attempts),
@@ -106,20 +105,40 @@ impl Finding for set_full::SetFullResults {
             Detail::new("duplicated", "duplicated", self.duplicated.total),
             Detail::new("unexpected", "unexpected", self.unexpected.total),
             Detail::new("denied", "present after a failed add", self.denied.total),
-            Detail::new("lost_elements", "", elements(&self.lost.listed)),
-            Detail::new("stale_elements", "", elements(&self.stale.listed)),
+            Detail::new("lost_elements", "", missing_elements(&self.lost.listed)),
+            Detail::new("stale_elements", "", missing_elements(&self.stale.listed)),
             Detail::new("stable_latencies_ms", "quantiles of ms until stable", latencies),
         ]
     }
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
-        pictures::set::draw(self, history, &crate::workbench::history::Names::default()).into_iter().collect()
+        pictures::set::draw(self, history, &self.names).into_iter().collect()
     }
 
     fn summary(&self) -> Vec<String> {
-        let latencies = self.stable_latencies.iter().filter(|_| is_complete(self));
-        latencies.map(|latencies| format!("visible on all nodes after {latencies}")).collect()
+        match self.stable_latencies {
+            Some(latencies) if is_complete(self) => vec![format!("visible on all nodes after {latencies}")],
+            _ => Vec::new(),
+        }
     }
+}
+
+/// Creates the question why a read does not show an element.
+fn question(missing: &set_full::Missing, history: &[Invocation], names: &Names) -> Option<Question> {
+    let set_full::Missing { element, from, .. } = *missing;
+    let write = history.iter().position(|Invocation { operation, .. }| {
+        operation.f != "read" && operation.value.as_int() == Some(element)
+    })?;
+    let read = history.iter().position(|invocation| {
+        invocation.node == from.node
+            && invocation.interval.invoked == from.at
+            && invocation.answer().and_then(Data::as_ints).is_some_and(|shown| !shown.contains(&element))
+    })?;
+    Some(Question::Missed(Missed::new(write, names.value(element), Mark::value(&element), read)))
+}
+
+fn missing_elements(missing: &[set_full::Missing]) -> Vec<i64> {
+    missing.iter().map(|missing| missing.element).collect()
 }
 
 /// Whether no element is missing.

@@ -20,17 +20,9 @@ pub fn manual(workload: &dyn Workload) -> String {
 fn write(workload: &dyn Workload, out: &mut String) -> fmt::Result {
     writeln!(out, "{}: {}.", workload.name(), workload.about())?;
     for rpc in workload.rpcs() {
-        let Rpc { request, about, fields, reply, reply_fields, errors } = rpc;
-        writeln!(out, "\n{request}\n  {about}.")?;
-        write_fields(out, fields)?;
-        writeln!(out, "  {}", line("c1", "n1", request, "msg_id", fields))?;
-        writeln!(out, "{reply}")?;
-        write_fields(out, reply_fields)?;
-        writeln!(out, "  {}", line("n1", "c1", reply, "in_reply_to", reply_fields))?;
-        for (code, meaning) in *errors {
-            writeln!(out, "error {}: {meaning}", code.0)?;
-        }
+        write_rpc(out, rpc)?;
     }
+
     let definite: Vec<_> =
         (0..=30).filter(|&code| ErrorCode(code).is_definite()).map(|code| code.to_string()).collect();
     writeln!(
@@ -48,21 +40,42 @@ after {} s, or later if messages between nodes have a high latency. Requests tha
     )
 }
 
-fn write_fields(out: &mut String, fields: &[Field]) -> fmt::Result {
-    fields.iter().try_for_each(|Field { name, shape, about, .. }| match shape {
-        Shape::Any => writeln!(out, "  {name}: {about}"),
-        _ => writeln!(out, "  {name}: {shape}; {about}"),
-    })
+fn write_rpc(out: &mut String, rpc: &Rpc) -> fmt::Result {
+    let Rpc { request, about, fields, reply, reply_fields, errors } = rpc;
+    writeln!(out, "\n{request}\n  {about}.")?;
+    write_fields(out, fields)?;
+    writeln!(out, "  {}", example("c1", "n1", request, "msg_id", fields))?;
+
+    writeln!(out, "{reply}")?;
+    write_fields(out, reply_fields)?;
+    writeln!(out, "  {}", example("n1", "c1", reply, "in_reply_to", reply_fields))?;
+
+    for (code, meaning) in *errors {
+        writeln!(out, "error {}: {meaning}", code.0)?;
+    }
+    Ok(())
 }
 
+fn write_fields(out: &mut String, fields: &[Field]) -> fmt::Result {
+    for Field { name, shape, about, .. } in fields {
+        match shape {
+            Shape::Any => writeln!(out, "  {name}: {about}")?,
+            _ => writeln!(out, "  {name}: {shape}; {about}")?,
+        }
+    }
+    Ok(())
+}
+
+/// Lists the requests that change nothing.
 fn idempotent(workload: &dyn Workload) -> String {
     let names = workload.rpcs().into_iter().map(|rpc| rpc.request);
     let names: Vec<_> = names.filter(|request| workload.is_idempotent(request)).collect();
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }
 }
 
-fn line(src: &str, dest: &str, kind: &str, number: &str, fields: &[Field]) -> String {
-    let mut line = format!(r#"{{"src":"{src}","dest":"{dest}","body":{{"type":"{kind}","{number}":1"#);
+/// An example of a message. `id_field` is `msg_id` or `in_reply_to`.
+fn example(src: &str, dest: &str, kind: &str, id_field: &str, fields: &[Field]) -> String {
+    let mut line = format!(r#"{{"src":"{src}","dest":"{dest}","body":{{"type":"{kind}","{id_field}":1"#);
     for Field { name, example, .. } in fields {
         // Writing to a string cannot fail.
         let _ = write!(line, r#","{name}":{example}"#);

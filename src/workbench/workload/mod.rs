@@ -4,6 +4,9 @@
 //! a time by requests to its node. The [`World`](crate::workbench::world::World) calls the generator and the clients. It keeps the
 //! history, which the workload [checks](Workload::check).
 //!
+//! A *worker* is one of the [concurrent clients](crate::workbench::environment::settings::Settings::workers) of a test,
+//! numbered from 0. It keeps this number when it gets a new process and a new [`Client`].
+//!
 //! A test has these steps:
 //!
 //! 1. Each node gets `init`, and then the [setup request](Workload::setup), if the workload has one.

@@ -10,8 +10,13 @@ use crate::workbench::history::{Operation, Outcome};
 #[derive(Debug)]
 pub(super) struct PlainClient {
     rpcs: Vec<&'static Rpc>,
-    /// The last list of integers in a reply, and its text without the closing bracket.
-    last: (Vec<i64>, String),
+    last_list: IntegerList,
+}
+
+impl PlainClient {
+    pub(super) fn new(rpcs: Vec<&'static Rpc>) -> Self {
+        Self { rpcs, last_list: IntegerList::default() }
+    }
 }
 
 impl Client for PlainClient {
@@ -19,10 +24,14 @@ impl Client for PlainClient {
         let Some(rpc) = self.rpcs.iter().find(|rpc| rpc.request == operation.f) else {
             return Step::Done(Outcome::Fail("no client sends this operation".into()));
         };
+
         request.call(rpc);
         for field in rpc.fields {
-            let member = operation.value.get(field.name).filter(|_| rpc.fields.len() > 1);
-            request.field(field.name, member.unwrap_or(&operation.value));
+            let value = match operation.value.get(field.name) {
+                Some(member) if rpc.fields.len() > 1 => member,
+                _ => &operation.value,
+            };
+            request.field(field.name, value);
         }
         Step::Call
     }
@@ -35,34 +44,46 @@ impl Client for PlainClient {
     ) -> Result<Step, MalformedReply> {
         Ok(Step::ok(match reply.rpc.reply_fields.first() {
             None => operation.value.clone(),
-            Some(Field { name, shape: Shape::List(Shape::Integer), .. }) => self.list(reply, name),
+            Some(Field { name, shape: Shape::List(Shape::Integer), .. }) => self.last_list.read(reply, name),
             Some(field) => reply.data(field.name),
         }))
     }
 }
 
-impl PlainClient {
-    pub(super) fn new(rpcs: Vec<&'static Rpc>) -> Self {
-        Self { rpcs, last: (Vec::new(), String::new()) }
-    }
+/// The last list of integers in a reply.
+#[derive(Debug, Default)]
+struct IntegerList {
+    integers: Vec<i64>,
+    /// The text of the list without the closing bracket.
+    text: String,
+}
 
-    /// Reads a list of integers. If it begins with the last list, as in most reads of a set, only the rest is parsed.
-    fn list(&mut self, reply: Reply<'_>, field: &str) -> Data {
+impl IntegerList {
+    /// Reads the next list. If it begins with the last list, as in most reads of a set, only the rest is parsed.
+    fn read(&mut self, reply: Reply<'_>, field: &str) -> Data {
         let text = reply.get(field).map_or("", Value::raw);
-        let (integers, before) = &mut self.last;
-        let rest =
-            text.strip_prefix(&**before).filter(|rest| !integers.is_empty() && rest.starts_with([',', ']']));
-        if !rest.is_some_and(|rest| for_each_integer(rest, 0, |integer| integers.push(integer))) {
+        if !self.extend(text) {
             let data = reply.data(field);
-            let Data::Ints(all) = &data else {
-                integers.clear();
+            let Data::Ints(integers) = &data else {
+                self.integers.clear();
                 return data;
             };
-            integers.clone_from(all);
-            before.clear();
+            self.integers.clone_from(integers);
+            self.text.clear();
         }
-        let read = text.strip_suffix(']').unwrap_or_default();
-        before.push_str(&read[before.len()..]);
-        Data::Ints(integers.clone())
+
+        let without_bracket = text.strip_suffix(']').unwrap_or_default();
+        self.text.push_str(&without_bracket[self.text.len()..]);
+        Data::Ints(self.integers.clone())
+    }
+
+    /// Appends the new integers of a list that begins with this list. After `false`, the caller must replace `integers`.
+    fn extend(&mut self, text: &str) -> bool {
+        let Some(rest) = text.strip_prefix(&*self.text) else { return false };
+        // `[1,23]` begins with the text of `[1,2]`, but not with its integers.
+        if self.integers.is_empty() || !rest.starts_with([',', ']']) {
+            return false;
+        }
+        for_each_integer(rest, 0, |integer| self.integers.push(integer))
     }
 }

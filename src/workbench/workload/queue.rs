@@ -48,7 +48,7 @@ impl Workload for Queue {
     }
 
     fn generator(&self, settings: &Settings) -> Box<dyn Generator> {
-        Box::new(Elements { next: 0, is_empty: vec![false; settings.workers] })
+        Box::new(Elements { next: 0, is_done: vec![false; settings.workers] })
     }
 
     fn writes_once(&self, f: &str) -> bool {
@@ -60,12 +60,12 @@ impl Workload for Queue {
         Some(Duration::from_secs(60))
     }
 
-    fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        match (operation.f, answer) {
+    fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+        match (operation.f, result) {
             ("enqueue", _) if operation.value == Data::Null => {
                 Some("the value to be the element that is added")
             }
-            (DRAIN, Some(answer)) if answer.item_count().is_none() => {
+            (DRAIN, Some(result)) if result.item_count().is_none() => {
                 Some("the value of a drain to be the list of elements that it took")
             }
             _ => None,
@@ -73,26 +73,47 @@ impl Workload for Queue {
     }
 
     fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        let (mut enqueues, mut dequeues) = (Vec::new(), Vec::new());
-        for (operation, of) in history.iter().enumerate() {
-            let (interval, completion) = (of.interval, of.outcome.completion());
-            if of.operation.f == ENQUEUE.request {
-                enqueues.push(Enqueue { element: of.operation.value.to_string(), interval, completion });
-                continue;
+        let mut enqueues = Vec::new();
+        let mut dequeues = Vec::new();
+        for (index, invocation) in history.iter().enumerate() {
+            if invocation.operation.f == ENQUEUE.request {
+                enqueues.push(enqueue(invocation));
+            } else {
+                dequeues.push(dequeue(index, invocation));
             }
-            let is_drain = of.operation.f == DRAIN;
-            let (elements, is_empty) = match (&of.outcome, of.answer()) {
-                (_, Some(taken)) if is_drain => {
-                    (taken.items().map(|element| element.to_string()).collect(), true)
-                }
-                (_, Some(Data::Null)) => (Vec::new(), true),
-                (_, Some(taken)) => (vec![taken.to_string()], false),
-                (Outcome::Fail(_), _) => (Vec::new(), of.error == Some(ErrorKind::QueueEmpty)),
-                _ => (Vec::new(), false),
-            };
-            dequeues.push(Dequeue { operation, elements, is_empty, interval, completion });
         }
         Box::new(object::check_queue(&enqueues, &dequeues))
+    }
+}
+
+fn enqueue(invocation: &Invocation) -> Enqueue {
+    Enqueue {
+        element: invocation.operation.value.to_string(),
+        interval: invocation.interval,
+        completion: invocation.outcome.completion(),
+    }
+}
+
+/// Converts the dequeue or drain at this index of the history.
+fn dequeue(index: usize, invocation: &Invocation) -> Dequeue {
+    let is_drain = invocation.operation.f == DRAIN;
+    let elements = match invocation.answer() {
+        Some(list) if is_drain => list.items().map(|element| element.to_string()).collect(),
+        Some(Data::Null) | None => Vec::new(),
+        Some(element) => vec![element.to_string()],
+    };
+    let is_empty = match &invocation.outcome {
+        Outcome::Ok(result) => is_drain || *result == Data::Null,
+        Outcome::Fail(_) => invocation.error == Some(ErrorKind::QueueEmpty),
+        Outcome::Info(_) | Outcome::Silence { .. } => false,
+    };
+
+    Dequeue {
+        operation: index,
+        elements,
+        is_empty,
+        interval: invocation.interval,
+        completion: invocation.outcome.completion(),
     }
 }
 
@@ -100,7 +121,8 @@ impl Workload for Queue {
 #[derive(Debug)]
 struct Elements {
     next: i64,
-    is_empty: Vec<bool>,
+    /// For each worker, whether a dequeue of the final phase returned no element.
+    is_done: Vec<bool>,
 }
 
 impl Generator for Elements {
@@ -108,16 +130,18 @@ impl Generator for Elements {
         if cx.rng.bool() {
             return self.probe(worker, cx);
         }
+
+        let element = self.next;
         self.next += 1;
-        Operation::new("enqueue", self.next - 1)
+        Operation::new("enqueue", element)
     }
 
     fn completed(&mut self, worker: usize, invocation: &Invocation) {
-        self.is_empty[worker] = invocation.is_final && matches!(invocation.answer(), None | Some(Data::Null));
+        self.is_done[worker] = invocation.is_final && matches!(invocation.answer(), None | Some(Data::Null));
     }
 
     fn final_step(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
-        if self.is_empty[worker] { FinalStep::Done } else { FinalStep::Do(self.probe(worker, cx)) }
+        if self.is_done[worker] { FinalStep::Done } else { FinalStep::Do(self.probe(worker, cx)) }
     }
 
     fn probe(&mut self, _: usize, _: &mut GeneratorContext<'_>) -> Operation {

@@ -23,6 +23,7 @@ pub(super) fn reads_and_writes(
 
 struct ReadsAndWrites<W> {
     write: W,
+    /// For each worker, whether its final read has started.
     has_read: Vec<bool>,
 }
 

@@ -94,9 +94,9 @@ impl Shape {
                 value.as_array().is_some_and(|mut items| items.all(|item| shape.matches(item)))
             }
             Self::Tuple(shapes) => {
-                let count = value.as_array().map(Iterator::count);
-                let mut items = value.as_array().into_iter().flatten().zip(*shapes);
-                count == Some(shapes.len()) && items.all(|(item, shape)| shape.matches(item))
+                let Some(mut items) = value.as_array() else { return false };
+                let has_all = shapes.iter().all(|shape| items.next().is_some_and(|item| shape.matches(item)));
+                has_all && items.next().is_none()
             }
             Self::Map(shape) => {
                 value.as_object().is_some_and(|mut members| members.all(|(_, value)| shape.matches(value)))
@@ -180,6 +180,19 @@ pub struct ErrorReply {
     pub text: String,
 }
 
+impl ErrorReply {
+    fn read(body: &Body<'_>) -> Self {
+        let code = body.get("code").and_then(Value::as_i64).map_or(ErrorCode::TIMEOUT, ErrorCode);
+        let text = match body.get("text") {
+            Some(text) if text.kind() != Kind::Null => {
+                text.as_str().unwrap_or(text.raw().into()).into_owned()
+            }
+            _ => String::new(),
+        };
+        Self { code, text }
+    }
+}
+
 impl Rpc {
     /// A request without fields and its reply without fields.
     pub const fn new(request: &'static str, reply: &'static str, about: &'static str) -> Self {
@@ -213,30 +226,38 @@ impl Rpc {
         body: &'a Body<'a>,
     ) -> Result<Result<Reply<'a>, ErrorReply>, MalformedReply> {
         if body.kind == "error" {
-            let field = |name| body.get(name).filter(|value| value.kind() != Kind::Null);
-            let code = field("code").and_then(Value::as_i64).map_or(ErrorCode::TIMEOUT, ErrorCode);
-            let text = field("text").map_or("".into(), |text| text.as_str().unwrap_or(text.raw().into()));
-            let text = text.into_owned();
-            return Ok(Err(ErrorReply { code, text }));
+            return Ok(Err(ErrorReply::read(body)));
         }
-        let malformed = |text| Err(MalformedReply(text));
         if body.kind != self.reply {
-            return malformed(format!("type: expected {:?}, found {:?}", self.reply, excerpt(&body.kind)));
+            let found = excerpt(&body.kind);
+            return Err(MalformedReply(format!("type: expected {:?}, found {found:?}", self.reply)));
         }
-        let fields = self.reply_fields.iter().map(|field| field.name);
-        if let Some(name) = body.unknown_name(|name| fields.clone().any(|known| known == name)) {
-            let known =
-                ["type", "in_reply_to", "msg_id"].into_iter().chain(fields).collect::<Vec<_>>().join(", ");
-            return malformed(format!("expected no fields but {known}, found {:?}", excerpt(&name)));
-        }
-        for Field { name, shape, .. } in self.reply_fields {
-            let found = body.get(name);
-            if !found.is_some_and(|value| shape.matches(value)) {
-                let found = found.map_or("nothing".into(), |value| excerpt(value.raw()));
-                return malformed(format!("{name}: expected {shape}, found {found}"));
-            }
-        }
+
+        self.check_reply_fields(body)?;
         Ok(Ok(Reply { rpc: self, body }))
+    }
+
+    /// Checks that a body has exactly the fields of the reply, each with its shape.
+    fn check_reply_fields(&self, body: &Body<'_>) -> Result<(), MalformedReply> {
+        let names = self.reply_fields.iter().map(|field| field.name);
+        if let Some(unknown) = body.unknown_name(|name| names.clone().any(|known| known == name)) {
+            let known =
+                ["type", "in_reply_to", "msg_id"].into_iter().chain(names).collect::<Vec<_>>().join(", ");
+            return Err(MalformedReply(format!(
+                "expected no fields but {known}, found {:?}",
+                excerpt(&unknown)
+            )));
+        }
+
+        for Field { name, shape, .. } in self.reply_fields {
+            let found = match body.get(name) {
+                Some(value) if shape.matches(value) => continue,
+                Some(value) => excerpt(value.raw()),
+                None => "nothing".into(),
+            };
+            return Err(MalformedReply(format!("{name}: expected {shape}, found {found}")));
+        }
+        Ok(())
     }
 }
 
@@ -251,7 +272,10 @@ impl<'a> Reply<'a> {
     /// The field with this name; `null` if the reply does not have it.
     pub fn data(&self, name: &str) -> Data {
         let field = self.rpc.reply_fields.iter().find(|field| field.name == name);
-        field.zip(self.get(name)).map_or(Data::Null, |(field, value)| field.shape.fill(value.into()))
+        match (field, self.get(name)) {
+            (Some(field), Some(value)) => field.shape.fill(value.into()),
+            _ => Data::Null,
+        }
     }
 
     /// The field with this name, as the node wrote it.
@@ -332,7 +356,8 @@ mod tests {
             (Shape::OneOf(&[Shape::Integer, Shape::Text]), "1,\"\"", "null"),
         ] {
             for (values, expected) in [(matching, true), (others, false)] {
-                let (mut parser, line) = (Parser::new(), format!("[{values}]"));
+                let line = format!("[{values}]");
+                let mut parser = Parser::new();
                 for value in parser.value(line.as_bytes()).unwrap().as_array().unwrap() {
                     assert_eq!(shape.matches(value), expected, "{value:?} as {shape}");
                 }

@@ -1,5 +1,7 @@
 //! `unique-ids`: nodes generate ids that are globally unique.
 
+use std::sync::Arc;
+
 use serde_json::json;
 
 use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
@@ -9,7 +11,7 @@ use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Verdict, unique_ids};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, answered_at};
+use crate::workbench::history::{Invocation, Names, Operation, answered_at};
 
 static GENERATE: Rpc = Rpc::new("generate", "generate_ok", "Requests an id that no node has returned")
     .returns(&[Field::new("id", Any, "the new id, any value", "\"n1-7\"")]);
@@ -35,11 +37,16 @@ impl Workload for UniqueIds {
         Box::new(Requests)
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
         let ids = history.iter().filter_map(|invocation| {
             Some(unique_ids::Id { answered: invocation.answered(), raw: invocation.answer()?.to_string() })
         });
-        Box::new(unique_ids::check(history.len(), &ids.collect::<Vec<_>>()))
+        let results = unique_ids::check(history.len(), &ids.collect::<Vec<_>>());
+        Box::new(unique_ids::UniqueIdsResults { names: Arc::clone(names), ..results })
     }
 }
 
@@ -62,19 +69,14 @@ impl Finding for unique_ids::UniqueIdsResults {
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let place = |answered| history.iter().position(|of| of.answered() == answered);
-        let question = |of: &unique_ids::Duplicate| {
-            Some(Question::GivenTwice {
-                first: place(of.first)?,
-                again: place(of.again)?,
-                what: of.id.clone(),
-            })
-        };
-        self.duplicated.listed.iter().take(QUESTIONS_MAX).filter_map(question).collect()
+        let duplicates = self.duplicated.listed.iter().take(QUESTIONS_MAX);
+        duplicates.filter_map(|duplicate| question(duplicate, history)).collect()
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        answered_at(history, self.duplicated.listed.iter().flat_map(|of| [of.again, of.first]))
+        let responses =
+            self.duplicated.listed.iter().flat_map(|duplicate| [duplicate.again, duplicate.first]);
+        answered_at(history, responses)
     }
 
     fn details(&self) -> Vec<Detail> {
@@ -84,5 +86,51 @@ impl Finding for unique_ids::UniqueIdsResults {
             Detail::new("duplicated", "duplicates", self.duplicated.total),
             Detail::new("range", "smallest and largest", json!(self.range)),
         ]
+    }
+}
+
+/// Creates the question why two operations got the same id.
+fn question(duplicate: &unique_ids::Duplicate, history: &[Invocation]) -> Option<Question> {
+    let first = history.iter().position(|invocation| invocation.answered() == duplicate.first)?;
+    let again = history.iter().position(|invocation| invocation.answered() == duplicate.again)?;
+    Some(Question::GivenTwice { first, again, what: duplicate.id.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::Instant;
+    use crate::workbench::checker::Interval;
+    use crate::workbench::history::Outcome;
+
+    fn generated(id: &str, millis: u64) -> Invocation {
+        let at = Instant::from_micros(1_000 * millis);
+        Invocation {
+            process: 0,
+            node: 1,
+            operation: Operation::new("generate", Data::Null),
+            interval: Interval { invoked: at, completed: at },
+            outcome: Outcome::Ok(id.into()),
+            is_final: false,
+            is_probe: false,
+            error: None,
+        }
+    }
+
+    #[test]
+    fn an_id_that_begins_like_a_client_keeps_its_text() {
+        let history = [generated("c0ffee", 1), generated("c0ffee", 2)];
+        let names = Arc::new(Names::of_clients([(0, 2)].into()));
+        assert_eq!(names.client(0), "c2");
+
+        let finding = UniqueIds.check_with_names(&history, &Settings::default(), &names);
+        assert_eq!(
+            finding.explain(),
+            [r#"duplicate id: "c0ffee" was returned 2 times, first by n1 at 0.001 s, then by n1 at 0.002 s"#]
+        );
+        assert_eq!(
+            finding.questions(&history),
+            [Question::GivenTwice { first: 0, again: 1, what: r#""c0ffee""#.to_owned() }]
+        );
     }
 }
