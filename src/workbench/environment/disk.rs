@@ -17,6 +17,7 @@ const WRITE_US: RangeInclusive<u64> = 200..=10_000;
 #[derive(Debug)]
 pub(crate) struct Disk {
     bytes: Vec<u8>,
+    /// Length of the durable part of `bytes`.
     synced: usize,
     /// A new file that replaces `bytes` at the next sync. It exists during a write that replaces all earlier records.
     replacement: Option<Vec<u8>>,
@@ -40,7 +41,10 @@ impl Disk {
     pub(crate) fn write(&mut self, now: Instant, records: &Records) {
         debug_assert!(self.due.is_none(), "one write at a time");
         let file = if records.replaces() { self.replacement.insert(Vec::new()) } else { &mut self.bytes };
-        records.iter().for_each(|record| write_record(record, file));
+        for record in records.iter() {
+            write_record(record, file);
+        }
+
         self.due = Some(now + Duration::from_micros(self.rng.u64(self.write_us.clone())));
     }
 
@@ -51,15 +55,16 @@ impl Disk {
 
     /// Ends the current write if it is durable. Returns whether the write ended.
     pub(crate) fn end_write(&mut self, now: Instant) -> bool {
-        let is_done = self.is_done(now);
-        if is_done {
-            self.due = None;
-            if let Some(file) = self.replacement.take() {
-                self.bytes = file;
-            }
-            self.synced = self.bytes.len();
+        if !self.is_done(now) {
+            return false;
         }
-        is_done
+
+        self.due = None;
+        if let Some(file) = self.replacement.take() {
+            self.bytes = file;
+        }
+        self.synced = self.bytes.len();
+        true
     }
 
     fn is_done(&self, now: Instant) -> bool {
@@ -75,14 +80,17 @@ impl Disk {
             Some(_) => {}
             None => self.bytes.truncate(self.rng.usize(self.synced..=self.bytes.len())),
         }
-        let whole = records(&self.bytes).map(|record| FRAME + record.len()).sum();
-        self.bytes.truncate(whole);
-        self.synced = whole;
+
+        let complete_bytes = records(&self.bytes).map(|record| HEADER_BYTES + record.len()).sum();
+        self.bytes.truncate(complete_bytes);
+        self.synced = complete_bytes;
     }
 
     pub(crate) fn wipe(&mut self) {
-        (self.synced, self.replacement, self.due) = (0, None, None);
         self.bytes.clear();
+        self.synced = 0;
+        self.replacement = None;
+        self.due = None;
     }
 
     /// The records that a crash at this time cannot lose, the oldest first.
@@ -102,7 +110,7 @@ impl Disk {
 }
 
 /// Bytes of the length and the checksum before each record.
-const FRAME: usize = 8;
+const HEADER_BYTES: usize = 8;
 
 fn write_record(record: &[u8], file: &mut Vec<u8>) {
     let length = u32::try_from(record.len()).expect("a record is shorter than 4 GiB");
@@ -117,10 +125,12 @@ fn records(mut file: &[u8]) -> impl Iterator<Item = &[u8]> {
         let (length, rest) = file.split_first_chunk::<4>()?;
         let (checksum, rest) = rest.split_first_chunk::<4>()?;
         let (record, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-        (crc32fast::hash(record).to_le_bytes() == *checksum).then(|| {
-            file = rest;
-            record
-        })
+        if crc32fast::hash(record).to_le_bytes() != *checksum {
+            return None;
+        }
+
+        file = rest;
+        Some(record)
     })
 }
 
@@ -167,7 +177,7 @@ mod tests {
             let mut disk = Disk::new(seed);
             write(&mut disk, "ab", false, false);
             let left = write(&mut disk, "xy", true, true);
-            found[["ab", "xy"].iter().position(|of| *of == left).unwrap()] += 1;
+            found[["ab", "xy"].iter().position(|file| *file == left).unwrap()] += 1;
         }
         assert!(found.iter().all(|&count| count > 0), "{found:?}");
     }

@@ -124,18 +124,26 @@ pub enum Links {
 impl Links {
     /// Whether a message from `sender` to `receiver` uses one of these links. A node has no link to itself.
     pub fn contain(&self, sender: usize, receiver: usize) -> bool {
-        let is_in = |(senders, receivers): (&[usize], &[usize])| {
-            senders.contains(&sender) && receivers.contains(&receiver)
-        };
-        sender != receiver && self.cuts().is_none_or(|cuts| cuts.iter().flat_map(Cut::sides).any(is_in))
+        if sender == receiver {
+            return false;
+        }
+        let Some(cuts) = self.cuts() else { return true };
+        cuts.iter()
+            .flat_map(Cut::sides)
+            .any(|(senders, receivers)| senders.contains(&sender) && receivers.contains(&receiver))
     }
 
     /// Calls `each` with the sender and the receiver of each link. A link in several cuts is passed once for each cut.
     pub fn for_each(&self, nodes: usize, mut each: impl FnMut(usize, usize)) {
         let Some(cuts) = self.cuts() else {
-            let links = (0..nodes).flat_map(|sender| (0..nodes).map(move |receiver| (sender, receiver)));
-            return links.filter(|(sender, receiver)| sender != receiver).for_each(|(a, b)| each(a, b));
+            for sender in 0..nodes {
+                for receiver in (0..nodes).filter(|&receiver| receiver != sender) {
+                    each(sender, receiver);
+                }
+            }
+            return;
         };
+
         for (senders, receivers) in cuts.iter().flat_map(Cut::sides) {
             for &sender in senders {
                 for &receiver in receivers {
@@ -170,9 +178,9 @@ impl Cut {
             Self::Between(groups) => (&groups[..], None),
             Self::OneWay(senders, receivers) => (&[][..], Some((&senders[..], &receivers[..]))),
         };
-        let others = move |place| groups.iter().enumerate().filter(move |(other, _)| *other != place);
-        let pairs = groups.iter().enumerate().flat_map(move |(place, senders)| {
-            others(place).map(move |(_, receivers)| (&senders[..], &receivers[..]))
+        let pairs = groups.iter().enumerate().flat_map(move |(index, senders)| {
+            let other_groups = groups[..index].iter().chain(&groups[index + 1..]);
+            other_groups.map(move |receivers| (&senders[..], &receivers[..]))
         });
         pairs.chain(one_way)
     }
@@ -223,15 +231,17 @@ impl FromStr for PlannedFault {
     type Err = FaultError;
 
     fn from_str(text: &str) -> Result<Self, FaultError> {
-        let mut words = Words { text, list: text.split_whitespace().collect(), place: 0 };
+        let mut words = Words { text, list: text.split_whitespace().collect(), next: 0 };
         let action = words.action()?;
         words.keyword("at")?;
         let at = words.time()?;
+
         let mut lasts = None;
         if words.peek().is_some() {
             words.keyword("for")?;
             lasts = Some(words.time()?);
         }
+
         if words.peek().is_some() {
             return Err(words.expected("nothing more"));
         }
@@ -239,26 +249,30 @@ impl FromStr for PlannedFault {
     }
 }
 
-/// A parser for the words of a fault. `place` is the index of the next word.
+/// A parser for the words of a fault.
 struct Words<'a> {
     text: &'a str,
     list: Vec<&'a str>,
-    place: usize,
+    /// The index of the next word.
+    next: usize,
 }
 
 impl<'a> Words<'a> {
     fn peek(&self) -> Option<&'a str> {
-        self.list.get(self.place).copied()
+        self.list.get(self.next).copied()
     }
 
     fn expected(&self, what: &str) -> FaultError {
-        let found = self.peek().map_or("the end".to_owned(), |word| format!("{word:?}"));
+        let found = match self.peek() {
+            Some(word) => format!("{word:?}"),
+            None => "the end".to_owned(),
+        };
         FaultError(format!("{:?}: expected {what}, found {found}", self.text))
     }
 
     fn take<T>(&mut self, what: &str, read: impl FnOnce(&'a str) -> Option<T>) -> Result<T, FaultError> {
         let value = self.peek().and_then(read).ok_or_else(|| self.expected(what))?;
-        self.place += 1;
+        self.next += 1;
         Ok(value)
     }
 
@@ -271,8 +285,7 @@ impl<'a> Words<'a> {
     }
 
     fn rate(&mut self) -> Result<f64, FaultError> {
-        let rate = |word: &str| word.parse().ok().filter(|rate| (0.0..=1.0).contains(rate));
-        self.take("a rate from 0 to 1", rate)
+        self.take("a rate from 0 to 1", parse_rate)
     }
 
     fn nodes(&mut self) -> Result<Vec<usize>, FaultError> {
@@ -289,8 +302,8 @@ impl<'a> Words<'a> {
     }
 
     fn action(&mut self) -> Result<Action, FaultError> {
-        let kind = |word: &str| Fault::ALL.into_iter().find(|fault| fault.name() == word);
-        let kind = self.take("a fault: partition, kill, pause, loss, duplicate, slow or reorder", kind)?;
+        let kind =
+            self.take("a fault: partition, kill, pause, loss, duplicate, slow or reorder", parse_kind)?;
         Ok(match kind {
             Fault::Partition => match self.links()? {
                 Links::All => return Err(self.expected("links such as n0|n1,n2 or n0->n1")),
@@ -312,17 +325,30 @@ impl<'a> Words<'a> {
     }
 }
 
+fn parse_kind(word: &str) -> Option<Fault> {
+    Fault::ALL.into_iter().find(|fault| fault.name() == word)
+}
+
+fn parse_rate(word: &str) -> Option<f64> {
+    word.parse().ok().filter(|rate| (0.0..=1.0).contains(rate))
+}
+
+/// Parses `n0->n1,n2` or `n0|n1,n2`. No node may occur twice.
 fn parse_cut(word: &str) -> Option<Cut> {
-    let one_way = word.split_once("->");
-    let groups: Vec<&str> = one_way.map_or_else(|| word.split('|').collect(), |(from, to)| vec![from, to]);
-    let mut groups = groups.into_iter().map(parse_nodes).collect::<Option<Vec<_>>>()?;
+    if let Some((senders, receivers)) = word.split_once("->") {
+        let senders = parse_nodes(senders)?;
+        let receivers = parse_nodes(receivers)?;
+        if senders.iter().any(|node| receivers.contains(node)) {
+            return None;
+        }
+        return Some(Cut::OneWay(senders, receivers));
+    }
+
+    let groups = word.split('|').map(parse_nodes).collect::<Option<Vec<_>>>()?;
     if groups.len() < 2 || !are_different(&groups.concat()) {
         return None;
     }
-    Some(match one_way {
-        Some(_) => Cut::OneWay(groups.remove(0), groups.remove(0)),
-        None => Cut::Between(groups),
-    })
+    Some(Cut::Between(groups))
 }
 
 fn are_different(nodes: &[usize]) -> bool {
@@ -331,34 +357,35 @@ fn are_different(nodes: &[usize]) -> bool {
 }
 
 fn parse_nodes(text: &str) -> Option<Vec<usize>> {
-    let node = |name| Address::parse(name)?.node();
-    let nodes = text.split(',').map(node).collect::<Option<Vec<usize>>>()?;
+    let nodes = text.split(',').map(|name| Address::parse(name)?.node()).collect::<Option<Vec<usize>>>()?;
     are_different(&nodes).then_some(nodes)
 }
 
 /// Parses `3s`, `0.5s`, `200ms` or `7us`, exact to the microsecond. The maximum is a day.
 pub(crate) fn parse_time(text: &str) -> Option<Duration> {
-    const DAY: u64 = 86_400_000_000;
-    let (number, digits) = [("us", 0), ("ms", 3), ("s", 6)]
-        .into_iter()
-        .find_map(|(unit, digits)| Some((text.strip_suffix(unit)?, digits)))?;
+    const DAY_US: u64 = 86_400_000_000;
+    /// Each unit, with the number of its decimals that are whole microseconds.
+    const UNITS: [(&str, usize); 3] = [("us", 0), ("ms", 3), ("s", 6)];
+
+    let (number, decimals) =
+        UNITS.into_iter().find_map(|(unit, decimals)| Some((text.strip_suffix(unit)?, decimals)))?;
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty()
-        || number.ends_with('.')
-        || fraction.len() > digits
-        || ![whole, fraction].into_iter().all(are_digits)
-    {
+    let are_digits = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+    if !are_digits || whole.is_empty() || number.ends_with('.') || fraction.len() > decimals {
         return None;
     }
-    let micros = format!("{whole}{fraction:0<digits$}").parse().ok().filter(|micros| *micros <= DAY)?;
-    Some(Duration::from_micros(micros))
+
+    let micros = format!("{whole}{fraction:0<decimals$}").parse().ok()?;
+    (micros <= DAY_US).then(|| Duration::from_micros(micros))
 }
 
 impl fmt::Display for PlannedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {}", self.action, Time(self.at))?;
-        self.lasts.map_or(Ok(()), |lasts| write!(f, " for {}", Time(lasts)))
+        if let Some(lasts) = self.lasts {
+            write!(f, " for {}", Time(lasts))?;
+        }
+        Ok(())
     }
 }
 
@@ -369,7 +396,7 @@ impl fmt::Display for Action {
             Self::Partition(links) => write!(f, "{links}"),
             Self::Kill(nodes) | Self::Pause(nodes) => write!(f, " {}", joined(nodes, ",")),
             Self::Loss(rate, links) | Self::Duplicate(rate, links) => write!(f, " {rate}{links}"),
-            Self::Slow(by, links) | Self::Reorder(by, links) => write!(f, "{links} {}", Time(*by)),
+            Self::Slow(delay, links) | Self::Reorder(delay, links) => write!(f, "{links} {}", Time(*delay)),
         }
     }
 }
@@ -411,7 +438,9 @@ impl fmt::Display for Time {
         if micros > 0 && micros < 1_000_000 && micros.is_multiple_of(1_000) {
             return write!(f, "{}ms", micros / 1_000);
         }
-        let (seconds, rest) = (micros / 1_000_000, micros % 1_000_000);
+
+        let seconds = micros / 1_000_000;
+        let rest = micros % 1_000_000;
         if rest == 0 {
             return write!(f, "{seconds}s");
         }

@@ -127,10 +127,19 @@ impl Journal {
         if self.logging.sent {
             info!("sent #{id} {src} -> {dest} {body}");
         }
+
         if self.entries.len() < self.messages_max && self.bytes < self.bytes_max {
             self.bytes += body.len();
-            let (received, body) = (SmallVec::new(), body.into());
-            self.entries.push(Entry { id, src, dest, body, sent: now, received, dropped: None, fault: None });
+            self.entries.push(Entry {
+                id,
+                src,
+                dest,
+                body: body.into(),
+                sent: now,
+                received: SmallVec::new(),
+                dropped: None,
+                fault: None,
+            });
         }
         id
     }
@@ -148,9 +157,10 @@ impl Journal {
     }
 
     /// Records why a message, or a copy of the message, was dropped.
-    pub fn dropped(&mut self, id: u64, why: Dropped, fault: Option<usize>) {
+    pub fn dropped(&mut self, id: u64, cause: Dropped, fault: Option<usize>) {
         if let Some(entry) = self.entry(id) {
-            (entry.dropped, entry.fault) = (Some(why), fault);
+            entry.dropped = Some(cause);
+            entry.fault = fault;
         }
     }
 
@@ -165,30 +175,13 @@ impl Journal {
 
     /// Converts a range of the messages for a sequence diagram.
     pub fn transfers(&self, range: Range<usize>) -> Vec<Transfer> {
-        let (mut parser, mut line) = (Parser::new(), Vec::new());
-        let transfer = |entry: &Entry| {
-            line.clear();
-            line.extend_from_slice(b"{\"body\":");
-            line.extend_from_slice(entry.body.as_bytes());
-            line.push(b'}');
-            let unchecked = UncheckedEnvelope::parse(&mut parser, Line::new(&line)).unwrap_or_default();
-            let number = |id: Option<Integer<'_>>| id.and_then(Integer::as_i64);
-            Transfer {
-                src: entry.src.to_string(),
-                dest: entry.dest.to_string(),
-                kind: unchecked.kind().unwrap_or_default().into_owned(),
-                msg_id: number(unchecked.msg_id().unwrap_or_default()),
-                in_reply_to: number(unchecked.in_reply_to().unwrap_or_default()),
-                body: beginning(&entry.body, BODY_SHOWN).into_owned(),
-                sent_at: Some(entry.sent),
-                received_at: entry.received.to_vec(),
-                lost: entry.is_lost(),
-                unanswered: false,
-            }
-        };
+        let mut parser = Parser::new();
+        let mut line = Vec::new();
+
         // The response to one of these requests may be among the next messages.
         let with_next = self.entries.iter().skip(range.start).take(2 * range.len());
-        let mut transfers: Vec<Transfer> = with_next.map(transfer).collect();
+        let mut transfers: Vec<Transfer> =
+            with_next.map(|entry| entry.transfer(&mut parser, &mut line)).collect();
         mark_unanswered(&mut transfers);
         transfers.truncate(range.len());
         transfers
@@ -204,10 +197,33 @@ impl Entry {
         self.dropped.is_some() && self.received.is_empty()
     }
 
+    /// Converts the message for a sequence diagram. `line` is a buffer.
+    fn transfer(&self, parser: &mut Parser, line: &mut Vec<u8>) -> Transfer {
+        line.clear();
+        line.extend_from_slice(b"{\"body\":");
+        line.extend_from_slice(self.body.as_bytes());
+        line.push(b'}');
+        let envelope = UncheckedEnvelope::parse(parser, Line::new(line)).unwrap_or_default();
+
+        Transfer {
+            src: self.src.to_string(),
+            dest: self.dest.to_string(),
+            kind: envelope.kind().unwrap_or_default().into_owned(),
+            msg_id: envelope.msg_id().unwrap_or_default().and_then(Integer::as_i64),
+            in_reply_to: envelope.in_reply_to().unwrap_or_default().and_then(Integer::as_i64),
+            body: beginning(&self.body, BODY_SHOWN).into_owned(),
+            sent_at: Some(self.sent),
+            received_at: self.received.to_vec(),
+            lost: self.is_lost(),
+            unanswered: false,
+        }
+    }
+
     /// Appends the message as a line of a journal file.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let (start, received) =
-            (out.len(), self.received.iter().map(|at| at.as_micros()).collect::<Vec<_>>());
+        let received: Vec<_> = self.received.iter().map(|at| at.as_micros()).collect();
+
+        let start = out.len();
         write_member("id", &self.id, out);
         write_member("sent_us", &self.sent.as_micros(), out);
         write_member("received_us", &received, out);
@@ -224,6 +240,7 @@ impl Entry {
         if self.id == 0 {
             write_member("version", &1, out);
         }
+
         end_object(start, out);
         out.push(b'\n');
     }

@@ -1,4 +1,4 @@
-//! What surrounds the nodes of a test: network, faults, services, disks, the journal, and their settings.
+//! The environment of the nodes: network, faults, services, disks, the journal, and their settings.
 
 pub(crate) mod disk;
 pub mod fault;
@@ -6,5 +6,6 @@ pub mod journal;
 pub mod limits;
 pub mod nemesis;
 pub mod network;
+mod partition;
 pub mod services;
 pub mod settings;

@@ -1,11 +1,13 @@
 //! The network between nodes: latency, loss, duplicates and partitions.
 //!
 //! The random decisions for a message depend only on the seed, the link and the message's number on that link
-//! ([`Fate`]). So if an operation is removed from a test, all unrelated messages keep their latencies and losses.
+//! ([`Decisions`]). So if an operation is removed from a test, all unrelated messages keep their latencies and losses.
 
 use fastrand::Rng;
 use smallvec::{SmallVec, smallvec};
 
+/// Another name of [`Decisions`].
+pub use self::Decisions as Fate;
 use super::fault::{Action, Links};
 use super::journal::Address;
 use super::services::Service;
@@ -78,11 +80,11 @@ fn scale(span: Duration, factor: f64) -> Duration {
 
 /// Random decisions for one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fate(u64);
+pub struct Decisions(u64);
 
 /// A kind of random decision. Each kind has its own random number, so that the decisions are independent.
 #[derive(Clone, Copy)]
-enum Die {
+enum Decision {
     Latency = 1,
     SecondLatency,
     Loss,
@@ -92,29 +94,35 @@ enum Die {
     Service,
 }
 
-impl Fate {
+impl Decisions {
     /// The decisions for the message with this number on the link from `src` to `dest`.
-    fn of(seed: u64, src: Address, dest: Address, number: u64) -> Self {
-        let end = |address| match address {
-            Address::Node(node) => node as u64,
-            Address::Client(client) => 1 << 32 | client as u64,
-            Address::Service(service) => 1 << 33 | service as u64,
-        };
-        Self([end(src), end(dest), number].into_iter().fold(mix(seed), |state, word| mix(state ^ word)))
+    fn new(seed: u64, src: Address, dest: Address, number: u64) -> Self {
+        let words = [address_word(src), address_word(dest), number];
+        Self(words.into_iter().fold(mix(seed), |state, word| mix(state ^ word)))
     }
 
-    #[allow(clippy::cast_precision_loss, reason = "53 bits are what a float has")]
-    fn roll(self, die: Die) -> f64 {
-        (self.hash(die) >> 11) as f64 / (1_u64 << 53) as f64
+    /// The random number of a decision, uniform from 0 to below 1.
+    #[allow(clippy::cast_precision_loss, reason = "a float has 53 bits")]
+    fn uniform(self, decision: Decision) -> f64 {
+        (self.hash(decision) >> 11) as f64 / (1_u64 << 53) as f64
     }
 
-    fn hash(self, die: Die) -> u64 {
-        mix(self.0.wrapping_add(die as u64))
+    fn hash(self, decision: Decision) -> u64 {
+        mix(self.0.wrapping_add(decision as u64))
     }
 
     /// Random numbers for the service that handles the message.
     pub fn service_rng(self) -> Rng {
-        Rng::with_seed(self.hash(Die::Service))
+        Rng::with_seed(self.hash(Decision::Service))
+    }
+}
+
+/// A different number for each address.
+const fn address_word(address: Address) -> u64 {
+    match address {
+        Address::Node(node) => node as u64,
+        Address::Client(client) => 1 << 32 | client as u64,
+        Address::Service(service) => 1 << 33 | service as u64,
     }
 }
 
@@ -132,7 +140,7 @@ pub struct Delivery {
     /// Latency of each copy. A dropped message has no copies.
     pub copies: SmallVec<[Duration; 2]>,
     /// The random decisions for the message.
-    pub fate: Fate,
+    pub fate: Decisions,
 }
 
 /// The network between the nodes of a cluster.
@@ -141,8 +149,8 @@ pub struct Network {
     seed: u64,
     latency: Latency,
     nodes: usize,
-    /// Number of messages on each link, including dropped messages.
-    carried: Vec<u64>,
+    /// Number of messages on each link, including dropped messages. See [`link_index`](Self::link_index).
+    sent: Vec<u64>,
     /// Number of partitions that cut the link from a sender to a receiver, at `receiver * nodes + sender`.
     cuts: Vec<u32>,
     /// Active faults of links, except partitions.
@@ -152,12 +160,12 @@ pub struct Network {
 impl Network {
     /// A network without faults.
     pub fn new(seed: u64, latency: Latency, nodes: usize) -> Self {
-        let ends = nodes + Service::ALL.len() + 1;
+        let endpoints = endpoints(nodes);
         Self {
             seed,
             latency,
             nodes,
-            carried: vec![0; ends * ends],
+            sent: vec![0; endpoints * endpoints],
             cuts: vec![0; nodes * nodes],
             disturbances: Vec::new(),
         }
@@ -165,53 +173,77 @@ impl Network {
 
     /// Sends a message and returns when its copies arrive. Faults apply only to messages between nodes.
     pub fn send(&mut self, src: Address, dest: Address) -> Delivery {
-        let ends = self.nodes + Service::ALL.len() + 1;
-        let end = |address| match address {
-            Address::Node(node) => node,
-            Address::Service(service) => self.nodes + service as usize,
-            Address::Client(_) => ends - 1,
-        };
-        let carried = &mut self.carried[end(src) * ends + end(dest)];
-        let fate = Fate::of(self.seed, src, dest, *carried);
-        *carried += 1;
-        let mut copies = smallvec![self.latency.quantile(fate.roll(Die::Latency))];
+        let link = self.link_index(src, dest);
+        let decisions = Decisions::new(self.seed, src, dest, self.sent[link]);
+        self.sent[link] += 1;
+
+        let mut copies = smallvec![self.latency.quantile(decisions.uniform(Decision::Latency))];
         if let (Address::Node(sender), Address::Node(receiver)) = (src, dest) {
-            self.disturb(sender, receiver, fate, &mut copies);
+            self.disturb(sender, receiver, decisions, &mut copies);
         }
-        Delivery { copies, fate }
+        Delivery { copies, fate: decisions }
     }
 
-    fn disturb(&self, sender: usize, receiver: usize, fate: Fate, copies: &mut SmallVec<[Duration; 2]>) {
+    /// The index of a link in `sent`.
+    #[inline]
+    fn link_index(&self, src: Address, dest: Address) -> usize {
+        let endpoints = endpoints(self.nodes);
+        let endpoint = |address| match address {
+            Address::Node(node) => node,
+            Address::Service(service) => self.nodes + service as usize,
+            Address::Client(_) => endpoints - 1,
+        };
+        endpoint(src) * endpoints + endpoint(dest)
+    }
+
+    /// Drops, duplicates and delays a message according to the active faults of its link.
+    fn disturb(
+        &self,
+        sender: usize,
+        receiver: usize,
+        decisions: Decisions,
+        copies: &mut SmallVec<[Duration; 2]>,
+    ) {
         if self.disturbances.is_empty() {
             return;
         }
-        let is_on_link =
-            |action: &&Action| action.links().is_some_and(|links| links.contain(sender, receiver));
-        let active = || self.disturbances.iter().filter(is_on_link);
+
         // The rates of several faults are independent.
-        let (mut arrives, mut comes_once) = (1.0, 1.0);
-        for action in active() {
+        let mut arrival_probability = 1.0;
+        let mut single_copy_probability = 1.0;
+        for action in self.disturbances_on(sender, receiver) {
             match action {
-                Action::Loss(rate, _) => arrives *= 1.0 - rate,
-                Action::Duplicate(rate, _) => comes_once *= 1.0 - rate,
+                Action::Loss(rate, _) => arrival_probability *= 1.0 - rate,
+                Action::Duplicate(rate, _) => single_copy_probability *= 1.0 - rate,
                 _ => {}
             }
         }
-        if fate.roll(Die::Loss) >= arrives {
-            return copies.clear();
+
+        if decisions.uniform(Decision::Loss) >= arrival_probability {
+            copies.clear();
+            return;
         }
-        if fate.roll(Die::Duplicate) >= comes_once {
-            copies.push(self.latency.quantile(fate.roll(Die::SecondLatency)));
+        if decisions.uniform(Decision::Duplicate) >= single_copy_probability {
+            copies.push(self.latency.quantile(decisions.uniform(Decision::SecondLatency)));
         }
-        for action in active() {
-            for (copy, die) in copies.iter_mut().zip([Die::Delay, Die::SecondDelay]) {
+
+        for action in self.disturbances_on(sender, receiver) {
+            for (latency, decision) in copies.iter_mut().zip([Decision::Delay, Decision::SecondDelay]) {
                 match action {
-                    Action::Slow(by, _) => *copy += *by,
-                    Action::Reorder(by, _) => *copy += scale(*by, fate.roll(die)),
+                    Action::Slow(delay, _) => *latency += *delay,
+                    Action::Reorder(delay_max, _) => {
+                        *latency += scale(*delay_max, decisions.uniform(decision));
+                    }
                     _ => {}
                 }
             }
         }
+    }
+
+    fn disturbances_on(&self, sender: usize, receiver: usize) -> impl Iterator<Item = &Action> {
+        self.disturbances
+            .iter()
+            .filter(move |action| action.links().is_some_and(|links| links.contain(sender, receiver)))
     }
 
     /// Whether a partition drops a message that arrives now.
@@ -233,8 +265,8 @@ impl Network {
         match action {
             Action::Partition(links) => self.cut(links, |cuts| *cuts -= 1),
             _ => {
-                if let Some(place) = self.disturbances.iter().position(|disturbance| disturbance == action) {
-                    self.disturbances.remove(place);
+                if let Some(index) = self.disturbances.iter().position(|disturbance| disturbance == action) {
+                    self.disturbances.remove(index);
                 }
             }
         }
@@ -243,6 +275,11 @@ impl Network {
     fn cut(&mut self, links: &Links, change: impl Fn(&mut u32)) {
         links.for_each(self.nodes, |sender, receiver| change(&mut self.cuts[receiver * self.nodes + sender]));
     }
+}
+
+/// Number of ends of links: the nodes, the services, and one for all clients.
+const fn endpoints(nodes: usize) -> usize {
+    nodes + Service::ALL.len() + 1
 }
 
 /// `tests/clusters/injected_faults.rs` has tests of whole clusters with latencies and faults.
@@ -273,20 +310,22 @@ mod tests {
     fn each_message_has_its_own_random_decisions() {
         // Known outputs of `SplitMix64` for the seeds 0 and 1234567.
         assert_eq!([mix(0), mix(1_234_567)], [0xe220_a839_7b1d_cdaf, 6_457_827_717_110_365_317]);
-        let (mut fates, mut drawn) = (HashSet::new(), HashSet::new());
+
+        let mut hashes = HashSet::new();
+        let mut drawn = HashSet::new();
         let others =
             [N1, Address::Node(2), Address::Client(0), Address::Client(1), Address::Service(Service::LinKv)];
         for seed in 0..10 {
             let mut network = network(seed, &[]);
             for (src, dest) in others.into_iter().flat_map(|other| [(N0, other), (other, N0)]) {
                 for _ in 0..10 {
-                    let fate = network.send(src, dest).fate;
-                    fates.insert(fate.0);
-                    drawn.insert(fate.service_rng().u64(..));
+                    let decisions = network.send(src, dest).fate;
+                    hashes.insert(decisions.0);
+                    drawn.insert(decisions.service_rng().u64(..));
                 }
             }
         }
-        assert_eq!((fates.len(), drawn.len()), (1_000, 1_000));
+        assert_eq!((hashes.len(), drawn.len()), (1_000, 1_000));
     }
 
     #[test]

@@ -27,6 +27,13 @@ type Key = String;
 /// JSON text of a value, as it was written.
 type Json = String;
 
+/// A value with the time of its write: the number of a state in `seq-kv`, a Lamport timestamp in `lww-kv`.
+#[derive(Clone, Debug)]
+struct Version {
+    written: u64,
+    value: Json,
+}
+
 /// A request to a key-value store, with the JSON texts of its values.
 #[derive(Clone, Copy)]
 enum Request<'a> {
@@ -70,36 +77,15 @@ impl Services {
             self.timestamp += 1;
             return true;
         }
-        // A missing field counts as null, because JavaScript omits undefined fields.
-        let value = |name| body.get(name).map_or("null", |value| value.raw());
-        let request = match &*body.kind {
-            "read" => Request::Read,
-            "write" => Request::Write(value("value")),
-            "cas" => {
-                let creates = !matches!(value("create_if_not_exists"), "null" | "false");
-                Request::Cas { from: value("from"), to: value("to"), creates }
-            }
-            _ => return false,
-        };
-        let key = canonical(value("key"));
+
+        let Some(request) = Request::parse(body) else { return false };
+        let key = canonical(field(body, "key"));
         let outcome = match service {
             Service::LinKv | Service::LinTso => self.lin.apply(&key, request),
             Service::SeqKv => self.seq.apply(src, &key, request, rng),
             Service::LwwKv => self.lww.apply(&key, request, rng),
         };
-        match outcome {
-            Ok(value) => {
-                out.extend_from_slice(format!("\"type\":\"{}_ok\"", body.kind).as_bytes());
-                if let Some(value) = value {
-                    out.extend_from_slice(b",\"value\":");
-                    Raw(value.as_bytes()).write_json(out);
-                }
-            }
-            Err((code, text)) => {
-                out.extend_from_slice(format!("\"type\":\"error\",\"code\":{},\"text\":", code.0).as_bytes());
-                text.write_json(out);
-            }
-        }
+        write_response(&body.kind, outcome, out);
         true
     }
 
@@ -111,20 +97,56 @@ impl Services {
 
         let keys = self.lin.values.keys().chain(self.seq.values.keys()).chain(self.lww.values.keys());
         let lin = self.lin.values.values();
-        let seq = self.seq.values.values().flatten().map(|(_, value)| value);
-        let lww = self.lww.values.values().flatten().flatten().map(|(_, value)| value);
+        let seq = self.seq.values.values().flatten().map(|version| &version.value);
+        let lww = self.lww.values.values().flatten().flatten().map(|version| &version.value);
         keys.chain(lin).chain(seq).chain(lww).map(|text| text.len() + OVERHEAD).sum()
     }
 }
 
+/// The JSON text of a field. A missing field counts as null, because JavaScript omits undefined fields.
+fn field<'a>(body: &'a Body<'_>, name: &str) -> &'a str {
+    body.get(name).map_or("null", |value| value.raw())
+}
+
+/// Appends the members of the response to a request of this type. `outcome` has the value of a read.
+fn write_response(kind: &str, outcome: Result<Option<&str>, Refusal>, out: &mut Vec<u8>) {
+    match outcome {
+        Ok(value) => {
+            out.extend_from_slice(format!("\"type\":\"{kind}_ok\"").as_bytes());
+            if let Some(value) = value {
+                out.extend_from_slice(b",\"value\":");
+                Raw(value.as_bytes()).write_json(out);
+            }
+        }
+        Err((code, text)) => {
+            out.extend_from_slice(format!("\"type\":\"error\",\"code\":{},\"text\":", code.0).as_bytes());
+            text.write_json(out);
+        }
+    }
+}
+
 impl<'a> Request<'a> {
+    /// Returns `None` if the type of the body is unknown.
+    fn parse(body: &'a Body<'_>) -> Option<Self> {
+        match &*body.kind {
+            "read" => Some(Self::Read),
+            "write" => Some(Self::Write(field(body, "value"))),
+            "cas" => {
+                let creates = !matches!(field(body, "create_if_not_exists"), "null" | "false");
+                Some(Self::Cas { from: field(body, "from"), to: field(body, "to"), creates })
+            }
+            _ => None,
+        }
+    }
+
     /// The new value of a key whose present value is `value`, or the error of the request. A read returns `None`.
     fn effect(self, value: Option<&str>) -> Result<Option<&'a str>, Refusal> {
-        let missing = || (ErrorCode::KEY_DOES_NOT_EXIST, "key does not exist".to_owned());
         match (self, value) {
             (Self::Read, Some(_)) => Ok(None),
             (Self::Write(value), _) | (Self::Cas { to: value, creates: true, .. }, None) => Ok(Some(value)),
-            (Self::Read | Self::Cas { .. }, None) => Err(missing()),
+            (Self::Read | Self::Cas { .. }, None) => {
+                Err((ErrorCode::KEY_DOES_NOT_EXIST, "key does not exist".to_owned()))
+            }
             (Self::Cas { from, to, .. }, Some(value)) if is_same(value, from) => Ok(Some(to)),
             (Self::Cas { from, .. }, Some(value)) => {
                 Err((ErrorCode::PRECONDITION_FAILED, format!("current value {value} is not {from}")))
@@ -159,8 +181,8 @@ const STATES: u64 = 32;
 /// The newest states, numbered from 0, and the last state that each client saw. A change creates a new state.
 #[derive(Debug, Default)]
 struct Sequential {
-    /// The values of each key, the newest last. Each value has the number of the first state that contains it.
-    values: BTreeMap<Key, VecDeque<(u64, Json)>>,
+    /// The values of each key, the newest last.
+    values: BTreeMap<Key, VecDeque<Version>>,
     newest: u64,
     seen: HashMap<String, u64>,
 }
@@ -174,43 +196,56 @@ impl Sequential {
         request: Request<'_>,
         rng: &mut Rng,
     ) -> Result<Option<&str>, Refusal> {
-        let oldest = (self.newest + 1).saturating_sub(STATES);
-        let seen = self.seen.get(client).copied().unwrap_or_default().max(oldest);
+        let seen = self.seen.get(client).copied().unwrap_or_default().max(self.oldest());
         let chosen = rng.u64(seen..=self.newest);
         let value = self.value_in(chosen, key);
         let effect = request.effect(value);
+
         let changes = matches!(effect, Ok(Some(new)) if value.is_none_or(|old| !is_same(old, new)));
         if !changes {
             self.seen.insert(client.to_owned(), chosen);
             let is_read = effect?.is_none();
-            return Ok(self.value_in(chosen, key).filter(|_| is_read));
+            return Ok(if is_read { self.value_in(chosen, key) } else { None });
         }
+
+        // The client has seen the newest state even if the request fails in it.
         self.seen.insert(client.to_owned(), self.newest);
         if let Some(value) = request.effect(self.value_in(self.newest, key))? {
-            self.newest += 1;
-            let values = self.values.entry(key.to_owned()).or_default();
-            values.push_back((self.newest, value.to_owned()));
-            // Drop the first value if the oldest state already has the second value.
-            let oldest = (self.newest + 1).saturating_sub(STATES);
-            while values.get(1).is_some_and(|(since, _)| *since <= oldest) {
-                values.pop_front();
-            }
+            self.write(key, value);
             self.seen.insert(client.to_owned(), self.newest);
         }
         Ok(None)
     }
 
+    /// Creates a state in which the key has this value.
+    fn write(&mut self, key: &str, value: &str) {
+        self.newest += 1;
+        let oldest = self.oldest();
+        let versions = self.values.entry(key.to_owned()).or_default();
+        versions.push_back(Version { written: self.newest, value: value.to_owned() });
+
+        // Drop the first value if the oldest state already has the second value.
+        while versions.get(1).is_some_and(|second| second.written <= oldest) {
+            versions.pop_front();
+        }
+    }
+
+    /// The number of the oldest state that is kept.
+    const fn oldest(&self) -> u64 {
+        (self.newest + 1).saturating_sub(STATES)
+    }
+
     fn value_in(&self, state: u64, key: &str) -> Option<&str> {
-        let values = self.values.get(key)?;
-        values.iter().rev().find(|(since, _)| *since <= state).map(|(_, value)| value.as_str())
+        let version = self.values.get(key)?.iter().rfind(|version| version.written <= state)?;
+        Some(&version.value)
     }
 }
 
 /// Two replicas, each with a Lamport clock.
 #[derive(Debug, Default)]
 struct LastWriteWins {
-    /// The value of each key in each replica, with its timestamp.
-    values: BTreeMap<Key, [Option<(u64, Json)>; 2]>,
+    /// The value of each key in each replica.
+    values: BTreeMap<Key, [Option<Version>; 2]>,
     /// Keys whose values differ between the replicas. Only these keys need a merge.
     differing: BTreeSet<Key>,
     clocks: [u64; 2],
@@ -222,38 +257,44 @@ impl LastWriteWins {
         if let Request::Cas { creates, .. } = &mut request {
             *creates = false;
         }
-        let (from, to, asked) = (rng.usize(0..2), rng.usize(0..2), rng.usize(0..2));
+
+        let from = rng.usize(0..2);
+        let to = rng.usize(0..2);
         if from != to {
             self.merge(from, to);
         }
-        if let Some(value) = request.effect(self.value_of(asked, key))? {
-            self.clocks[asked] += 1;
-            let replicas = self.values.entry(key.to_owned()).or_default();
-            replicas[asked] = Some((self.clocks[asked], value.to_owned()));
-            self.differing.insert(key.to_owned());
-            return Ok(None);
-        }
-        Ok(self.value_of(asked, key))
+
+        let replica = rng.usize(0..2);
+        let Some(value) = request.effect(self.value_in(replica, key))? else {
+            return Ok(self.value_in(replica, key));
+        };
+
+        self.clocks[replica] += 1;
+        let versions = self.values.entry(key.to_owned()).or_default();
+        versions[replica] = Some(Version { written: self.clocks[replica], value: value.to_owned() });
+        self.differing.insert(key.to_owned());
+        Ok(None)
     }
 
+    /// Copies the newer values of one replica to the other.
     fn merge(&mut self, from: usize, to: usize) {
-        let values = &mut self.values;
         self.differing.retain(|key| {
-            let Some(replicas) = values.get_mut(key) else { return false };
-            let since = |replica: usize| replicas[replica].as_ref().map(|(since, _)| *since);
+            let Some(versions) = self.values.get_mut(key) else { return false };
+            let written = |replica: usize| versions[replica].as_ref().map(|version| version.written);
             // If the timestamps are equal, the source wins.
-            let takes = since(to) <= since(from);
-            if takes {
-                let theirs = replicas[from].clone();
-                replicas[to] = theirs;
+            let still_differs = written(to) > written(from);
+            if !still_differs {
+                let source = versions[from].clone();
+                versions[to] = source;
             }
-            !takes
+            still_differs
         });
         self.clocks[to] = self.clocks[0].max(self.clocks[1]);
     }
 
-    fn value_of(&self, replica: usize, key: &str) -> Option<&str> {
-        self.values.get(key)?[replica].as_ref().map(|(_, value)| value.as_str())
+    fn value_in(&self, replica: usize, key: &str) -> Option<&str> {
+        let version = self.values.get(key)?[replica].as_ref()?;
+        Some(&version.value)
     }
 }
 
@@ -267,13 +308,15 @@ mod tests {
     use crate::wire::lines::Line;
 
     /// The response of a service to a request of n1.
-    fn ask(services: &mut Services, service: Service, body: &str) -> Option<String> {
-        let (mut parser, mut out) = (Parser::new(), Vec::new());
+    fn call(services: &mut Services, service: Service, body: &str) -> Option<String> {
+        let mut parser = Parser::new();
         let line = format!(r#"{{"src":"n1","dest":"lin-kv","body":{{{body}}}}}"#);
         let unchecked = UncheckedEnvelope::parse(&mut parser, Line::new(line.as_bytes())).unwrap();
         let message = unchecked.check().unwrap();
-        let is_answered = services.respond(service, "n1", &message.body, &mut Rng::with_seed(1), &mut out);
-        is_answered.then(|| String::from_utf8(out).unwrap())
+
+        let mut out = Vec::new();
+        let has_response = services.respond(service, "n1", &message.body, &mut Rng::with_seed(1), &mut out);
+        has_response.then(|| String::from_utf8(out).unwrap())
     }
 
     #[test]
@@ -292,8 +335,8 @@ mod tests {
             (r#""type":"cas","key":2,"from":1,"to":5,"create_if_not_exists":true"#, r#""type":"cas_ok""#),
             (r#""type":"read","key":2"#, r#""type":"read_ok","value":5"#),
         ] {
-            let answer = ask(&mut services, Service::LinKv, body).unwrap();
-            assert!(answer.ends_with(end), "{body}: {answer}");
+            let response = call(&mut services, Service::LinKv, body).unwrap();
+            assert!(response.ends_with(end), "{body}: {response}");
         }
     }
 
@@ -301,17 +344,17 @@ mod tests {
     fn lin_tso_counts_up_from_0_and_unknown_requests_get_no_response() {
         let mut services = Services::default();
         for number in 0..3 {
-            let answer = ask(&mut services, Service::LinTso, r#""type":"ts""#);
-            assert_eq!(answer, Some(format!(r#""type":"ts_ok","ts":{number}"#)));
+            let response = call(&mut services, Service::LinTso, r#""type":"ts""#);
+            assert_eq!(response, Some(format!(r#""type":"ts_ok","ts":{number}"#)));
         }
         for service in Service::ALL {
-            assert_eq!(ask(&mut services, service, r#""type":"init","node_id":"n1""#), None);
+            assert_eq!(call(&mut services, service, r#""type":"init","node_id":"n1""#), None);
         }
     }
 
     /// A simple model of the services with complete states.
     #[derive(Default)]
-    struct Plain {
+    struct Model {
         seq: VecDeque<Linearizable>,
         oldest: u64,
         seen: HashMap<String, u64>,
@@ -321,7 +364,7 @@ mod tests {
 
     type Reply = Result<Option<String>, Refusal>;
 
-    impl Plain {
+    impl Model {
         fn seq(&mut self, client: &str, key: &str, request: Request<'_>, rng: &mut Rng) -> Reply {
             if self.seq.is_empty() {
                 self.seq.push_back(Linearizable::default());
@@ -329,6 +372,7 @@ mod tests {
             let newest = self.oldest + self.seq.len() as u64 - 1;
             let seen = self.seen.get(client).copied().unwrap_or_default().max(self.oldest);
             let chosen = rng.u64(seen..=newest);
+
             let before = &self.seq[usize::try_from(chosen - self.oldest).unwrap()];
             let mut after = before.clone();
             let reply = after.apply(key, request).map(|value| value.map(str::to_owned));
@@ -340,6 +384,7 @@ mod tests {
                 self.seen.insert(client.to_owned(), chosen);
                 return reply;
             }
+
             let mut state = self.seq.back().unwrap().clone();
             self.seen.insert(client.to_owned(), newest);
             let reply = state.apply(key, request).map(|value| value.map(str::to_owned))?;
@@ -353,7 +398,8 @@ mod tests {
         }
 
         fn lww(&mut self, key: &str, request: Request<'_>, rng: &mut Rng) -> Reply {
-            let (from, to, asked) = (rng.usize(0..2), rng.usize(0..2), rng.usize(0..2));
+            let from = rng.usize(0..2);
+            let to = rng.usize(0..2);
             if from != to {
                 for (key, theirs) in self.lww[from].clone() {
                     if self.lww[to].get(&key).is_none_or(|ours| ours.0 <= theirs.0) {
@@ -362,7 +408,9 @@ mod tests {
                 }
                 self.clocks[to] = self.clocks[0].max(self.clocks[1]);
             }
-            let value = self.lww[asked].get(key).map(|(_, value)| value.clone());
+
+            let replica = rng.usize(0..2);
+            let value = self.lww[replica].get(key).map(|(_, value)| value.clone());
             let missing = || (ErrorCode::KEY_DOES_NOT_EXIST, "key does not exist".to_owned());
             let new = match request {
                 Request::Read => return value.map(Some).ok_or_else(missing),
@@ -375,8 +423,9 @@ mod tests {
                     }
                 },
             };
-            self.clocks[asked] += 1;
-            self.lww[asked].insert(key.to_owned(), (self.clocks[asked], new));
+
+            self.clocks[replica] += 1;
+            self.lww[replica].insert(key.to_owned(), (self.clocks[replica], new));
             Ok(None)
         }
     }
@@ -390,23 +439,29 @@ mod tests {
             calls in proptest::collection::vec(any::<Call>(), 1..400),
             seed in any::<u64>(),
         ) {
-            let (mut seq, mut lww, mut plain) = (Sequential::default(), LastWriteWins::default(), Plain::default());
-            let (mut rng, mut other) = (Rng::with_seed(seed), Rng::with_seed(seed));
+            let mut seq = Sequential::default();
+            let mut lww = LastWriteWins::default();
+            let mut rng = Rng::with_seed(seed);
+            let mut model = Model::default();
+            let mut model_rng = Rng::with_seed(seed);
+
             let owned = |reply: Result<Option<&str>, Refusal>| reply.map(|value| value.map(str::to_owned));
             // The two arrays are the same value.
             let values = ["1", "[1,{}]", "[1, {}]", "\"1\""];
             for (client, key, (kind, from, to, creates)) in calls {
-                let (client, key) = (format!("n{}", client % 3), (key % 3).to_string());
-                let (from, to) = (values[from % 4], values[to % 4]);
+                let client = format!("n{}", client % 3);
+                let key = (key % 3).to_string();
+                let from = values[from % 4];
+                let to = values[to % 4];
                 let request =
                     [Request::Read, Request::Write(from), Request::Cas { from, to, creates }][usize::from(kind % 3)];
                 prop_assert_eq!(
                     owned(seq.apply(&client, &key, request, &mut rng)),
-                    plain.seq(&client, &key, request, &mut other)
+                    model.seq(&client, &key, request, &mut model_rng)
                 );
                 prop_assert_eq!(
                     owned(lww.apply(&key, request, &mut rng)),
-                    plain.lww(&key, request, &mut other)
+                    model.lww(&key, request, &mut model_rng)
                 );
             }
         }
@@ -419,10 +474,10 @@ mod tests {
         for service in [Service::SeqKv, Service::LwwKv] {
             for key in 0..100_000 {
                 let write = format!(r#""type":"write","key":{key},"value":{key}"#);
-                ask(&mut services, service, &write).unwrap();
+                call(&mut services, service, &write).unwrap();
             }
             let read = r#""type":"read","key":99999"#;
-            assert!(ask(&mut services, service, read).is_some());
+            assert!(call(&mut services, service, read).is_some());
         }
         let kept: usize = services.seq.values.values().map(VecDeque::len).sum();
         assert_eq!(kept, 100_000, "each key has one value");

@@ -156,7 +156,7 @@ impl Settings {
 
     /// The name of a node in messages.
     pub fn node_name(&self, number: usize) -> String {
-        let given = number.checked_sub(self.first_node).and_then(|place| self.node_names.get(place));
+        let given = number.checked_sub(self.first_node).and_then(|index| self.node_names.get(index));
         given.cloned().unwrap_or_else(|| Address::Node(number).to_string())
     }
 
@@ -165,67 +165,92 @@ impl Settings {
     /// # Errors
     /// The first invalid setting.
     pub fn check(&self) -> Result<(), InvalidSetting> {
-        let count = |setting, found: usize, max: usize| {
-            require((1..=max).contains(&found), setting, format_args!("1 to {max}"), found)
-        };
-        let span = |setting, found: Duration, min: Duration| {
-            let (is_valid, max) = ((min..=Self::TIME_MAX).contains(&found), Self::TIME_MAX);
-            require(is_valid, setting, format_args!("{min:?} to {max:?}"), format_args!("{found:?}"))
-        };
-        count("nodes", self.nodes, Self::NODES_MAX)?;
-        let nodes = self.node_numbers();
+        require_count("nodes", self.nodes, Self::NODES_MAX)?;
         require(self.first_node <= Self::NODES_MAX, "first_node", "0 to 1000", self.first_node)?;
         self.check_names()?;
-        count("workers", self.workers, Self::WORKERS_MAX)?;
+
+        require_count("workers", self.workers, Self::WORKERS_MAX)?;
         if let Some(rate) = self.rate {
             let max = Self::RATE_MAX;
             require((0.0..=max).contains(&rate), "rate", format_args!("0 to {max}"), rate)?;
         }
-        span("time_limit", self.time_limit, Duration::ZERO)?;
-        span("latency.mean", self.latency.mean, Duration::ZERO)?;
-        let shortest = if self.faults.is_empty() { Duration::ZERO } else { Duration::from_millis(1) };
-        span("fault_interval", self.fault_interval, shortest)?;
-        for fault in &self.planned_faults {
-            if let Some(node) = fault.node_outside(&nodes) {
-                let expected = format_args!("nodes from n{} to n{}", nodes.start, nodes.end - 1);
-                require(false, "planned_faults", expected, format_args!("n{node} in {fault}"))?;
-            }
-        }
+        require_duration("time_limit", self.time_limit, Duration::ZERO)?;
+        require_duration("latency.mean", self.latency.mean, Duration::ZERO)?;
+        self.check_faults()?;
+
         if let Topology::Tree(children) = self.topology {
-            count("topology", children, usize::MAX)?;
+            require_count("topology", children, usize::MAX)?;
         }
         if let Availability::AtLeast(fraction) = self.availability {
             let is_valid = (0.0..=1.0).contains(&fraction);
             require(is_valid, "availability", "a fraction from 0 to 1", fraction)?;
         }
+
         if let Some(keys) = self.key_count {
-            count("key_count", keys, 1_000_000)?;
+            require_count("key_count", keys, 1_000_000)?;
         }
-        count("max_txn_length", self.max_txn_length, 1_000)?;
-        count("max_writes_per_key", self.max_writes_per_key, usize::MAX)
+        require_count("max_txn_length", self.max_txn_length, 1_000)?;
+        require_count("max_writes_per_key", self.max_writes_per_key, usize::MAX)
     }
 
     fn check_names(&self) -> Result<(), InvalidSetting> {
         let names = &self.node_names;
-        let is_whole = names.is_empty() || names.len() == self.nodes;
-        require(is_whole, "node_names", format_args!("{} names", self.nodes), names.len())?;
-        names.iter().enumerate().try_for_each(|(place, name)| {
-            let is_taken = matches!(Address::parse(name), Some(Address::Client(_) | Address::Service(_)));
-            let is_free = !name.is_empty() && !is_taken && !names[..place].contains(name);
+        let is_complete = names.is_empty() || names.len() == self.nodes;
+        require(is_complete, "node_names", format_args!("{} names", self.nodes), names.len())?;
+
+        for (index, name) in names.iter().enumerate() {
+            let is_reserved = matches!(Address::parse(name), Some(Address::Client(_) | Address::Service(_)));
+            let is_valid = !name.is_empty() && !is_reserved && !names[..index].contains(name);
             let expected = "different names, none of them a client's or a service's";
-            require(is_free, "node_names", expected, format_args!("{name:?}"))
-        })
+            require(is_valid, "node_names", expected, format_args!("{name:?}"))?;
+        }
+        Ok(())
+    }
+
+    fn check_faults(&self) -> Result<(), InvalidSetting> {
+        let interval_min = if self.faults.is_empty() { Duration::ZERO } else { Duration::from_millis(1) };
+        require_duration("fault_interval", self.fault_interval, interval_min)?;
+
+        let nodes = self.node_numbers();
+        for fault in &self.planned_faults {
+            if let Some(node) = fault.node_outside(&nodes) {
+                return Err(InvalidSetting {
+                    setting: "planned_faults",
+                    expected: format!("nodes from n{} to n{}", nodes.start, nodes.end - 1),
+                    found: format!("n{node} in {fault}"),
+                });
+            }
+        }
+        Ok(())
     }
 }
 
+/// Requires a number from 1 to `max`.
+fn require_count(setting: &'static str, found: usize, max: usize) -> Result<(), InvalidSetting> {
+    require((1..=max).contains(&found), setting, format_args!("1 to {max}"), found)
+}
+
+/// Requires a duration from `min` to [`Settings::TIME_MAX`].
+fn require_duration(setting: &'static str, found: Duration, min: Duration) -> Result<(), InvalidSetting> {
+    let max = Settings::TIME_MAX;
+    require(
+        (min..=max).contains(&found),
+        setting,
+        format_args!("{min:?} to {max:?}"),
+        format_args!("{found:?}"),
+    )
+}
+
 fn require(
-    holds: bool,
+    is_valid: bool,
     setting: &'static str,
     expected: impl fmt::Display,
     found: impl fmt::Display,
 ) -> Result<(), InvalidSetting> {
-    let error = || InvalidSetting { setting, expected: expected.to_string(), found: found.to_string() };
-    if holds { Ok(()) } else { Err(error()) }
+    if is_valid {
+        return Ok(());
+    }
+    Err(InvalidSetting { setting, expected: expected.to_string(), found: found.to_string() })
 }
 
 /// The neighbours that a broadcast test suggests to the nodes.
@@ -258,14 +283,24 @@ impl fmt::Display for Topology {
 impl Topology {
     /// The neighbours of a node in a cluster of this size.
     pub fn neighbours(self, node: usize, nodes: usize) -> Vec<usize> {
-        let width = (1..=nodes).find(|width| width * width >= nodes).unwrap_or(1);
-        let is_next = |a: usize, b: usize| match self {
-            Self::Grid => b == a + width || b == a + 1 && !b.is_multiple_of(width),
-            Self::Line => b == a + 1,
-            Self::Total => a < b,
-            Self::Tree(children) => b > 0 && (b - 1) / children == a,
-        };
-        (0..nodes).filter(|&other| is_next(node, other) || is_next(other, node)).collect()
+        let grid_width = (1..=nodes).find(|width| width * width >= nodes).unwrap_or(1);
+        (0..nodes)
+            .filter(|&other| other != node && self.is_linked(node.min(other), node.max(other), grid_width))
+            .collect()
+    }
+
+    /// Whether two nodes are neighbours. `lower` is less than `higher`.
+    const fn is_linked(self, lower: usize, higher: usize, grid_width: usize) -> bool {
+        match self {
+            Self::Grid => {
+                let is_below = higher == lower + grid_width;
+                let is_next_in_row = higher == lower + 1 && !higher.is_multiple_of(grid_width);
+                is_below || is_next_in_row
+            }
+            Self::Line => higher == lower + 1,
+            Self::Total => true,
+            Self::Tree(children) => (higher - 1) / children == lower,
+        }
     }
 }
 
