@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn five_findings_need_no_sentence_about_further_findings() {
         let mut sentences = Vec::new();
-        Findings::from_iter(0..5).explain(&mut sentences, ToString::to_string);
+        (0..5).collect::<Findings<_>>().explain(&mut sentences, ToString::to_string);
         assert_eq!(sentences, ["0", "1", "2", "3", "4"]);
     }
 
