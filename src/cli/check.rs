@@ -16,8 +16,8 @@ use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::{self, Workload};
 use clap::Args;
 
-use super::args::{coloured, invalid, print, show, status};
 use super::options::workloads;
+use super::terminal::{coloured, invalid, print, show, status};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]

@@ -22,10 +22,11 @@ use clap::{Arg, Args, value_parser};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::args::{NOT_ENDED, coloured, complain, harmless, invalid, print, seconds, show};
 use super::interrupt::Interrupts;
 use super::options;
 use super::own_node::OwnNode;
+use super::terminal::{NOT_ENDED, coloured, complain, harmless, invalid, print, show};
+use crate::args::seconds;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Command};
 
-use super::args::{invalid, print};
 use super::options::with_workloads;
+use super::terminal::{invalid, print};
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;
 

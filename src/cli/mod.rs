@@ -15,6 +15,8 @@ mod outcome;
 mod own_node;
 mod parse;
 mod serve;
+mod shell;
+mod terminal;
 mod test;
 mod trace;
 mod workbench;
@@ -25,10 +27,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::args::{INVALID_ARGUMENTS, end, end_node, invalid, parsed, print, program_name};
+use self::args::parsed;
 use self::interrupt::survive_file_size_limit;
 pub use self::node_program::NodeProgram;
 use self::own_node::OwnNode;
+use self::shell::program_name;
+use self::terminal::{INVALID_ARGUMENTS, end, end_node, invalid, print};
 use self::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
 use crate::workbench::workload;

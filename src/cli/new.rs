@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use super::args::{invalid, print, quoted};
+use super::shell::quoted;
+use super::terminal::{invalid, print};
 use crate::workbench::text::format::with_path;
 
 #[derive(Args)]

@@ -19,7 +19,7 @@ use crate::nodes::unique_ids::UniqueIds;
 use crate::reactor::{self, Options};
 use clap::ValueEnum;
 
-use super::args::{greet, invalid};
+use super::terminal::{greet, invalid};
 
 #[derive(Clone, Copy, Default, ValueEnum)]
 pub enum Workload {

@@ -4,10 +4,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use super::args::{end, end_node, greet, parsed, program_name};
+use super::args::parsed;
 use super::help;
 use super::interrupt::survive_file_size_limit;
 use super::own_node::OwnNode;
+use super::shell::program_name;
+use super::terminal::{end, end_node, greet};
 use super::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
 use crate::node::{Config, Handler, Node};

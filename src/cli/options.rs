@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command};
 
-use super::args::{invalid, millis, seconds};
+use super::terminal::invalid;
+use crate::args::{millis, seconds};
 use crate::nodes::own::OtherNode;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;

@@ -7,7 +7,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use super::args::{coloured, complain, harmless};
+use super::terminal::{coloured, complain, harmless};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;

@@ -4,7 +4,8 @@ use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 
-use super::args::{called, invalid, program_name, quoted, quoted_command};
+use super::shell::{called, program_name, quoted, quoted_command};
+use super::terminal::invalid;
 use crate::nodes::own::{self, OtherNode};
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;

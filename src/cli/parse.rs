@@ -10,7 +10,8 @@ use crate::workbench::text::format::printable;
 use clap::Args;
 use log::warn;
 
-use super::args::{LogArgs, size};
+use super::args::LogArgs;
+use crate::args::size;
 
 #[derive(Args)]
 pub struct ParseArgs {

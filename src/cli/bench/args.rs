@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 
-use crate::cli::args::{invalid, seconds, size};
+use crate::args::{seconds, size};
 use crate::cli::options::{OneOf, count_to, program, program_parser};
+use crate::cli::terminal::invalid;
 use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
 
 /// Maximum uses of `--against`. The chart has a colour for each program.

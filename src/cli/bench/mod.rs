@@ -10,10 +10,11 @@ use std::{env, io};
 pub use self::args::BenchArgs;
 use self::args::CommandLine;
 use self::progress::Progress;
-use super::args::{note, print, program_name, quoted_command, show, status};
 use super::interrupt::Interrupts;
 use super::outcome::{create_folder, publish};
 use super::own_node::OwnNode;
+use super::shell::{program_name, quoted_command};
+use super::terminal::{note, print, show, status};
 use crate::workbench::bench::{self, Candidate, Report, Settings};
 use crate::workbench::processes::Program;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use signal_hook::iterator::Signals;
 
-use crate::cli::args::harmless;
+use crate::cli::terminal::harmless;
 use crate::reactor::ending_signals;
 use crate::workbench::bench::{Candidate, Load, Observer};
 use crate::workbench::processes::interrupted;

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args, value_parser};
 
-use super::super::args::{invalid, seconds, show, unless_closed};
-use super::super::options::{LoadArgs, count, nodes, program_parser};
+use crate::args::seconds;
+use crate::cli::options::{LoadArgs, count, nodes, program_parser};
+use crate::cli::terminal::{invalid, show, unless_closed};
 use crate::nodes::own::{self, OtherNode};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;

@@ -10,9 +10,9 @@ use std::time::{Duration as RealDuration, Instant as Clock};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use super::super::args::print;
 use super::args::say;
 use super::tested::Tested;
+use crate::cli::terminal::print;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{FoundFailure, Swarm, Tried, difference, run_plan};

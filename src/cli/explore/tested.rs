@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::{fs, io, thread};
 
-use super::super::args::quoted;
-use super::super::outcome::{create_folder, publish, summary};
-use super::super::own_node::OwnNode;
 use super::args::ExploreArgs;
+use crate::cli::outcome::{create_folder, publish, summary};
+use crate::cli::own_node::OwnNode;
+use crate::cli::shell::quoted;
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::{Shrunk, shrink};

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use clap::builder::PossibleValue;
 use clap::{Args, Command, Id, value_parser};
 
-use super::super::args::invalid;
-use super::super::options::{LoadArgs, OneOf, count, count_to, program_parser};
 use super::nodes::NodesArgs;
+use crate::cli::options::{LoadArgs, OneOf, count, count_to, program_parser};
+use crate::cli::terminal::invalid;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::settings::{Settings, Topology};

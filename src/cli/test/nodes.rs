@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args};
 
-use super::super::args::invalid;
-use super::super::options::count;
+use crate::cli::options::count;
+use crate::cli::terminal::invalid;
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
