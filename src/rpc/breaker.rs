@@ -33,18 +33,21 @@ pub(crate) struct Breaker {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
+    /// Calls are allowed. `failures` counts consecutive failures.
     Closed { failures: u32 },
+    /// Calls are refused.
     Open { until: Instant },
+    /// Only probes are allowed. At `until`, probes without a result are replaced.
     HalfOpen { started: u32, succeeded: u32, until: Instant },
 }
 
 impl Breaker {
-    pub const fn new(config: BreakerConfig) -> Self {
+    pub(crate) const fn new(config: BreakerConfig) -> Self {
         Self { config, state: State::Closed { failures: 0 } }
     }
 
     /// Whether a call is allowed. Then pass its result to [`succeeded`](Self::succeeded) or [`failed`](Self::failed).
-    pub fn allows(&mut self, now: Instant) -> bool {
+    pub(crate) fn allows(&mut self, now: Instant) -> bool {
         let cool_down = self.config.cool_down;
         match &mut self.state {
             State::Closed { .. } => {}
@@ -59,7 +62,7 @@ impl Breaker {
         true
     }
 
-    pub fn succeeded(&mut self) {
+    pub(crate) fn succeeded(&mut self) {
         match &mut self.state {
             State::Closed { failures } => *failures = 0,
             // The call was sent before the breaker opened.
@@ -73,14 +76,14 @@ impl Breaker {
         }
     }
 
-    pub fn failed(&mut self, now: Instant, rng: &mut Rng) {
+    pub(crate) fn failed(&mut self, now: Instant, rng: &mut Rng) {
         match &mut self.state {
             State::Closed { failures } if *failures + 1 < self.config.failures => *failures += 1,
             State::Open { .. } => {}
             State::Closed { .. } | State::HalfOpen { .. } => {
                 let cool_down = self.config.cool_down.as_micros();
-                let until = now + Duration::from_micros(cool_down + rng.u64(0..=cool_down / 2));
-                self.state = State::Open { until };
+                let jitter = rng.u64(0..=cool_down / 2);
+                self.state = State::Open { until: now + Duration::from_micros(cool_down + jitter) };
             }
         }
     }
@@ -88,12 +91,123 @@ impl Breaker {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+
+    const CONFIG: BreakerConfig =
+        BreakerConfig { failures: 3, cool_down: Duration::from_millis(100), probes: 2 };
+
+    const fn at(millis: u64) -> Instant {
+        Instant::from_micros(millis * 1000)
+    }
+
+    fn fail(breaker: &mut Breaker, count: u32, now: Instant) {
+        for _ in 0..count {
+            breaker.failed(now, &mut Rng::with_seed(1));
+        }
+    }
+
+    /// Returns a breaker whose cool-down ends at 100 ms.
+    fn open_breaker() -> Breaker {
+        Breaker { config: CONFIG, state: State::Open { until: at(100) } }
+    }
+
+    /// Returns the number of allowed calls among ten that have no result.
+    fn allowed(breaker: &mut Breaker, now: Instant) -> usize {
+        (0..10).filter(|_| breaker.allows(now)).count()
+    }
+
+    #[test]
+    fn opens_at_the_limit_of_consecutive_failures() {
+        let mut breaker = Breaker::new(CONFIG);
+        fail(&mut breaker, 2, at(0));
+        assert_eq!(allowed(&mut breaker, at(0)), 10);
+
+        fail(&mut breaker, 1, at(0));
+        assert_eq!(allowed(&mut breaker, at(0)), 0);
+    }
+
+    #[test]
+    fn a_success_resets_the_count_of_failures() {
+        let mut breaker = Breaker::new(CONFIG);
+        fail(&mut breaker, 2, at(0));
+        breaker.succeeded();
+        fail(&mut breaker, 2, at(0));
+        assert!(breaker.allows(at(0)));
+    }
+
+    #[test]
+    fn jitter_adds_up_to_half_of_the_cool_down() {
+        let config = BreakerConfig { failures: 1, cool_down: Duration::from_micros(6), probes: 1 };
+        let mut rng = Rng::with_seed(1);
+        let mut ends = BTreeSet::new();
+        for _ in 0..100 {
+            let mut breaker = Breaker::new(config);
+            breaker.failed(at(1), &mut rng);
+            let State::Open { until } = breaker.state else { panic!("{breaker:?}") };
+            ends.insert(until.as_micros());
+        }
+        assert_eq!(ends, BTreeSet::from([1006, 1007, 1008, 1009]));
+    }
+
+    #[test]
+    fn results_of_earlier_calls_do_not_change_an_open_breaker() {
+        let mut breaker = open_breaker();
+        breaker.succeeded();
+        fail(&mut breaker, 1, at(50));
+        assert_eq!(breaker.state, open_breaker().state);
+    }
+
+    #[test]
+    fn only_the_probes_are_allowed_after_the_cool_down() {
+        let mut breaker = open_breaker();
+        assert_eq!(allowed(&mut breaker, at(99)), 0);
+        assert_eq!(allowed(&mut breaker, at(100)), 2);
+    }
+
+    #[test]
+    fn closes_when_all_probes_have_succeeded() {
+        let mut breaker = open_breaker();
+        assert_eq!(allowed(&mut breaker, at(100)), 2);
+        breaker.succeeded();
+        assert_eq!(allowed(&mut breaker, at(100)), 0);
+
+        breaker.succeeded();
+        assert_eq!(breaker.state, State::Closed { failures: 0 });
+    }
+
+    #[test]
+    fn a_failed_probe_opens_it_again() {
+        let mut breaker = open_breaker();
+        assert!(breaker.allows(at(100)));
+        fail(&mut breaker, 1, at(100));
+        assert_eq!(allowed(&mut breaker, at(199)), 0);
+        assert_eq!(allowed(&mut breaker, at(250)), 2);
+    }
+
+    #[test]
+    fn probes_without_a_result_are_replaced_a_cool_down_after_the_last_one() {
+        let mut breaker = open_breaker();
+        assert!(breaker.allows(at(100)));
+        assert!(breaker.allows(at(150)));
+        assert_eq!(allowed(&mut breaker, at(249)), 0);
+        assert_eq!(allowed(&mut breaker, at(250)), 2);
+    }
+
+    #[test]
+    fn a_single_probe_blocks_calls_for_a_cool_down() {
+        let mut breaker = Breaker { config: BreakerConfig { probes: 1, ..CONFIG }, ..open_breaker() };
+        assert_eq!(allowed(&mut breaker, at(100)), 1);
+        assert_eq!(allowed(&mut breaker, at(199)), 0);
+        assert_eq!(allowed(&mut breaker, at(200)), 1);
+    }
 
     #[test]
     fn opens_after_consecutive_failures_and_closes_after_successful_probes() {
-        let config = BreakerConfig { failures: 3, cool_down: Duration::from_millis(100), probes: 2 };
-        let (mut breaker, mut rng) = (Breaker::new(config), Rng::with_seed(1));
+        let mut breaker = Breaker::new(CONFIG);
+        let mut rng = Rng::with_seed(1);
+
         // Calls at a time in milliseconds: `+` succeeds, `-` fails, `?` has no result, `x` is refused.
         for (millis, calls) in [
             (0, "--+---x"),
@@ -108,7 +222,7 @@ mod tests {
             (500, "x"),
             (551, "+"),
         ] {
-            let now = Instant::from_micros(millis * 1000);
+            let now = at(millis);
             for call in calls.chars() {
                 assert_eq!(breaker.allows(now), call != 'x', "{call} at {millis} ms");
                 match call {

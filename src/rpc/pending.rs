@@ -90,7 +90,8 @@ impl Retries {
 
     /// Whether any attempt can have taken effect, or can still take effect.
     pub(crate) fn may_take_effect(&self) -> bool {
-        self.has_indefinite_error || self.failed.len() <= self.msg_ids.len()
+        let attempts = 1 + self.msg_ids.len();
+        self.has_indefinite_error || self.failed.len() < attempts
     }
 
     fn attempts(&self) -> u32 {
@@ -108,6 +109,7 @@ impl Retries {
 pub struct Pending<C> {
     calls: Slab<Call<C>>,
     attempts: Attempts,
+    /// Number of calls that the node waits for before it exits.
     foreground: usize,
     limit: usize,
 }
@@ -151,7 +153,9 @@ impl<C> Pending<C> {
     pub fn insert(&mut self, call: Call<C>, now: Instant) {
         let msg_id = call.msg_id;
         self.foreground += usize::from(call.is_foreground);
-        self.attempts.insert(msg_id, Attempt { call: self.calls.insert(call), sent: now });
+
+        let index = self.calls.insert(call);
+        self.attempts.insert(msg_id, Attempt { call: index, sent: now });
     }
 
     /// Adds a retry to a call.
@@ -178,16 +182,232 @@ impl<C> Pending<C> {
     pub fn remove(&mut self, key: CallKey) -> Call<C> {
         let call = self.calls.remove(key.index);
         self.foreground -= usize::from(call.is_foreground);
+
         self.attempts.remove(call.msg_id);
         if let Some(retries) = &call.retries {
             for &msg_id in &retries.msg_ids {
                 self.attempts.remove(msg_id);
             }
         }
+
         if self.is_empty() && self.calls.capacity() > CAPACITY_KEPT {
             self.calls.shrink_to_fit();
             self.attempts.shrink_to_fit();
         }
         call
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::timer::Wheel;
+
+    const DEFINITE: ErrorCode = ErrorCode::TEMPORARILY_UNAVAILABLE;
+
+    const fn at(micros: u64) -> Instant {
+        Instant::from_micros(micros)
+    }
+
+    /// A table, and the wheel that its calls need for their timer keys.
+    struct Fixture {
+        pending: Pending<()>,
+        wheel: Wheel<()>,
+    }
+
+    impl Fixture {
+        fn new(limit: usize) -> Self {
+            Self { pending: Pending::new(limit), wheel: Wheel::new() }
+        }
+
+        /// Adds a call that was sent `msg_id` microseconds after the start.
+        fn call(&mut self, msg_id: u64, is_foreground: bool) -> CallKey {
+            let call = Call {
+                peer: PeerId(0),
+                msg_id,
+                waits: Duration::ZERO,
+                timer: self.wheel.insert(Instant::END, ()),
+                retries: None,
+                callback: None,
+                is_foreground,
+            };
+            let key = self.pending.next_key(msg_id);
+            self.pending.insert(call, at(msg_id));
+            key
+        }
+
+        fn find(&mut self, msg_id: u64) -> Option<(CallKey, Instant)> {
+            self.pending.find(msg_id).map(|(key, _, sent)| (key, sent))
+        }
+    }
+
+    /// Returns the state of a call whose attempts have the ids from 1 to `attempts`.
+    fn retries_after(attempts: u32) -> Retries {
+        Retries {
+            policy: Policy::repeat(3, Duration::from_secs(1)),
+            deadline: at(100),
+            msg_ids: (2..=u64::from(attempts)).collect(),
+            ..Retries::default()
+        }
+    }
+
+    #[test]
+    fn each_call_takes_room_until_it_is_removed() {
+        let mut fixture = Fixture::new(3);
+        assert!(fixture.pending.is_empty());
+
+        let key = fixture.call(1, true);
+        assert!(!fixture.pending.is_empty());
+        fixture.call(2, true);
+        fixture.call(3, true);
+        assert_eq!((fixture.pending.len(), fixture.pending.room()), (3, 0));
+
+        assert_eq!(fixture.pending.remove(key).msg_id, 1);
+        assert_eq!((fixture.pending.len(), fixture.pending.room()), (2, 1));
+    }
+
+    #[test]
+    fn each_attempt_finds_its_call_and_its_own_time() {
+        let mut fixture = Fixture::new(2);
+        let first = fixture.call(1, true);
+        let second = fixture.call(2, true);
+        fixture.pending.add_attempt(first, 3, at(30));
+
+        assert_eq!(fixture.find(1), Some((first, at(1))));
+        assert_eq!(fixture.find(2), Some((second, at(2))));
+        assert_eq!(fixture.find(3), Some((first, at(30))));
+        assert_eq!(fixture.find(4), None);
+    }
+
+    #[test]
+    fn no_attempt_finds_a_removed_call() {
+        let mut fixture = Fixture::new(1);
+        let key = fixture.call(1, true);
+        fixture.pending.add_attempt(key, 2, at(2));
+        fixture.pending.remove(key);
+
+        assert_eq!(fixture.find(1), None);
+        assert_eq!(fixture.find(2), None);
+    }
+
+    #[test]
+    fn a_stale_key_does_not_find_the_call_that_reuses_its_index() {
+        let mut fixture = Fixture::new(1);
+        let stale = fixture.call(1, true);
+        fixture.pending.remove(stale);
+        let key = fixture.call(2, true);
+
+        assert_eq!(key.index, stale.index);
+        assert!(fixture.pending.get_mut(stale).is_none());
+        assert!(fixture.pending.get_mut(key).is_some());
+    }
+
+    #[test]
+    fn attempts_include_the_first_one() {
+        let mut fixture = Fixture::new(1);
+        let key = fixture.call(1, true);
+        for attempts in 1..=3 {
+            assert_eq!(fixture.pending.get_mut(key).unwrap().attempts(), attempts);
+            fixture.pending.add_attempt(key, u64::from(attempts) + 1, at(2));
+        }
+    }
+
+    #[test]
+    fn only_foreground_calls_delay_the_exit() {
+        let mut fixture = Fixture::new(3);
+        let background = fixture.call(1, false);
+        assert!(!fixture.pending.has_foreground());
+
+        let first = fixture.call(2, true);
+        let second = fixture.call(3, true);
+        fixture.pending.remove(background);
+        fixture.pending.remove(first);
+        assert!(fixture.pending.has_foreground());
+
+        fixture.pending.remove(second);
+        assert!(!fixture.pending.has_foreground());
+    }
+
+    #[test]
+    fn memory_is_freed_only_when_a_large_table_is_empty() {
+        for (count, capacity_at_end) in [(CAPACITY_KEPT, CAPACITY_KEPT), (2 * CAPACITY_KEPT, 0)] {
+            let mut fixture = Fixture::new(count);
+            let keys: Vec<_> = (0..count as u64).map(|msg_id| fixture.call(msg_id, true)).collect();
+            for key in keys.into_iter().rev() {
+                assert_eq!(fixture.pending.calls.capacity(), count);
+                fixture.pending.remove(key);
+            }
+            assert_eq!(fixture.pending.calls.capacity(), capacity_at_end);
+        }
+    }
+
+    #[test]
+    fn only_the_newest_attempt_is_current() {
+        assert!(retries_after(1).is_current(1));
+        assert_eq!([1, 2, 3].map(|msg_id| retries_after(3).is_current(msg_id)), [false, false, true]);
+    }
+
+    #[test]
+    fn a_call_may_take_effect_until_each_attempt_has_a_definite_error() {
+        let mut retries = retries_after(2);
+        assert!(retries.may_take_effect());
+
+        retries.record_error(2, DEFINITE);
+        assert!(retries.may_take_effect());
+
+        retries.record_error(1, DEFINITE);
+        assert!(!retries.may_take_effect());
+    }
+
+    #[test]
+    fn a_duplicate_error_counts_once() {
+        let mut retries = retries_after(2);
+        retries.record_error(1, DEFINITE);
+        retries.record_error(1, DEFINITE);
+        assert!(retries.may_take_effect());
+    }
+
+    #[test]
+    fn a_definite_error_does_not_undo_an_indefinite_one() {
+        let mut retries = retries_after(1);
+        retries.record_error(1, ErrorCode::CRASH);
+        retries.record_error(1, DEFINITE);
+        assert!(retries.may_take_effect());
+    }
+
+    #[test]
+    fn retries_end_at_the_policys_limit() {
+        assert_eq!(
+            [2, 3, 4].map(|attempts| retries_after(attempts).may_try_again(at(0))),
+            [true, false, false]
+        );
+    }
+
+    #[test]
+    fn retries_end_at_the_deadline() {
+        assert_eq!([99, 100, 101].map(|now| retries_after(1).may_try_again(at(now))), [true, false, false]);
+    }
+
+    #[test]
+    fn no_policy_allows_more_than_the_maximum_attempts() {
+        let policy = Policy::repeat(u32::MAX, Duration::from_secs(1));
+        assert!(Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX - 1) }.may_try_again(at(0)));
+        assert!(!Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX) }.may_try_again(at(0)));
+    }
+
+    #[test]
+    fn clearing_keeps_only_the_memory_of_the_body() {
+        let mut retries = retries_after(2);
+        retries.body = b"body".to_vec();
+        retries.refusal = Some(RpcError::new(DEFINITE, "busy"));
+        retries.record_error(1, DEFINITE);
+        retries.record_error(2, ErrorCode::CRASH);
+
+        retries.clear();
+        assert_eq!(retries.attempts(), 1);
+        assert!(retries.body.is_empty() && retries.body.capacity() > 0);
+        assert!(retries.refusal.is_none());
+        assert!(retries.failed.is_empty());
+        assert!(!retries.has_indefinite_error);
     }
 }

@@ -46,8 +46,10 @@ impl Backoff {
         if k == 0 && self.jitter == 0.0 {
             return self.base.min(self.cap);
         }
+
         let exponent = i32::try_from(k).unwrap_or(i32::MAX);
-        let wait = self.base.as_micros() as f64 * self.factor.powi(exponent) * (1.0 + self.jitter * random);
+        let without_jitter = self.base.as_micros() as f64 * self.factor.powi(exponent);
+        let wait = without_jitter * (1.0 + self.jitter * random);
         // The conversion saturates.
         Duration::from_micros(wait as u64).min(self.cap)
     }
@@ -160,6 +162,90 @@ impl Default for Policy {
 mod tests {
     use super::*;
 
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn waits(backoff: Backoff, seed: u64) -> [u64; 4] {
+        let mut rng = Rng::with_seed(seed);
+        [0, 1, 2, 3].map(|k| backoff.wait(k, &mut rng).as_millis())
+    }
+
+    /// Returns the codes below 40 that allow a retry.
+    fn retried_codes(policy: Policy) -> Vec<i64> {
+        (0..40).filter(|&code| policy.may_retry(ErrorCode(code))).collect()
+    }
+
+    #[test]
+    fn constant_waits_are_equal() {
+        assert_eq!(waits(Backoff::constant(SECOND), 1), [1000; 4]);
+    }
+
+    #[test]
+    fn waits_grow_by_the_factor_up_to_the_cap() {
+        let backoff = Backoff { base: SECOND, factor: 3.0, cap: SECOND * 10, jitter: 0.0 };
+        assert_eq!(waits(backoff, 1), [1000, 3000, 9000, 10_000]);
+    }
+
+    #[test]
+    fn the_cap_also_limits_the_first_wait() {
+        let backoff = Backoff { cap: SECOND / 2, ..Backoff::constant(SECOND) };
+        assert_eq!(waits(backoff, 1), [500; 4]);
+    }
+
+    #[test]
+    fn jitter_adds_a_random_fraction_also_to_the_first_wait() {
+        let backoff = Backoff { jitter: 0.5, cap: Duration::MAX, ..Backoff::constant(SECOND) };
+        let expected = 1.0 + 0.5 * Rng::with_seed(1).f64();
+        let wait = backoff.wait(0, &mut Rng::with_seed(1)).as_secs_f64();
+        assert!((wait - expected).abs() < 2e-6, "{wait} s, expected {expected} s");
+    }
+
+    #[test]
+    fn equal_seeds_give_equal_waits() {
+        let backoff = Backoff::exponential(SECOND, Duration::MAX);
+        assert_eq!(waits(backoff, 1), waits(backoff, 1));
+        assert_ne!(waits(backoff, 1), waits(backoff, 2));
+    }
+
+    #[test]
+    fn a_wait_without_jitter_also_draws_one_number() {
+        let mut rng = Rng::with_seed(1);
+        Backoff::constant(SECOND).wait(0, &mut rng);
+
+        let mut expected = Rng::with_seed(1);
+        expected.f64();
+        assert_eq!(rng, expected);
+    }
+
+    #[test]
+    fn the_deadline_leaves_time_for_all_attempts() {
+        assert_eq!(Policy::once(SECOND).deadline, SECOND);
+        assert_eq!(Policy::repeat(3, SECOND).deadline, SECOND * 3);
+        assert_eq!(Policy::backoff(3, SECOND, SECOND * 4).deadline, SECOND * 12);
+        assert_eq!(Policy::repeat(3, Duration::MAX).deadline, Duration::MAX);
+    }
+
+    #[test]
+    fn a_backoff_policy_has_exponential_waits() {
+        assert_eq!(Policy::backoff(3, SECOND, SECOND * 4).wait, Backoff::exponential(SECOND, SECOND * 4));
+    }
+
+    #[test]
+    fn only_idempotent_requests_are_retried_after_a_timeout() {
+        for (retry, expected) in
+            [(RetryOn::Unavailable, false), (RetryOn::Timeout, true), (RetryOn::Indefinite, true)]
+        {
+            let policy = Policy { retry, ..Policy::default() };
+            assert_eq!(policy.may_retry_timeout(), expected, "{retry:?}");
+            assert_eq!(policy.may_retry_silence(), expected, "{retry:?}");
+        }
+    }
+
+    #[test]
+    fn only_error_11_is_retried_unless_indefinite_errors_are() {
+        assert_eq!(retried_codes(Policy::default()), [11]);
+        assert_eq!(retried_codes(Policy { retry: RetryOn::Timeout, ..Policy::default() }), [11]);
+    }
+
     #[test]
     fn waits_double_up_to_the_cap_with_a_tenth_of_jitter() {
         let backoff = Backoff::exponential(Duration::from_millis(100), Duration::from_secs(2));
@@ -167,7 +253,7 @@ mod tests {
         for _ in 0..1000 {
             for (k, millis) in [100, 200, 400, 800, 1600].into_iter().enumerate() {
                 let wait = backoff.wait(u32::try_from(k).unwrap(), &mut rng).as_micros();
-                assert!((millis * 1000..=millis * 1100).contains(&wait), "{wait} µs for try {k}");
+                assert!((millis * 1000..=millis * 1100).contains(&wait), "{wait} µs for attempt {k}");
             }
             for k in [5, 6, 1000, u32::MAX] {
                 assert_eq!(backoff.wait(k, &mut rng), Duration::from_secs(2));
@@ -177,11 +263,8 @@ mod tests {
 
     #[test]
     fn idempotent_requests_are_retried_after_indefinite_errors() {
-        let (once, twice) = (Policy::default(), Policy::repeat(3, Duration::from_secs(1)));
-        let retried =
-            |policy: &Policy| (0..40).filter(|&code| policy.may_retry(ErrorCode(code))).collect::<Vec<_>>();
-        assert_eq!(retried(&once), [11]);
-        let never = [1, 10, 12, 14, 20, 21, 22, 30];
-        assert_eq!(retried(&twice), (0..40).filter(|code| !never.contains(code)).collect::<Vec<_>>());
+        let definite = [1, 10, 12, 14, 20, 21, 22, 30];
+        let expected: Vec<_> = (0..40).filter(|code| !definite.contains(code)).collect();
+        assert_eq!(retried_codes(Policy::repeat(3, SECOND)), expected);
     }
 }

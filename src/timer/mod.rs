@@ -97,7 +97,7 @@ impl<T> Wheel<T> {
         let empty = Slot { first: NIL, earliest: Bound::NONE };
         Self {
             entries: Slab::new(),
-            slots: vec![empty; SLOTS].try_into().unwrap_or_else(|_| unreachable!("there are as many")),
+            slots: vec![empty; SLOTS].try_into().expect("the vector has `SLOTS` elements"),
             occupied: [0; WORDS],
             earliest: Bound::NONE,
             sequence: NonZeroU64::MIN,
@@ -119,9 +119,12 @@ impl<T> Wheel<T> {
     pub fn insert(&mut self, deadline: Instant, value: T) -> TimerKey {
         let sequence = self.sequence;
         self.sequence = sequence.saturating_add(1);
-        let (slot, index) = (slot_of(deadline), self.entries.vacant_key());
+
+        let slot = slot_of(deadline);
+        let index = self.entries.vacant_key();
         let next = self.put_first(slot, index);
         self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous: NIL, value });
+
         self.slots[slot].earliest.insert(deadline);
         self.earliest.insert(deadline);
         TimerKey { index, sequence }
@@ -133,7 +136,10 @@ impl<T> Wheel<T> {
     /// time in the number of the slot's timers, amortized.
     pub fn cancel(&mut self, key: TimerKey) -> Option<T> {
         let entry = self.entries.get(key.index)?;
-        (entry.sequence == key.sequence).then(|| self.remove(key.index).value)
+        if entry.sequence != key.sequence {
+            return None;
+        }
+        Some(self.remove(key.index).value)
     }
 
     /// Removes the next timer that is due at `now`, and returns it with its deadline.
@@ -145,7 +151,11 @@ impl<T> Wheel<T> {
         if tick(now) <= tick(self.earliest.deadline) && now < self.slots[slot_of(now)].earliest.deadline {
             return None;
         }
-        let deadline = self.next_deadline().filter(|&deadline| deadline <= now)?;
+
+        let deadline = self.next_deadline()?;
+        if deadline > now {
+            return None;
+        }
         Some((deadline, self.remove_first(slot_of(deadline))))
     }
 
@@ -171,6 +181,7 @@ impl<T> Wheel<T> {
         Some(self.earliest.deadline)
     }
 
+    /// Makes the wheel's bound exact. The wheel must not be empty.
     #[inline(never)]
     fn find_earliest(&mut self) {
         while !self.earliest.exact {
@@ -187,6 +198,8 @@ impl<T> Wheel<T> {
         let start = tick(self.earliest.deadline);
         let first = slot_of(self.earliest.deadline);
         let mut after_this_turn = Bound::NONE;
+
+        // The word of `first` is visited twice: at the start for the slots from `first` on, and at the end for the others.
         for step in 0..=WORDS {
             let word = (first / WORD + step) % WORDS;
             let mut occupied = self.occupied[word];
@@ -195,6 +208,7 @@ impl<T> Wheel<T> {
                 WORDS => occupied &= !(u64::MAX << (first % WORD)),
                 _ => {}
             }
+
             while occupied != 0 {
                 let slot = word * WORD + occupied.trailing_zeros() as usize;
                 let bound = self.slots[slot].earliest;
@@ -232,6 +246,7 @@ impl<T> Wheel<T> {
             let children = self.meld_all(entry.child);
             self.link(slot, children);
         }
+
         self.slots[slot].earliest.remove(entry.deadline);
         self.earliest.remove(entry.deadline);
         if self.slots[slot].first == NIL {
@@ -241,7 +256,8 @@ impl<T> Wheel<T> {
         if self.is_empty() {
             self.earliest = Bound::NONE;
         }
-        self.give_memory_back();
+
+        self.shrink_after_burst();
         entry
     }
 
@@ -269,6 +285,7 @@ impl<T> Wheel<T> {
         } else {
             self.entries[entry.previous].next = entry.next;
         }
+
         if let Some(next) = self.entries.get_mut(entry.next) {
             next.previous = entry.previous;
         }
@@ -286,12 +303,15 @@ impl<T> Wheel<T> {
     /// order, a pairing heap takes logarithmic time.
     fn meld_all(&mut self, mut rest: usize) -> usize {
         let mut pairs = NIL;
-        while let Some(first) = self.entries.get(rest) {
-            let (a, b) = (rest, first.next);
-            rest = self.entries.get(b).map_or(NIL, |second| second.next);
-            let pair = self.meld(a, b);
+        while let Some(entry) = self.entries.get(rest) {
+            let first = rest;
+            let second = entry.next;
+            rest = self.entries.get(second).map_or(NIL, |entry| entry.next);
+
+            let pair = self.meld(first, second);
             self.entries[pair].next = mem::replace(&mut pairs, pair);
         }
+
         let mut root = NIL;
         while let Some(pair) = self.entries.get(pairs) {
             let next = pair.next;
@@ -303,11 +323,13 @@ impl<T> Wheel<T> {
 
     /// Melds two heaps, one of which can be `NIL`. The later root becomes a child of the earlier root.
     fn meld(&mut self, a: usize, b: usize) -> usize {
-        let (Some(in_a), Some(in_b)) = (self.entries.get(a), self.entries.get(b)) else {
+        let (Some(entry_a), Some(entry_b)) = (self.entries.get(a), self.entries.get(b)) else {
+            // `NIL` is the largest index.
             return a.min(b);
         };
-        let a_first = (in_a.deadline, in_a.sequence) < (in_b.deadline, in_b.sequence);
-        let (root, child) = if a_first { (a, b) } else { (b, a) };
+        let a_is_earlier = (entry_a.deadline, entry_a.sequence) < (entry_b.deadline, entry_b.sequence);
+        let (root, child) = if a_is_earlier { (a, b) } else { (b, a) };
+
         let next = mem::replace(&mut self.entries[root].child, child);
         self.join(child, next);
         self.entries[child].previous = root;
@@ -319,10 +341,12 @@ impl<T> Wheel<T> {
     /// This scans the slab. So it happens only when most of the slab is unused, and at least as many entries were removed
     /// as remain.
     #[inline(always)]
-    fn give_memory_back(&mut self) {
+    fn shrink_after_burst(&mut self) {
         self.removed += 1;
-        let (len, room) = (self.len(), self.entries.capacity());
-        if room > CAPACITY_KEPT && len < room / 4 && len <= self.removed {
+
+        let len = self.len();
+        let capacity = self.entries.capacity();
+        if capacity > CAPACITY_KEPT && len < capacity / 4 && len <= self.removed {
             self.entries.shrink_to_fit();
             self.removed = 0;
         }

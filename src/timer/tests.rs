@@ -1,7 +1,7 @@
 //! Tests of the wheel.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::OccupiedEntry;
+use std::iter;
 
 use fastrand::Rng;
 
@@ -13,6 +13,176 @@ const TURN: u64 = TICK * SLOTS as u64;
 
 const fn at(micros: u64) -> Instant {
     Instant::from_micros(micros)
+}
+
+/// Returns a wheel whose timers have these deadlines, and their keys. The value of a timer is its index.
+fn wheel_with(deadlines: &[u64]) -> (Wheel<usize>, Vec<TimerKey>) {
+    let mut wheel = Wheel::new();
+    let keys = deadlines.iter().enumerate().map(|(index, &micros)| wheel.insert(at(micros), index)).collect();
+    (wheel, keys)
+}
+
+/// Removes the timers that are due at `now`, and returns their values.
+fn expired(wheel: &mut Wheel<usize>, now: u64) -> Vec<usize> {
+    iter::from_fn(|| wheel.pop_expired(at(now))).map(|(_, value)| value).collect()
+}
+
+fn is_occupied<T>(wheel: &Wheel<T>, slot: usize) -> bool {
+    wheel.occupied[slot / WORD] >> (slot % WORD) & 1 == 1
+}
+
+#[test]
+fn an_empty_wheel_has_no_deadline() {
+    let mut wheel = Wheel::<()>::default();
+    assert!(wheel.is_empty());
+    assert_eq!(wheel.len(), 0);
+    assert_eq!(wheel.next_deadline(), None);
+    assert_eq!(wheel.pop_expired(Instant::END), None);
+}
+
+#[test]
+fn a_timer_fires_at_its_microsecond_and_not_before() {
+    for deadline in [1, TICK - 1, TICK, TICK + 1, TURN - 1, TURN, 5 * TURN + 7, u64::MAX] {
+        let (mut wheel, _) = wheel_with(&[deadline]);
+        assert_eq!(wheel.next_deadline(), Some(at(deadline)));
+        assert_eq!(wheel.pop_expired(at(deadline - 1)), None);
+        assert_eq!(wheel.pop_expired(at(deadline)), Some((at(deadline), 0)));
+        assert!(wheel.is_empty());
+    }
+}
+
+#[test]
+fn timers_fire_in_order_within_a_tick_and_across_ticks_and_turns() {
+    let (mut wheel, _) = wheel_with(&[2 * TURN, 9, TURN + 5, TICK, 5, TURN - 1]);
+    assert_eq!(expired(&mut wheel, 2 * TURN), [4, 1, 3, 5, 2, 0]);
+}
+
+#[test]
+fn equal_deadlines_fire_in_the_order_of_their_inserts() {
+    let (mut wheel, keys) = wheel_with(&[7; 5]);
+    // The new timer reuses the lowest index of the slab.
+    wheel.cancel(keys[0]);
+    wheel.insert(at(7), 5);
+    assert_eq!(expired(&mut wheel, 7), [1, 2, 3, 4, 5]);
+}
+
+#[test]
+fn a_timer_of_a_later_turn_does_not_fire_with_its_slot() {
+    let (mut wheel, _) = wheel_with(&[5, TURN + 5]);
+    assert_eq!(expired(&mut wheel, TURN + 4), [0]);
+    assert_eq!(expired(&mut wheel, TURN + 5), [1]);
+}
+
+#[test]
+fn a_deadline_that_has_passed_is_due_at_once_and_before_later_ones() {
+    let (mut wheel, _) = wheel_with(&[TURN, TURN + 1]);
+    assert_eq!(expired(&mut wheel, TURN), [0]);
+
+    wheel.insert(at(3), 2);
+    assert_eq!(wheel.next_deadline(), Some(at(3)));
+    assert_eq!(expired(&mut wheel, TURN + 1), [2, 1]);
+}
+
+#[test]
+fn timers_can_be_started_and_cancelled_between_pops() {
+    let (mut wheel, keys) = wheel_with(&[1, 2, 4]);
+    assert_eq!(wheel.pop_expired(at(9)), Some((at(1), 0)));
+
+    assert_eq!(wheel.cancel(keys[1]), Some(1));
+    wheel.insert(at(3), 3);
+    assert_eq!(expired(&mut wheel, 9), [3, 2]);
+}
+
+#[test]
+fn a_stale_key_cancels_nothing() {
+    let (mut wheel, keys) = wheel_with(&[1]);
+    assert_eq!(wheel.cancel(keys[0]), Some(0));
+    assert_eq!(wheel.cancel(keys[0]), None);
+
+    let key = wheel.insert(at(1), 1);
+    assert_eq!(key.index, keys[0].index);
+    assert_eq!(wheel.cancel(keys[0]), None);
+
+    assert_eq!(expired(&mut wheel, 1), [1]);
+    assert_eq!(wheel.cancel(key), None);
+}
+
+#[test]
+fn the_next_deadline_follows_each_cancel() {
+    let deadlines = [1, 2, TICK, 70 * TICK, TURN - 1, TURN + 1, 9 * TURN, u64::MAX];
+    let (mut wheel, keys) = wheel_with(&deadlines);
+    for (deadline, key) in deadlines.into_iter().zip(keys) {
+        assert_eq!(wheel.next_deadline(), Some(at(deadline)));
+        wheel.cancel(key);
+    }
+    assert_eq!(wheel.next_deadline(), None);
+}
+
+#[test]
+fn any_entry_of_a_heap_can_be_cancelled() {
+    for cancelled in 1..8 {
+        let (mut wheel, keys) = wheel_with(&[0, 1, 2, 3, 4, 5, 6, 7]);
+        // The first pop melds the slot into a heap.
+        assert_eq!(expired(&mut wheel, 0), [0]);
+
+        assert_eq!(wheel.cancel(keys[cancelled]), Some(cancelled));
+        let others: Vec<_> = (1..8).filter(|&value| value != cancelled).collect();
+        assert_eq!(expired(&mut wheel, 7), others);
+    }
+}
+
+#[test]
+fn the_search_wraps_around_to_the_slots_before_its_start() {
+    // Slots 5, 2 and 3 share a word of the bitmap. Slot 100 comes between them in the search.
+    let (mut wheel, _) = wheel_with(&[5 * TICK, TURN + 3 * TICK, 100 * TICK, TURN + 2 * TICK]);
+    assert_eq!(expired(&mut wheel, 2 * TURN), [0, 2, 3, 1]);
+}
+
+#[test]
+fn the_smallest_bound_is_next_if_this_turn_has_no_timer() {
+    let (mut wheel, _) = wheel_with(&[0, 7 * TURN + TICK, 3 * TURN + 2 * TICK, 5 * TURN + 3 * TICK]);
+    assert_eq!(expired(&mut wheel, 8 * TURN), [0, 2, 3, 1]);
+}
+
+#[test]
+fn a_deadline_one_turn_ahead_is_not_in_this_turn() {
+    let (mut wheel, _) = wheel_with(&[0, TURN, TICK]);
+    assert_eq!(expired(&mut wheel, TURN), [0, 2, 1]);
+}
+
+#[test]
+fn a_slot_is_occupied_until_its_last_timer_is_removed() {
+    let (mut wheel, keys) = wheel_with(&[70 * TICK, TURN + 70 * TICK, 71 * TICK]);
+    wheel.cancel(keys[0]);
+    assert!(is_occupied(&wheel, 70));
+
+    wheel.cancel(keys[1]);
+    assert!(!is_occupied(&wheel, 70));
+    assert!(is_occupied(&wheel, 71));
+}
+
+#[test]
+fn a_bound_is_exact_until_its_deadline_is_removed() {
+    let mut bound = Bound::NONE;
+    bound.insert(at(5));
+    bound.insert(at(6));
+    bound.remove(at(6));
+    assert_eq!((bound.deadline, bound.exact), (at(5), true));
+
+    bound.remove(at(5));
+    bound.remove(at(7));
+    assert_eq!((bound.deadline, bound.exact), (at(5), false));
+
+    bound.insert(at(5));
+    assert_eq!((bound.deadline, bound.exact), (at(5), true));
+}
+
+#[test]
+fn a_pop_before_the_bound_of_the_current_slot_does_not_search() {
+    let (mut wheel, keys) = wheel_with(&[5, 9 * TICK]);
+    wheel.cancel(keys[0]);
+    assert_eq!(wheel.pop_expired(at(6)), None);
+    assert!(!wheel.earliest.exact);
 }
 
 /// Returns a deadline near `now`, equal to another one, in a later turn, in the past, or the first or last instant.
@@ -33,7 +203,11 @@ fn random_deadline(rng: &mut Rng, now: u64) -> Instant {
 fn a_wheel_behaves_like_a_sorted_map() {
     for seed in 0..2_000 {
         let mut rng = Rng::with_seed(seed);
-        let (mut wheel, mut model, mut gone, mut now) = (Wheel::new(), BTreeMap::new(), Vec::new(), 0_u64);
+        let mut wheel = Wheel::new();
+        let mut model = BTreeMap::new();
+        let mut stale_keys = Vec::new();
+        let mut now = 0_u64;
+
         for value in 0..rng.u64(..200) {
             match rng.u8(..16) {
                 0..8 => {
@@ -41,33 +215,35 @@ fn a_wheel_behaves_like_a_sorted_map() {
                     model.insert((deadline, value), wheel.insert(deadline, value));
                 }
                 8..11 if !model.is_empty() => {
-                    let name = *model.keys().nth(rng.usize(..model.len())).expect("it is in range");
-                    let key = model.remove(&name).expect("it is a key");
-                    assert_eq!(wheel.cancel(key), Some(name.1), "seed {seed}");
-                    gone.push(key);
+                    let (deadline, value) = *model.keys().nth(rng.usize(..model.len())).unwrap();
+                    let key = model.remove(&(deadline, value)).unwrap();
+                    assert_eq!(wheel.cancel(key), Some(value), "seed {seed}");
+                    stale_keys.push(key);
                 }
                 8..13 => {
-                    let most = [3 * TICK, TURN, 10_000 * TURN][rng.usize(..3)];
-                    now = now.saturating_add(rng.u64(..most));
+                    let step_max = [3 * TICK, TURN, 10_000 * TURN][rng.usize(..3)];
+                    now = now.saturating_add(rng.u64(..step_max));
                 }
                 _ => {
                     for _ in 0..rng.u8(..8) {
-                        let due = model.first_entry().filter(|first| first.key().0 <= at(now));
-                        let (name, key) = due.map(OccupiedEntry::remove_entry).unzip();
-                        assert_eq!(wheel.pop_expired(at(now)), name, "seed {seed}");
-                        gone.extend(key);
+                        let due = model.keys().next().copied().filter(|&(deadline, _)| deadline <= at(now));
+                        assert_eq!(wheel.pop_expired(at(now)), due, "seed {seed}");
+                        if let Some(timer) = due {
+                            stale_keys.extend(model.remove(&timer));
+                        }
                     }
                 }
             }
-            if let Some(&stale) = rng.choice(&gone) {
+
+            if let Some(&stale) = rng.choice(&stale_keys) {
                 assert_eq!(wheel.cancel(stale), None, "seed {seed}");
             }
             let earliest = model.keys().next().map(|&(deadline, _)| deadline);
             assert_eq!((wheel.next_deadline(), wheel.len()), (earliest, model.len()), "seed {seed}");
         }
+
         for (slot, list) in wheel.slots.iter().enumerate() {
-            let is_occupied = wheel.occupied[slot / WORD] >> (slot % WORD) & 1 == 1;
-            assert_eq!(is_occupied, list.first != NIL, "seed {seed}");
+            assert_eq!(is_occupied(&wheel, slot), list.first != NIL, "seed {seed}");
         }
     }
 }
@@ -82,6 +258,7 @@ fn many_timers_in_one_slot_are_as_fast_as_a_heap() {
         let deadlines = (0..CROWD).map(|i| at(crowd(i * 7_919 % CROWD)));
         let mut keys: Vec<_> = deadlines.map(|deadline| wheel.insert(deadline, ())).collect();
         keys.sort_by_key(|key| wheel.entries[key.index].deadline);
+
         for (n, key) in keys.into_iter().enumerate() {
             let next = wheel.next_deadline().expect("timers are left");
             if n % 2 == 0 {
@@ -102,6 +279,7 @@ fn memory_is_freed_after_a_burst() {
         let keys: Vec<_> = (0..1_000_000).map(|i| wheel.insert(at(i * 5), false)).collect();
         // A timer at the end of the slab that is always pending, as in a real node.
         wheel.insert(at(0), true);
+
         if one_by_one {
             for key in keys {
                 assert!(wheel.cancel(key).is_some());
@@ -113,6 +291,7 @@ fn memory_is_freed_after_a_burst() {
                 }
             }
         }
+
         assert_eq!(wheel.len(), 1);
         let (deadline, _) = wheel.pop_expired(Instant::END).expect("the last one");
         wheel.insert(deadline, true);
@@ -131,4 +310,34 @@ fn memory_in_regular_use_is_kept() {
         }
     }
     assert_eq!((wheel.len(), wheel.entries.capacity()), (0, CAPACITY_KEPT));
+}
+
+#[test]
+fn memory_is_freed_when_less_than_a_quarter_is_in_use() {
+    let (mut wheel, mut keys) = wheel_with(&vec![0; 4 * CAPACITY_KEPT]);
+    for key in keys.drain(CAPACITY_KEPT..) {
+        wheel.cancel(key);
+    }
+    assert_eq!(wheel.entries.capacity(), 4 * CAPACITY_KEPT);
+
+    wheel.cancel(keys[CAPACITY_KEPT - 1]);
+    assert_eq!(wheel.entries.capacity(), CAPACITY_KEPT - 1);
+}
+
+#[test]
+fn the_slab_is_scanned_again_only_after_as_many_removals_as_timers_remain() {
+    let (mut wheel, mut keys) = wheel_with(&vec![0; 4 * CAPACITY_KEPT]);
+    // The last timer keeps the first scan from freeing anything.
+    let last = keys.pop().unwrap();
+    for key in keys.drain(CAPACITY_KEPT - 2..) {
+        wheel.cancel(key);
+    }
+    assert_eq!(wheel.len(), CAPACITY_KEPT - 1);
+
+    wheel.cancel(last);
+    while wheel.len() >= CAPACITY_KEPT / 2 {
+        assert_eq!(wheel.entries.capacity(), 4 * CAPACITY_KEPT);
+        wheel.cancel(keys.pop().unwrap());
+    }
+    assert_eq!(wheel.entries.capacity(), wheel.len());
 }
