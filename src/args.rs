@@ -40,6 +40,7 @@ pub fn run<H: Handler>(handler: H) -> io::Result<()> {
         #[command(flatten)]
         node: NodeArgs,
     }
+
     let Cli { node } = Cli::parse();
     reactor::log_to_stderr(node.log_level);
     reactor::run(&mut Node::new(handler, node.config()), &node.options())
@@ -128,7 +129,7 @@ impl NodeArgs {
 /// # Errors
 /// If the text is not a valid time. The error says what was expected.
 pub fn seconds(text: &str) -> Result<Duration, String> {
-    span(text, 1.0).ok_or_else(|| "expected a number of seconds from 0 to 86400, such as 0.5".to_owned())
+    duration(text, 1.0).ok_or_else(|| "expected a number of seconds from 0 to 86400, such as 0.5".to_owned())
 }
 
 /// Parses a time of up to a day, in milliseconds unless it has a unit: `100`, `100ms`, `1s`.
@@ -136,17 +137,22 @@ pub fn seconds(text: &str) -> Result<Duration, String> {
 /// # Errors
 /// If the text is not a valid time. The error says what was expected.
 pub fn millis(text: &str) -> Result<Duration, String> {
-    span(text, 1e-3)
+    duration(text, 1e-3)
         .ok_or_else(|| "expected a number of milliseconds from 0 to 86400000, such as 100".to_owned())
 }
 
 /// Parses a time of up to a day. `default_unit`, in seconds, is the unit of a number that has no unit.
-fn span(text: &str, default_unit: f64) -> Option<Duration> {
+fn duration(text: &str, default_unit: f64) -> Option<Duration> {
     const UNITS: [(&str, f64); 5] = [("us", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    let given = UNITS.into_iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)));
-    let (number, unit) = given.unwrap_or((text, default_unit));
+
+    let with_unit = UNITS.into_iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)));
+    let (number, unit) = with_unit.unwrap_or((text, default_unit));
+
     let seconds = number.trim_end().parse::<f64>().ok()? * unit;
-    (0.0..=86_400.0).contains(&seconds).then(|| std::time::Duration::from_secs_f64(seconds).into())
+    if !(0.0..=86_400.0).contains(&seconds) {
+        return None;
+    }
+    Some(std::time::Duration::from_secs_f64(seconds).into())
 }
 
 /// Parses a size of 1 byte to 1 GiB: `1000`, `64KiB`, `64MiB`.
@@ -155,6 +161,7 @@ fn span(text: &str, default_unit: f64) -> Option<Duration> {
 /// If the text is not a valid size. The error says what was expected.
 pub fn size(text: &str) -> Result<usize, String> {
     const MAX: usize = 1 << 30;
+
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let shift = match &text[digits.len()..] {
         "" | "B" => 0,
@@ -163,9 +170,10 @@ pub fn size(text: &str) -> Result<usize, String> {
         "GiB" | "G" => 30,
         unit => return Err(format!("expected the unit KiB, MiB or GiB, found {unit}")),
     };
+
     let number: usize = digits.parse().map_err(|_| "expected a number of bytes, such as 64MiB".to_owned())?;
-    number
-        .checked_mul(1 << shift)
-        .filter(|&size| (1..=MAX).contains(&size))
-        .ok_or_else(|| "expected 1 byte to 1 GiB".to_owned())
+    match number.checked_mul(1 << shift) {
+        Some(size @ 1..=MAX) => Ok(size),
+        _ => Err("expected 1 byte to 1 GiB".to_owned()),
+    }
 }

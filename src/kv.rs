@@ -106,10 +106,11 @@ impl<S: Service, W: 'static> Kv<S, W> {
     /// # Errors
     /// Code 20 if there is no such key. Other codes if the call fails, for instance after a timeout.
     pub async fn read<T: FromJson>(&self, key: impl ToJson) -> Result<T, CallError> {
-        Ok(self.read_reply(key).await.map_err(CallError::of_read)?.body.fields().field("value")?)
+        let reply = self.send_read(key).await.map_err(CallError::of_read)?;
+        Ok(reply.body.fields().field("value")?)
     }
 
-    fn read_reply(&self, key: impl ToJson) -> PendingCall<W> {
+    fn send_read(&self, key: impl ToJson) -> PendingCall<W> {
         self.call("read").field("key", key).policy(self.idempotent).send()
     }
 
@@ -173,7 +174,7 @@ impl<S: Service, W: 'static> Kv<S, W> {
 }
 
 /// Maximum attempts of an update while other clients change the key.
-const UPDATES: u32 = 100;
+const UPDATE_ATTEMPTS_MAX: u32 = 100;
 
 impl<S: Creates, W: 'static> Kv<S, W> {
     /// Sets the value of a key to the result of `change`, and returns the new value. `change` gets the current value, or
@@ -196,9 +197,9 @@ impl<S: Creates, W: 'static> Kv<S, W> {
         default: T,
         mut change: impl FnMut(&T) -> T,
     ) -> Result<T, CallError> {
-        for _ in 0..UPDATES {
+        for _ in 0..UPDATE_ATTEMPTS_MAX {
             // The stored value can have fields that `T` lacks, so `from` is the original JSON value, not `T`.
-            let (outcome, after) = match self.read_reply(&key).await.map_err(CallError::of_read) {
+            let (outcome, after) = match self.send_read(&key).await.map_err(CallError::of_read) {
                 Ok(reply) => {
                     let after = change(&reply.body.fields().field("value")?);
                     let before = reply.body.fields().required("value")?.detach();
@@ -214,9 +215,10 @@ impl<S: Creates, W: 'static> Kv<S, W> {
                 return Ok(after);
             }
         }
+
         let error =
             RpcError::new(ErrorCode::TXN_CONFLICT, "other clients changed the value in each of 100 attempts");
-        Err(CallError::Remote { error, attempts: UPDATES })
+        Err(CallError::Remote { error, attempts: UPDATE_ATTEMPTS_MAX })
     }
 
     /// Sets the value of a key to `to` if it is `from` or if there is no such key. This never returns [`Cas::Missing`].
@@ -238,5 +240,6 @@ impl<S: Creates, W: 'static> Kv<S, W> {
 /// # Errors
 /// If the call fails, for instance after a timeout.
 pub async fn timestamp<W: 'static>(node: &Handle<W>) -> Result<i64, CallError> {
-    Ok(node.call("lin-tso", "ts").policy(IDEMPOTENT).send().await?.body.fields().field("ts")?)
+    let reply = node.call("lin-tso", "ts").policy(IDEMPOTENT).send().await?;
+    Ok(reply.body.fields().field("ts")?)
 }

@@ -70,6 +70,12 @@ impl fmt::Display for ChaosError {
 
 impl std::error::Error for ChaosError {}
 
+impl ChaosError {
+    fn new(name: &str, expected: &'static str, found: &str) -> Self {
+        Self { name: name.into(), expected, found: found.into() }
+    }
+}
+
 impl FromStr for ChaosConfig {
     type Err = ChaosError;
 
@@ -78,28 +84,27 @@ impl FromStr for ChaosConfig {
         let mut names = Vec::new();
         for part in text.split(',').map(str::trim) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
-            let error = |expected| ChaosError { name: name.into(), expected, found: value.into() };
-            let rate = || value.parse().ok().filter(|rate| (0.0..=1.0).contains(rate));
-            let delay = || {
-                let delay = Duration::from(humantime::parse_duration(value).ok()?);
-                (delay <= DELAY_MAX).then_some(delay)
-            };
             if name != "peer" && names.contains(&name) {
                 let expected = "drop, duplicate, delay, reorder and seed once each";
-                return Err(ChaosError { name: "chaos".into(), expected, found: format!("{name} twice") });
+                return Err(ChaosError::new("chaos", expected, &format!("{name} twice")));
             }
             names.push(name);
+
+            let error = |expected| ChaosError::new(name, expected, value);
             match name {
-                "drop" => config.drop = rate().ok_or_else(|| error(RATE))?,
-                "duplicate" => config.duplicate = rate().ok_or_else(|| error(RATE))?,
-                "delay" => config.delay = delay().ok_or_else(|| error(DELAY))?,
-                "reorder" => config.reorder = delay().ok_or_else(|| error(DELAY))?,
-                "peer" if !value.is_empty() => config.peers.push(value.into()),
-                "peer" => return Err(error("a name, such as n2")),
+                "drop" => config.drop = parse_rate(value).map_err(error)?,
+                "duplicate" => config.duplicate = parse_rate(value).map_err(error)?,
+                "delay" => config.delay = parse_delay(value).map_err(error)?,
+                "reorder" => config.reorder = parse_delay(value).map_err(error)?,
+                "peer" if value.is_empty() => return Err(error("a name, such as n2")),
+                "peer" => config.peers.push(value.into()),
                 "seed" => config.seed = value.parse().map_err(|_| error("an integer of 64 bits"))?,
                 _ => {
-                    let (expected, found) = ("drop, duplicate, delay, reorder, peer or seed", part.into());
-                    return Err(ChaosError { name: "chaos".into(), expected, found });
+                    return Err(ChaosError::new(
+                        "chaos",
+                        "drop, duplicate, delay, reorder, peer or seed",
+                        part,
+                    ));
                 }
             }
         }
@@ -107,8 +112,21 @@ impl FromStr for ChaosConfig {
     }
 }
 
-const RATE: &str = "a rate from 0 to 1";
-const DELAY: &str = "a time of up to a minute, such as 5ms";
+/// Parses a rate. The error is what was expected.
+fn parse_rate(text: &str) -> Result<f64, &'static str> {
+    match text.parse() {
+        Ok(rate @ 0.0..=1.0) => Ok(rate),
+        _ => Err("a rate from 0 to 1"),
+    }
+}
+
+/// Parses a delay. The error is what was expected.
+fn parse_delay(text: &str) -> Result<Duration, &'static str> {
+    match humantime::parse_duration(text).map(Duration::from) {
+        Ok(delay) if delay <= DELAY_MAX => Ok(delay),
+        _ => Err("a time of up to a minute, such as 5ms"),
+    }
+}
 
 /// Injects faults between a node and its output.
 #[derive(Debug)]
@@ -216,34 +234,43 @@ impl Chaos {
         if !self.is_on || is_exempt {
             return send(line, out);
         }
+
         self.stats.offered += 1;
-        if !self.config.peers.is_empty() && !self.config.peers.iter().any(|peer| dest.is(peer)) {
+        let is_affected = self.config.peers.is_empty() || self.config.peers.iter().any(|peer| dest.is(peer));
+        if !is_affected {
             return send(line, out);
         }
+
         if self.rng.f64() < self.config.drop {
             self.stats.dropped += 1;
             debug!("injected fault: dropped {} to {}", kind.text(), dest.text());
             return;
         }
-        let copies = if self.config.duplicate > 0.0 && self.rng.f64() < self.config.duplicate {
+
+        let is_duplicated = self.config.duplicate > 0.0 && self.rng.f64() < self.config.duplicate;
+        self.send_or_delay(now, line, out);
+        if is_duplicated {
             self.stats.duplicated += 1;
-            2
-        } else {
-            1
-        };
-        for _ in 0..copies {
-            let reorder = self.config.reorder.as_micros();
-            let by_chance = if reorder > 0 { self.rng.u64(0..=reorder) } else { 0 };
-            let delay = self.config.delay + Duration::from_micros(by_chance);
-            if delay == Duration::ZERO {
-                send(line, out);
-            } else {
-                self.delayed_total += 1;
-                self.delayed_bytes += line.len();
-                let delayed = Delayed { at: now + delay, number: self.delayed_total, line: line.into() };
-                self.delayed.push(Reverse(delayed));
-            }
+            self.send_or_delay(now, line, out);
         }
+    }
+
+    /// Draws the delay of one copy of a message. Without a delay, sends the copy at once.
+    fn send_or_delay(&mut self, now: Instant, line: &[u8], out: &mut OutBuffer) {
+        let reorder_us = self.config.reorder.as_micros();
+        let random_us = if reorder_us > 0 { self.rng.u64(0..=reorder_us) } else { 0 };
+        let delay = self.config.delay + Duration::from_micros(random_us);
+        if delay == Duration::ZERO {
+            return send(line, out);
+        }
+
+        self.delayed_total += 1;
+        self.delayed_bytes += line.len();
+        self.delayed.push(Reverse(Delayed {
+            at: now + delay,
+            number: self.delayed_total,
+            line: line.into(),
+        }));
     }
 }
 

@@ -34,131 +34,150 @@ const NAME_MAX: usize = 1024;
 /// restarted, and its earlier requests are ignored. If a new request repeats both `msg_id` and content within
 /// [`DedupConfig::within`], it is treated as a duplicate.
 #[derive(Debug)]
-pub(crate) struct Dedup<A> {
+pub(crate) struct Dedup<R> {
     config: DedupConfig,
-    seen: LruCache<Box<[u8]>, Entry<A>>,
+    seen: LruCache<Box<[u8]>, Entry<R>>,
     /// The number of the last restart of each restarted sender. Restarts are numbered across all senders.
     restarts: LruCache<Box<str>, u64>,
     restarts_total: u64,
     /// Size of all entries.
     bytes: usize,
+    /// The key of the current request. The buffer is reused.
     key: Vec<u8>,
 }
 
 #[derive(Debug)]
-struct Entry<A> {
+struct Entry<R> {
+    /// A hash of the request's body.
     content: u128,
     /// The number of the sender's last restart before this request.
     restart: u64,
     seen: Instant,
-    answer: Answer<A>,
+    response: Response<R>,
 }
 
 #[derive(Debug)]
-enum Answer<A> {
+enum Response<R> {
     /// The request is in progress. Keep the entry, because a duplicate of the request can arrive.
     Pending,
     /// The request was handled, but its response is not in the cache.
-    None,
+    Uncached,
     /// The response and its size in bytes.
-    Cached(A, usize),
+    Cached(R, usize),
+}
+
+impl<R> Entry<R> {
+    const fn is_pending(&self) -> bool {
+        matches!(self.response, Response::Pending)
+    }
 }
 
 /// The result of a look-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seen<'a, A> {
+pub(crate) enum Seen<'a, R> {
     /// The request is new.
     Never,
     /// The request is a duplicate, and its response is pending or was not cached.
     Unanswered,
     /// The request is a duplicate with this response.
-    Answered(&'a A),
+    Answered(&'a R),
 }
 
-impl<A> Dedup<A> {
-    pub fn new(config: DedupConfig) -> Self {
-        let (seen, restarts) = (LruCache::unbounded(), LruCache::unbounded());
-        Self { config, seen, restarts, restarts_total: 0, bytes: 0, key: Vec::new() }
+impl<R> Dedup<R> {
+    pub(crate) fn new(config: DedupConfig) -> Self {
+        Self {
+            config,
+            seen: LruCache::unbounded(),
+            restarts: LruCache::unbounded(),
+            restarts_total: 0,
+            bytes: 0,
+            key: Vec::new(),
+        }
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.seen.len()
     }
 
     /// Looks up a request, and adds it if it is new. A new request is in progress until a call of
     /// [`answered`](Self::answered), [`closed`](Self::closed) or [`forget`](Self::forget).
-    pub fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_, A> {
+    pub(crate) fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_, R> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
         }
         self.set_key(src, msg_id);
-        let restart = self.restarts.get(src).copied().unwrap_or(0);
-        let (is_known, was_pending) = match self.seen.peek(&*self.key) {
-            None => (false, false),
-            Some(entry) => {
-                let is_pending = matches!(entry.answer, Answer::Pending);
-                let is_recent = is_pending || now - entry.seen <= self.config.within;
-                let is_same = entry.content == content && entry.restart == restart && is_recent;
-                (is_same, is_pending && !is_same)
-            }
-        };
-        if is_known {
-            return match self.seen.get_mut(&*self.key) {
-                Some(Entry { seen, answer, .. }) => {
-                    *seen = now;
-                    if let Answer::Cached(answer, _) = answer {
-                        Seen::Answered(answer)
-                    } else {
-                        Seen::Unanswered
-                    }
-                }
-                None => Seen::Never,
-            };
+        let mut restart = self.restarts.get(src).copied().unwrap_or(0);
+
+        let is_duplicate = self.seen.peek(&*self.key).is_some_and(|entry| {
+            let is_recent = entry.is_pending() || now - entry.seen <= self.config.within;
+            is_recent && entry.content == content && entry.restart == restart
+        });
+        if is_duplicate {
+            return self.see_again(now);
         }
-        let restart = if self.remove().is_some_and(|entry| entry.content != content) {
-            self.record_restart(src)
-        } else {
-            restart
-        };
-        // If two requests with this `msg_id` are in progress, a response can belong to either request, so do not cache it.
-        let answer = if was_pending { Answer::None } else { Answer::Pending };
+
+        let mut response = Response::Pending;
+        if let Some(earlier) = self.remove() {
+            if earlier.content != content {
+                restart = self.record_restart(src);
+            }
+            // If two requests with this `msg_id` are in progress, a response can belong to either request.
+            if earlier.is_pending() {
+                response = Response::Uncached;
+            }
+        }
+
         self.bytes += self.key.len() + ENTRY_BYTES;
-        self.seen.push(self.key.as_slice().into(), Entry { content, restart, seen: now, answer });
+        self.seen.push(self.key.as_slice().into(), Entry { content, restart, seen: now, response });
         self.shrink();
         Seen::Never
     }
 
+    /// Marks the entry with the current key as recently seen, and returns its response.
+    fn see_again(&mut self, now: Instant) -> Seen<'_, R> {
+        let Some(entry) = self.seen.get_mut(&*self.key) else { return Seen::Never };
+        entry.seen = now;
+        match &entry.response {
+            Response::Cached(response, _) => Seen::Answered(response),
+            Response::Pending | Response::Uncached => Seen::Unanswered,
+        }
+    }
+
     /// Caches the response to a request. `bytes` is the size of the response. Later responses to the request are ignored.
-    pub fn answered(&mut self, src: &str, msg_id: &str, bytes: usize, answer: impl FnOnce() -> A) {
+    pub(crate) fn answered(&mut self, src: &str, msg_id: &str, bytes: usize, response: impl FnOnce() -> R) {
         self.set_key(src, msg_id);
-        let Some(Entry { answer: state @ Answer::Pending, .. }) = self.seen.get_mut(&*self.key) else {
+        let Some(entry) = self.seen.get_mut(&*self.key) else { return };
+        if !entry.is_pending() {
             return;
-        };
+        }
+
         if bytes <= self.config.bytes / 2 {
-            *state = Answer::Cached(answer(), bytes);
+            entry.response = Response::Cached(response(), bytes);
             self.bytes += bytes;
             self.shrink();
         } else {
-            *state = Answer::None;
+            entry.response = Response::Uncached;
         }
     }
 
     /// Marks a request as handled, even if it has no response.
-    pub fn closed(&mut self, src: &str, msg_id: &str) {
+    pub(crate) fn closed(&mut self, src: &str, msg_id: &str) {
         self.set_key(src, msg_id);
-        if let Some(Entry { answer: answer @ Answer::Pending, .. }) = self.seen.peek_mut(&*self.key) {
-            *answer = Answer::None;
+        if let Some(entry) = self.seen.peek_mut(&*self.key)
+            && entry.is_pending()
+        {
+            entry.response = Response::Uncached;
         }
     }
 
     /// Removes a request that took no effect. A retry of the request is then handled.
-    pub fn forget(&mut self, src: &str, msg_id: &str) {
+    pub(crate) fn forget(&mut self, src: &str, msg_id: &str) {
         self.set_key(src, msg_id);
         self.remove();
     }
 
     /// Removes the entry with the current key.
-    fn remove(&mut self) -> Option<Entry<A>> {
+    fn remove(&mut self) -> Option<Entry<R>> {
         let (key, entry) = self.seen.pop_entry(&*self.key)?;
         self.bytes -= size(&key, &entry);
         Some(entry)
@@ -188,20 +207,20 @@ impl<A> Dedup<A> {
             if self.seen.len() <= self.config.entries && self.bytes <= self.config.bytes {
                 return;
             }
-            match self.seen.pop_lru() {
-                Some((key, entry)) if matches!(entry.answer, Answer::Pending) => {
-                    drop(self.seen.push(key, entry));
-                }
-                Some((key, entry)) => self.bytes -= size(&key, &entry),
-                None => return,
+
+            let Some((key, entry)) = self.seen.pop_lru() else { return };
+            if entry.is_pending() {
+                self.seen.push(key, entry);
+            } else {
+                self.bytes -= size(&key, &entry);
             }
         }
     }
 }
 
-fn size<A>(key: &[u8], entry: &Entry<A>) -> usize {
-    let answer = if let Answer::Cached(_, bytes) = entry.answer { bytes } else { 0 };
-    key.len() + ENTRY_BYTES + answer
+fn size<R>(key: &[u8], entry: &Entry<R>) -> usize {
+    let response = if let Response::Cached(_, bytes) = entry.response { bytes } else { 0 };
+    key.len() + ENTRY_BYTES + response
 }
 
 #[cfg(test)]
@@ -217,8 +236,8 @@ mod tests {
         dedup.see(Instant::START, src, msg_id, 0)
     }
 
-    fn answer(dedup: &mut Dedup<String>, src: &str, msg_id: &str, answer: &str) {
-        dedup.answered(src, msg_id, answer.len(), || answer.to_owned());
+    fn respond(dedup: &mut Dedup<String>, src: &str, msg_id: &str, response: &str) {
+        dedup.answered(src, msg_id, response.len(), || response.to_owned());
     }
 
     #[test]
@@ -226,13 +245,13 @@ mod tests {
         let mut dedup = dedup(9, 10_000);
         assert_eq!(see(&mut dedup, "c1", "1"), Seen::Never);
         assert_eq!(see(&mut dedup, "c1", "1"), Seen::Unanswered);
-        answer(&mut dedup, "c1", "1", "yes");
-        answer(&mut dedup, "c1", "1", "no");
+        respond(&mut dedup, "c1", "1", "yes");
+        respond(&mut dedup, "c1", "1", "no");
         assert_eq!(see(&mut dedup, "c1", "1"), Seen::Answered(&"yes".to_owned()));
         for (src, msg_id) in [("c1", "11"), ("c11", "1"), ("c1\"1", "1"), ("c", "11")] {
             assert_eq!(see(&mut dedup, src, msg_id), Seen::Never, "{src} {msg_id}");
         }
-        answer(&mut dedup, "c2", "1", "to nobody");
+        respond(&mut dedup, "c2", "1", "without a request");
         assert_eq!(see(&mut dedup, "c2", "1"), Seen::Never);
         dedup.forget("c2", "1");
         assert_eq!(see(&mut dedup, "c2", "1"), Seen::Never);
@@ -261,13 +280,13 @@ mod tests {
         let mut dedup = dedup(1000, 1000);
         for n in 0..50 {
             see(&mut dedup, "c1", &n.to_string());
-            answer(&mut dedup, "c1", &n.to_string(), &"x".repeat(200));
+            respond(&mut dedup, "c1", &n.to_string(), &"x".repeat(200));
             assert!(dedup.bytes <= 1000);
         }
         assert_eq!(dedup.len(), 2);
         // A large response is not cached, but its request is remembered.
         see(&mut dedup, "c1", "99");
-        answer(&mut dedup, "c1", "99", &"x".repeat(600));
+        respond(&mut dedup, "c1", "99", &"x".repeat(600));
         assert_eq!(see(&mut dedup, "c1", "99"), Seen::Unanswered);
         for n in 0..50 {
             dedup.forget("c1", &n.to_string());
@@ -281,15 +300,15 @@ mod tests {
         let mut dedup = dedup(9, 10_000);
         for (msg_id, content) in [("1", 10), ("2", 20), ("3", 30)] {
             assert_eq!(dedup.see(Instant::START, "n2", msg_id, content), Seen::Never);
-            answer(&mut dedup, "n2", msg_id, "old");
+            respond(&mut dedup, "n2", msg_id, "old");
         }
         assert_eq!(dedup.see(Instant::START, "n3", "3", 30), Seen::Never);
-        answer(&mut dedup, "n3", "3", "of n3");
+        respond(&mut dedup, "n3", "3", "of n3");
         // A used `msg_id` with other content means that the sender was restarted.
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Unanswered);
-        answer(&mut dedup, "n2", "2", "new");
+        respond(&mut dedup, "n2", "2", "new");
         assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Answered(&"new".to_owned()));
         assert_eq!(dedup.see(Instant::START, "n3", "3", 30), Seen::Answered(&"of n3".to_owned()));
     }
@@ -299,7 +318,7 @@ mod tests {
         let mut dedup = dedup(9, 10_000);
         assert_eq!(dedup.see(Instant::START, "n2", "1", 10), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Never);
-        answer(&mut dedup, "n2", "1", "whose?");
+        respond(&mut dedup, "n2", "1", "ambiguous");
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Unanswered);
     }
 
@@ -309,7 +328,7 @@ mod tests {
         let at = |seconds| Instant::START + Duration::from_secs(seconds);
         dedup.see(at(0), "c1", "1", 0);
         assert_eq!(dedup.see(at(9), "c1", "1", 0), Seen::Unanswered, "it is in progress");
-        answer(&mut dedup, "c1", "1", "yes");
+        respond(&mut dedup, "c1", "1", "yes");
         assert_eq!(dedup.see(at(14), "c1", "1", 0), Seen::Answered(&"yes".to_owned()));
         assert_eq!(dedup.see(at(20), "c1", "1", 0), Seen::Never);
     }

@@ -21,7 +21,7 @@ use crate::wire::out::OutBuffer;
 #[derive(Debug)]
 pub(crate) struct Boundary {
     pub(crate) chaos: Chaos,
-    dedup: Option<Dedup<KeptReply>>,
+    dedup: Option<Dedup<CachedReply>>,
     /// Parses error replies, to get their code.
     parser: Parser,
     /// A reused buffer for the lines of a turn.
@@ -30,7 +30,7 @@ pub(crate) struct Boundary {
 
 /// A reply in the cache.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct KeptReply {
+pub(crate) struct CachedReply {
     pub(crate) kind: Box<str>,
     pub(crate) line: Box<[u8]>,
 }
@@ -43,13 +43,17 @@ pub(crate) enum Admission<'a> {
     /// Ignore this duplicate: its reply is pending, or was not cached.
     Drop,
     /// Send this reply again, because the request is a duplicate.
-    Reply(&'a KeptReply),
+    Reply(&'a CachedReply),
 }
 
 impl Boundary {
     pub(crate) fn new(chaos: Option<ChaosConfig>, dedup: Option<DedupConfig>) -> Self {
-        let (parser, passing) = (Parser::new(), Vec::new());
-        Self { chaos: Chaos::new(chaos), dedup: dedup.map(Dedup::new), parser, passing }
+        Self {
+            chaos: Chaos::new(chaos),
+            dedup: dedup.map(Dedup::new),
+            parser: Parser::new(),
+            passing: Vec::new(),
+        }
     }
 
     /// Whether faults are injected or replies are cached.
@@ -63,7 +67,9 @@ impl Boundary {
         let (Some(dedup), Some(msg_id)) = (&mut self.dedup, request.body.msg_id) else {
             return Admission::Handle;
         };
-        match dedup.see(now, &request.src, msg_id.as_str(), fingerprint(request.body.value().raw())) {
+
+        let content = fingerprint(request.body.value().raw());
+        match dedup.see(now, &request.src, msg_id.as_str(), content) {
             Seen::Never => Admission::Handle,
             Seen::Unanswered => Admission::Drop,
             Seen::Answered(reply) => Admission::Reply(reply),
@@ -89,6 +95,7 @@ impl Boundary {
     ) {
         let mut passing = std::mem::take(&mut self.passing);
         out.take_from(start, &mut passing);
+
         let mut rest = &passing[..];
         for message in sent {
             let line = match &message.line {
@@ -96,7 +103,7 @@ impl Boundary {
                 SentLine::Out(length) => &rest[..*length],
             };
             if are_replies && !message.in_reply_to.is_empty() {
-                self.keep(&message, line);
+                self.cache_reply(&message, line);
             }
             if let SentLine::Out(length) = message.line {
                 self.chaos.pass(now, &message, line, out);
@@ -104,29 +111,32 @@ impl Boundary {
             }
         }
         debug_assert!(rest.is_empty(), "each line has its entry in `sent`");
+
         passing.clear();
         self.passing = passing;
         self.chaos.release(now, out);
     }
 
     /// Caches a reply. After an error that allows a retry, the request is forgotten instead.
-    fn keep(&mut self, message: &Sent, line: &[u8]) {
+    fn cache_reply(&mut self, message: &Sent, line: &[u8]) {
         let Some(dedup) = &mut self.dedup else { return };
         let Ok(msg_id) = std::str::from_utf8(&message.in_reply_to) else { return };
-        let (dest, kind) = (message.dest.text(), message.kind.text());
+        let dest = message.dest.text();
+        let kind = message.kind.text();
+
         if kind == "error" && is_refusal(&mut self.parser, line) {
             return dedup.forget(&dest, msg_id);
         }
         let bytes = kind.len() + line.len();
-        dedup.answered(&dest, msg_id, bytes, || KeptReply { kind: (*kind).into(), line: line.into() });
+        dedup.answered(&dest, msg_id, bytes, || CachedReply { kind: (*kind).into(), line: line.into() });
     }
 }
 
 /// Whether an error reply allows a retry, because the request took no effect.
 fn is_refusal(parser: &mut Parser, line: &[u8]) -> bool {
     let unchecked = UncheckedEnvelope::parse(parser, Line::new(line)).unwrap_or_default();
-    let code = unchecked.check().ok().and_then(|reply| reply.body.integer("code").ok());
-    code == Some(ErrorCode::TEMPORARILY_UNAVAILABLE.0)
+    let Ok(reply) = unchecked.check() else { return false };
+    reply.body.integer("code").is_ok_and(|code| code == ErrorCode::TEMPORARILY_UNAVAILABLE.0)
 }
 
 /// Returns a hash of 128 bits. Texts with the same hash are treated as equal.

@@ -22,16 +22,22 @@ impl Alarm {
 #[cfg(target_os = "linux")]
 impl Alarm {
     pub(super) fn new(poll: &Poll, token: Token) -> Self {
+        Self { timer: Self::register_timer(poll, token).ok(), is_set: false }
+    }
+
+    fn register_timer(poll: &Poll, token: Token) -> std::io::Result<std::os::fd::OwnedFd> {
         use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
         use std::os::fd::AsRawFd as _;
 
-        let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
-        let timer = timerfd_create(TimerfdClockId::Monotonic, flags).ok().filter(|timer| {
-            let mut source = mio::unix::SourceFd(&timer.as_raw_fd());
-            // The timer is never read, because each expiry causes an event even without a read.
-            poll.registry().register(&mut source, token, mio::Interest::READABLE).is_ok()
-        });
-        Self { timer, is_set: false }
+        let timer =
+            timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC)?;
+        // The timer is never read, because each expiry causes an event even without a read.
+        poll.registry().register(
+            &mut mio::unix::SourceFd(&timer.as_raw_fd()),
+            token,
+            mio::Interest::READABLE,
+        )?;
+        Ok(timer)
     }
 
     /// Sets the delay from now.

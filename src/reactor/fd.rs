@@ -20,6 +20,7 @@ pub(super) const PIPE_BUF: usize = 4096;
 pub(super) struct Descriptor {
     shared: BorrowedFd<'static>,
     private: Option<OwnedFd>,
+    /// The original flags of `shared`, if they were changed.
     restore: Option<OFlags>,
     kind: FileType,
 }
@@ -36,15 +37,18 @@ impl Descriptor {
     fn new(shared: BorrowedFd<'static>, access: OFlags) -> io::Result<Self> {
         let kind = FileType::from_raw_mode(fstat(shared)?.st_mode);
         let mut descriptor = Self { shared, private: None, restore: None, kind };
-        match kind {
-            _ if descriptor.is_file() => return Ok(descriptor),
-            FileType::Fifo | FileType::CharacterDevice => descriptor.private = open_again(shared, access),
-            _ => {}
+        if descriptor.is_file() {
+            return Ok(descriptor);
+        }
+
+        if matches!(kind, FileType::Fifo | FileType::CharacterDevice) {
+            descriptor.private = open_again(shared, access);
         }
         #[cfg(target_os = "linux")]
         if kind == FileType::Fifo {
             widen(shared);
         }
+
         if descriptor.private.is_none() {
             let flags = fcntl_getfl(shared)?;
             if !flags.contains(OFlags::NONBLOCK) {
@@ -74,6 +78,7 @@ impl Descriptor {
         if self.is_file() {
             return Ok(false);
         }
+
         let raw = self.as_fd().as_raw_fd();
         match poll.registry().register(&mut SourceFd(&raw), token, interest) {
             Ok(()) => Ok(true),

@@ -46,8 +46,8 @@ pub(crate) fn install_logger(level: LevelFilter) {
 /// Replaces the panic hook by a hook that logs the panic. The default hook can block on a full stderr.
 pub(crate) fn log_panics() {
     panic::set_hook(Box::new(|panic| {
-        let place = panic.location().map(ToString::to_string).unwrap_or_default();
-        error!("a panic at {place}: {}", panic_text(panic.payload()));
+        let location = panic.location().map(ToString::to_string).unwrap_or_default();
+        error!("a panic at {location}: {}", panic_text(panic.payload()));
     }));
 }
 
@@ -62,22 +62,25 @@ impl Stderr {
     fn open() -> Self {
         let stderr = rustix::stdio::stderr();
         let is_pipe = fstat(stderr).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) == FileType::Fifo);
-        Self { pipe: if is_pipe { open_again(stderr, OFlags::WRONLY) } else { None }, dropped: 0 }
+        let pipe = if is_pipe { open_again(stderr, OFlags::WRONLY) } else { None };
+        Self { pipe, dropped: 0 }
     }
 }
 
 impl Write for Stderr {
     /// Writes a record, or drops it if the pipe is full. Records of more than [`PIPE_BUF`] bytes are truncated.
     fn write(&mut self, record: &[u8]) -> io::Result<usize> {
-        let whole = record.len();
+        let length = record.len();
         let mut record = Cow::Borrowed(record);
-        if whole > PIPE_BUF {
+        if length > PIPE_BUF {
             record.to_mut().truncate(PIPE_BUF - 1);
             record.to_mut().push(b'\n');
         }
+
         let Some(pipe) = &self.pipe else {
-            return io::stderr().write_all(&record).map(|()| whole);
+            return io::stderr().write_all(&record).map(|()| length);
         };
+
         if self.dropped > 0 {
             let notice = format!("messenger: warn: {} log lines lost: stderr was full\n", self.dropped);
             if rustix::io::write(pipe, notice.as_bytes()).is_ok() {
@@ -87,7 +90,7 @@ impl Write for Stderr {
         if let Err(Errno::AGAIN) = rustix::io::write(pipe, &record) {
             self.dropped += 1;
         }
-        Ok(whole)
+        Ok(length)
     }
 
     fn flush(&mut self) -> io::Result<()> {

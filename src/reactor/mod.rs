@@ -103,18 +103,20 @@ pub fn run<H: Handler>(node: &mut Node<H>, options: &Options) -> io::Result<()> 
     if io::stdin().is_terminal() {
         info!("reads messages from the terminal, one JSON object a line; Ctrl-D ends");
     }
-    let end = match reactor.run(node) {
+
+    let result = match reactor.run(node) {
         Err(error) if matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset) => {
             node.shut_down(reactor.now(), &mut reactor.out);
             reactor.make_durable(node)
         }
-        end => end,
+        result => result,
     };
+
     let now = reactor.now();
     reactor.close(node);
     info!("{}: {}", node.cluster().map_or("no init", |cluster| cluster.id()), node.counters());
     report(&node.report(now));
-    end
+    result
 }
 
 struct Reactor {
@@ -182,10 +184,12 @@ impl Reactor {
         let poll = Poll::new()?;
         let mut signals = Signals::new(ending_signals().into_iter().chain([SIGUSR1]))?;
         poll.registry().register(&mut signals, SIGNALS, Interest::READABLE)?;
+
         let stdin = Descriptor::stdin()?;
         let stdout = Descriptor::stdout()?;
         let is_watched = stdin.watch(&poll, STDIN, Interest::READABLE)?;
         let alarm = Alarm::new(&poll, ALARM);
+
         Ok(Self {
             poll,
             signals,
@@ -217,32 +221,25 @@ impl Reactor {
     }
 
     fn run<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
-        let started = self.started;
-        let unix_us = self.started_unix.duration_since(UNIX_EPOCH).unwrap_or_default();
-        node.set_clock(Duration::from(unix_us).as_micros(), move || now(started));
-        // The number is random, because a clock can be set back. JavaScript reads it exactly, because it is below 2^53.
-        node.set_first_call_id(RandomState::new().hash_one(unix_us) >> 12);
-        let waker = Waker::new(self.poll.registry(), OTHER_THREADS)?;
-        // An error means that the poll has a wake-up already.
-        node.set_wake(move || drop(waker.wake()));
-        if self.trace.is_on() {
-            node.start_trace();
-        }
-        if let Some(folder) = &mut self.log {
-            folder.claim(node.handler().accepts_copied_data())?;
-            folder.recover(&mut |record| node.recover(record))?;
-        }
+        self.start(node)?;
+
         let mut events = Events::with_capacity(8);
-        let (mut polled, mut spins) = (Instant::START, false);
+        let mut last_poll = Instant::START;
+        let mut should_spin = false;
         loop {
-            let (due, lines) = (node.poll_timeout(), node.counters().lines);
-            let has_read = spins && self.spin(due)?;
+            let due = node.poll_timeout();
+            let lines_before = node.counters().lines;
+            let has_read = should_spin && self.spin(due)?;
             if !has_read {
                 self.wait(&mut events, due)?;
             }
+
             let now = self.now();
             let waited = now - self.now;
-            polled = if has_read { polled } else { now };
+            if !has_read {
+                last_poll = now;
+            }
+
             if self.may_handle_input(now) {
                 if !self.has_lines {
                     if !has_read {
@@ -256,18 +253,11 @@ impl Reactor {
                     node.handle_timeout(now, &mut self.out);
                 }
             }
-            if !self.may_handle_input(now) && !self.is_output_full {
-                // The node ends: delayed messages are sent now.
-                node.release_held(&mut self.out);
-            }
-            self.make_durable(node)?;
-            self.write()?;
-            self.now = self.now();
-            if self.out.is_empty() {
-                node.handle_written(self.now);
-            }
-            self.observe(node);
-            spins = node.counters().lines == lines + 1 && self.spin.is_due(waited, self.now - polled);
+            self.end_turn(node, now)?;
+
+            let had_one_line = node.counters().lines == lines_before + 1;
+            should_spin = had_one_line && self.spin.is_due(waited, self.now - last_poll);
+
             while self.is_done(node, now) {
                 if !node.shut_down(self.now, &mut self.out) {
                     return Ok(());
@@ -278,9 +268,50 @@ impl Reactor {
         }
     }
 
+    /// Connects the node to the clock, the poll and the trace file, and recovers its records.
+    fn start<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
+        let started = self.started;
+        let since_epoch = self.started_unix.duration_since(UNIX_EPOCH).unwrap_or_default();
+        node.set_clock(Duration::from(since_epoch).as_micros(), move || now(started));
+        // The number is random, because a clock can be set back. JavaScript reads it exactly, because it is below 2^53.
+        node.set_first_call_id(RandomState::new().hash_one(since_epoch) >> 12);
+
+        let waker = Waker::new(self.poll.registry(), OTHER_THREADS)?;
+        // An error means that the poll has a wake-up already.
+        node.set_wake(move || drop(waker.wake()));
+
+        if self.trace.is_on() {
+            node.start_trace();
+        }
+        if let Some(folder) = &mut self.log {
+            folder.claim(node.handler().accepts_copied_data())?;
+            folder.recover(&mut |record| node.recover(record))?;
+        }
+        Ok(())
+    }
+
+    /// Writes the records, the output and the trace of the turn that started at `now`.
+    #[inline(always)]
+    fn end_turn<H: Handler>(&mut self, node: &mut Node<H>, now: Instant) -> io::Result<()> {
+        if !self.may_handle_input(now) && !self.is_output_full {
+            // The node ends: delayed messages are sent now.
+            node.release_held(&mut self.out);
+        }
+        self.make_durable(node)?;
+        self.write()?;
+
+        self.now = self.now();
+        if self.out.is_empty() {
+            node.handle_written(self.now);
+        }
+        self.observe(node);
+        Ok(())
+    }
+
     /// Commits the records of this turn, and then releases its output.
     fn make_durable<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
         static WARNING: Once = Once::new();
+
         if let Some(folder) = &self.log
             && let Some((number, error)) = node.take_bad_record()
         {
@@ -302,16 +333,18 @@ impl Reactor {
     /// Logs the metrics if they are due, and writes the new lines of the trace.
     fn observe<H: Handler>(&mut self, node: &mut Node<H>) {
         let lines = node.counters().lines;
-        let is_wanted = self.stats_interval < Duration::MAX && lines > self.lines_reported;
-        if self.report_at == Instant::END && is_wanted {
+        let needs_report = self.stats_interval < Duration::MAX && lines > self.lines_reported;
+        if self.report_at == Instant::END && needs_report {
             self.report_at = self.now + self.stats_interval;
             self.alarm.set(self.stats_interval);
         }
+
         if self.report_at <= self.now {
             report(&node.report(self.now));
             self.lines_reported = lines;
             self.report_at = Instant::END;
         }
+
         node.take_trace(|lines, id| self.trace.write(lines, id));
     }
 
@@ -326,6 +359,7 @@ impl Reactor {
         if !is_idle || self.is_stopping || due.is_some_and(|due| due <= self.now) {
             return Ok(false);
         }
+
         for empty_reads in 0..spin::READS_MAX {
             self.input = Input::Ready;
             if self.read()? {
@@ -342,22 +376,10 @@ impl Reactor {
 
     /// Waits for events until `due` at the latest, and stores the events.
     fn wait(&mut self, events: &mut Events, due: Option<Instant>) -> io::Result<()> {
-        let now = self.now;
-        let has_work = self.has_lines || matches!(self.input, Input::Ready | Input::ReadyToEnd);
-        let wake_at = if self.may_handle_input(now) {
-            if has_work { now } else { due.unwrap_or(Instant::END).min(self.drain_until) }
-        } else if self.is_stopping {
-            self.drain_until
-        } else if self.out.is_empty() {
-            // The drain timeout has passed since the end of the last turn.
-            now
-        } else {
-            // Wait only for stdout.
-            Instant::END
-        };
-        let wake_at = if self.alarm.is_set() { wake_at } else { wake_at.min(self.report_at) };
+        let wake_at = self.wake_at(due);
         // The poll rounds the timeout up to milliseconds.
-        let mut timeout = (wake_at < Instant::END).then(|| std::time::Duration::from(wake_at - now));
+        let mut timeout = (wake_at < Instant::END).then(|| std::time::Duration::from(wake_at - self.now));
+
         // A signal can interrupt the poll before it returns events. Without another poll, a node that was stopped and
         // continued would handle its timeouts before the replies that have arrived.
         while let Err(error) = self.poll.poll(events, timeout) {
@@ -366,6 +388,7 @@ impl Reactor {
             }
             timeout = Some(std::time::Duration::ZERO);
         }
+
         for event in events.iter() {
             match event.token() {
                 STDIN if self.input != Input::Ended => {
@@ -381,6 +404,25 @@ impl Reactor {
         Ok(())
     }
 
+    /// Returns the latest time for the next turn, or [`Instant::END`] if only an event starts it.
+    #[inline]
+    fn wake_at(&self, due: Option<Instant>) -> Instant {
+        let has_work = self.has_lines || matches!(self.input, Input::Ready | Input::ReadyToEnd);
+        let wake_at = if self.may_handle_input(self.now) {
+            if has_work { self.now } else { due.unwrap_or(Instant::END).min(self.drain_until) }
+        } else if self.is_stopping {
+            self.drain_until
+        } else if self.out.is_empty() {
+            // The drain timeout has passed since the end of the last turn.
+            self.now
+        } else {
+            // Wait only for stdout.
+            Instant::END
+        };
+
+        if self.alarm.is_set() { wake_at } else { wake_at.min(self.report_at) }
+    }
+
     fn take_signals(&mut self) {
         for signal in self.signals.pending() {
             debug!("signal {signal}");
@@ -388,6 +430,7 @@ impl Reactor {
                 self.report_at = Instant::START;
                 continue;
             }
+
             let timeout = if self.is_stopping { Duration::ZERO } else { self.drain_timeout };
             self.is_stopping = true;
             self.drain_until = self.now() + timeout;
@@ -399,6 +442,7 @@ impl Reactor {
         if !matches!(self.input, Input::Ready | Input::ReadyToEnd) {
             return Ok(false);
         }
+
         let space = self.lines.space();
         let room = space.len();
         match rustix::io::read(&self.stdin, space) {
@@ -425,15 +469,14 @@ impl Reactor {
     /// Handles complete lines, until the output reaches its high-water mark.
     fn handle_lines<H: Handler>(&mut self, node: &mut Node<H>, now: Instant) {
         self.has_lines = !node.handle_lines(now, &mut self.lines, &mut self.out);
+        self.is_output_full = self.has_lines;
+
         if self.input == Input::Ended && !self.has_lines {
             match self.lines.last_line() {
                 Some(NextLine::Line(line)) => node.handle_line(now, line, &mut self.out),
                 Some(NextLine::TooLong(length)) => node.handle_too_long(length),
                 None => {}
             }
-        }
-        self.is_output_full = self.has_lines;
-        if self.input == Input::Ended && !self.has_lines {
             self.drain_until = self.drain_until.min(now + self.drain_timeout);
         }
     }
@@ -454,6 +497,7 @@ impl Reactor {
                 Err(error) => return Err(error.into()),
             }
         }
+
         if self.out.is_empty() && self.output == Output::Watched {
             self.stdout.unwatch(&self.poll)?;
             self.output = Output::Open;
@@ -477,6 +521,7 @@ impl Reactor {
     fn postpones_timers(&mut self, due: Option<Instant>, now: Instant) -> bool {
         const LATE: Duration = Duration::from_millis(50);
         const TURNS_MAX: u32 = 256;
+
         let is_late = due.is_some_and(|due| due + LATE < now);
         let has_more = self.has_lines || self.input == Input::Ready;
         let postpones = is_late && has_more && self.turns_postponed < TURNS_MAX;
@@ -494,6 +539,7 @@ impl Reactor {
         if self.is_stopping {
             return self.out.is_empty() || is_late;
         }
+
         let is_over = self.input == Input::Ended && !self.has_lines;
         is_over && self.out.is_empty() && (is_late || node.is_idle())
     }
@@ -503,18 +549,21 @@ impl Reactor {
     }
 }
 
-/// Returns the signals that end a node or a test. SIGHUP is not included if the process ignores it, as under `nohup`.
-///
-/// Linux lists the ignored signals in `/proc/self/status`: see proc(5). Without this file, SIGHUP is not included.
+/// Returns the signals that end a node or a test. SIGHUP is included only if the process is known not to ignore it.
+/// `nohup` makes a process ignore it.
 pub(crate) fn ending_signals() -> Vec<i32> {
     let mut signals = vec![SIGTERM, SIGINT];
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    if ignored.is_some_and(|ignored| ignored & (1 << (SIGHUP - 1)) == 0) {
+    if ignored_signals().is_some_and(|ignored| ignored & (1 << (SIGHUP - 1)) == 0) {
         signals.push(SIGHUP);
     }
     signals
+}
+
+/// Returns the mask of ignored signals from `/proc/self/status`, or `None` without this file: see proc(5).
+fn ignored_signals() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
+    u64::from_str_radix(mask.trim(), 16).ok()
 }
 
 fn now(started: Clock) -> Instant {

@@ -18,10 +18,11 @@ const SOON: Duration = Duration::from_micros(30);
 const UNPOLLED_MAX: Duration = Duration::from_millis(1);
 
 /// Number of useful spins that pay for a spin without input.
-const FAILURE: u32 = 8;
+const FAILURE_COST: u32 = 8;
 
 /// At this debt, [`SKIPS`] spins are skipped.
-const DEBT_MAX: u32 = 8 * FAILURE;
+const DEBT_MAX: u32 = 8 * FAILURE_COST;
+
 const SKIPS: u32 = 4096;
 
 /// See the [module](self).
@@ -52,9 +53,10 @@ impl Spin {
 
     /// Records a spin without input.
     pub(super) const fn failed(&mut self) {
-        self.debt += FAILURE;
+        self.debt += FAILURE_COST;
         if self.debt >= DEBT_MAX {
-            (self.skips, self.debt) = (SKIPS, DEBT_MAX / 2);
+            self.skips = SKIPS;
+            self.debt = DEBT_MAX / 2;
         }
     }
 }
@@ -65,8 +67,11 @@ mod tests {
 
     #[test]
     fn only_useful_spins_are_frequent() {
-        let (mut spin, tick) = (Spin::default(), Duration::from_micros(1));
-        assert!(!spin.is_due(SOON + tick, UNPOLLED_MAX) && !spin.is_due(SOON, UNPOLLED_MAX + tick));
+        let mut spin = Spin::default();
+        let tick = Duration::from_micros(1);
+        assert!(!spin.is_due(SOON + tick, UNPOLLED_MAX));
+        assert!(!spin.is_due(SOON, UNPOLLED_MAX + tick));
+
         for (fails_each, empty_reads, expected) in
             [(1, 0, 0..200), (10, 0, 0..2_000), (10, 5, 95_000..100_001)]
         {

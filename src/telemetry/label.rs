@@ -37,8 +37,10 @@ impl<const MAX: usize> Label<MAX> {
 
     #[inline(always)]
     pub(crate) fn set(&mut self, name: impl AsRef<[u8]>) {
-        let (Self { length, short, long }, name) = (self, name.as_ref());
+        let Self { length, short, long } = self;
+        let name = name.as_ref();
         *length = name.len();
+
         if name.len() < 4 {
             if name.len() >= 2 {
                 copy_halves::<2>(short, name);
@@ -57,21 +59,25 @@ impl<const MAX: usize> Label<MAX> {
     /// Whether the label is this name. A truncated label equals no name.
     #[inline(always)]
     pub(crate) fn is(&self, name: &(impl AsRef<[u8]> + ?Sized)) -> bool {
-        let (Self { length, short, long }, name) = (self, name.as_ref());
-        *length == name.len()
-            && if name.len() < 4 {
-                if name.len() >= 2 {
-                    same_halves::<2>(short, name)
-                } else {
-                    name.first().is_none_or(|&only| only == short[0])
-                }
-            } else if name.len() <= 8 {
-                same_halves::<4>(short, name)
-            } else if name.len() <= SHORT {
-                same_halves::<8>(short, name)
+        let Self { length, short, long } = self;
+        let name = name.as_ref();
+        if *length != name.len() {
+            return false;
+        }
+
+        if name.len() < 4 {
+            if name.len() >= 2 {
+                same_halves::<2>(short, name)
             } else {
-                *long == name
+                name.first().is_none_or(|&only| only == short[0])
             }
+        } else if name.len() <= 8 {
+            same_halves::<4>(short, name)
+        } else if name.len() <= SHORT {
+            same_halves::<8>(short, name)
+        } else {
+            *long == name
+        }
     }
 
     /// The name, possibly truncated.
@@ -129,9 +135,9 @@ fn copy_halves<const N: usize>(short: &mut [u8; SHORT], name: &[u8]) {
 #[inline(always)]
 fn same_halves<const N: usize>(short: &[u8; SHORT], name: &[u8]) -> bool {
     let second = name.len() - N;
-    let halves = (name.first_chunk::<N>(), name.last_chunk::<N>());
-    let kept = (short.first_chunk(), short.get(second..).and_then(<[u8]>::first_chunk));
-    halves.0 == kept.0 && halves.1 == kept.1
+    let first_half = short.first_chunk::<N>();
+    let second_half = short.get(second..).and_then(<[u8]>::first_chunk::<N>);
+    name.first_chunk() == first_half && name.last_chunk() == second_half
 }
 
 #[cfg(test)]
@@ -154,9 +160,11 @@ mod tests {
                 assert!(!label.is(""));
             }
         }
+
         label.set("é".repeat(1000));
         assert_eq!((label.bytes().len(), label.is(&"é".repeat(1000))), (1024, false));
         assert!(!label.is(&"é".repeat(512)), "a prefix is another name");
+
         label.set("");
         assert!(label.is("") && label.bytes().is_empty());
     }

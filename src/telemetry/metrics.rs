@@ -27,7 +27,7 @@ const NAME_MAX: usize = 128;
 const REPORT_MAX: usize = 4000;
 
 macro_rules! counters {
-    ($($name:ident: $what:literal,)*) => {
+    ($($name:ident: $description:literal,)*) => {
         /// Counters since the start of the node.
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         #[non_exhaustive]
@@ -36,13 +36,13 @@ macro_rules! counters {
             pub lines: u64,
             /// Messages sent.
             pub sent: u64,
-            $(#[doc = concat!("In the log: `", $what, "`.")] pub $name: u64,)*
+            $(#[doc = concat!("In the log: `", $description, "`.")] pub $name: u64,)*
         }
 
         impl Counters {
             /// Name, value and description of all counters but `lines` and `sent`.
             fn others(&self) -> impl Iterator<Item = (&'static str, u64, &'static str)> {
-                [$((stringify!($name), self.$name, $what)),*].into_iter()
+                [$((stringify!($name), self.$name, $description)),*].into_iter()
             }
         }
     };
@@ -74,8 +74,8 @@ counters! {
 impl fmt::Display for Counters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} lines in, {} messages out", self.lines, self.sent)?;
-        for (_, count, what) in self.others().filter(|&(_, count, _)| count > 0) {
-            write!(f, ", {count} {what}")?;
+        for (_, count, description) in self.others().filter(|&(_, count, _)| count > 0) {
+            write!(f, ", {count} {description}")?;
         }
         Ok(())
     }
@@ -92,15 +92,29 @@ pub struct Metrics {
     /// The start of the measurement.
     since: Instant,
     /// The types of requests and their service times. The first entry is for types without their own histogram.
-    kinds: Vec<(Label, LatencyHistogram)>,
+    kinds: Vec<ServiceTimes>,
     /// The index of the last request's type. The next request often has the same type.
     latest: usize,
     /// Responses that are not written yet.
     unwritten: Vec<Unwritten>,
-    /// Round trips by the index of the peer.
-    round_trips: Vec<(usize, LatencyHistogram)>,
+    round_trips: Vec<RoundTrips>,
     /// Round trips of peers without their own histogram.
     other_round_trips: LatencyHistogram,
+}
+
+/// The service times of one type of requests.
+#[derive(Debug)]
+struct ServiceTimes {
+    name: Label,
+    times: LatencyHistogram,
+}
+
+/// The round trips of the calls to one peer.
+#[derive(Debug)]
+struct RoundTrips {
+    /// The index of the peer.
+    peer: usize,
+    times: LatencyHistogram,
 }
 
 /// Maximum entries in `unwritten`. Above this limit, the service times of all entries end early.
@@ -137,7 +151,7 @@ impl Metrics {
         Self {
             turn: Instant::START,
             since: Instant::START,
-            kinds: vec![(Label::default(), LatencyHistogram::new())],
+            kinds: vec![ServiceTimes { name: Label::default(), times: LatencyHistogram::new() }],
             latest: 0,
             unwritten: Vec::new(),
             round_trips: Vec::new(),
@@ -162,8 +176,8 @@ impl Metrics {
     /// Records that all output is written.
     #[inline]
     pub(crate) fn handle_written(&mut self, now: Instant) {
-        for Unwritten { kind: KindId(place), arrived, count } in self.unwritten.drain(..) {
-            self.kinds[place].1.record(now - arrived, count);
+        for Unwritten { kind: KindId(index), arrived, count } in self.unwritten.drain(..) {
+            self.kinds[index].times.record(now - arrived, count);
         }
     }
 
@@ -202,7 +216,7 @@ impl Metrics {
     /// Returns the id of a type.
     #[inline(always)]
     pub(crate) fn kind(&mut self, name: &str) -> KindId {
-        if self.latest == 0 || !self.kinds[self.latest].0.is(name) {
+        if self.latest == 0 || !self.kinds[self.latest].name.is(name) {
             self.latest = self.find_kind(name);
         }
         KindId(self.latest)
@@ -210,32 +224,35 @@ impl Metrics {
 
     #[cold]
     fn find_kind(&mut self, name: &str) -> usize {
-        let known = self.kinds.iter().skip(1).position(|(known, _)| known.is(name));
-        match known {
-            Some(place) => place + 1,
-            None if name.len() > NAME_MAX || self.kinds.len() > TYPES_MAX => 0,
-            None => {
-                self.kinds.push((Label::new(name), LatencyHistogram::new()));
-                self.kinds.len() - 1
-            }
+        if let Some(index) = self.kinds[1..].iter().position(|kind| kind.name.is(name)) {
+            return index + 1;
         }
+        if name.len() > NAME_MAX || self.kinds.len() > TYPES_MAX {
+            return 0;
+        }
+        self.kinds.push(ServiceTimes { name: Label::new(name), times: LatencyHistogram::new() });
+        self.kinds.len() - 1
     }
 
     /// Records the round trip of a call.
     #[inline(always)]
     pub(crate) fn round_trip(&mut self, peer: usize, took: Duration) {
-        let mut place = self.round_trips.iter().position(|&(known, _)| known == peer);
-        if place.is_none() && self.round_trips.len() < PEERS_MAX {
-            place = Some(self.round_trips.len());
-            self.round_trips.push((peer, LatencyHistogram::new()));
+        let mut index = self.round_trips.iter().position(|known| known.peer == peer);
+        if index.is_none() && self.round_trips.len() < PEERS_MAX {
+            index = Some(self.round_trips.len());
+            self.round_trips.push(RoundTrips { peer, times: LatencyHistogram::new() });
         }
-        let times = place.map_or(&mut self.other_round_trips, |place| &mut self.round_trips[place].1);
+
+        let times = match index {
+            Some(index) => &mut self.round_trips[index].times,
+            None => &mut self.other_round_trips,
+        };
         times.record(took, 1);
     }
 
     /// The measurements of all requests.
     pub fn summary(&self, now: Instant) -> Summary {
-        let times = LatencyHistogram::sum(self.kinds.iter().map(|(_, times)| times)).histogram;
+        let times = self.all_service_times().histogram;
         Summary {
             answered: times.len(),
             elapsed: now - self.since,
@@ -262,26 +279,48 @@ impl Metrics {
         for (name, count, _) in counters.others().filter(|&(_, count, _)| count > 0) {
             write_member(name, &count, &mut out);
         }
-        out.extend_from_slice(b",\"service_us\":{\"all\":");
-        LatencyHistogram::sum(self.kinds.iter().map(|(_, times)| times)).write_json(&mut out);
-        write_member("other_types", &self.kinds[0].1, &mut out);
-        out.extend_from_slice(b",\"by_type\":{");
-        let kinds = self.kinds[1..].iter().map(|(name, times)| (name.text(), times));
-        let mut omitted = write_times(&mut out, REPORT_MAX / 2, kinds);
-        out.extend_from_slice(b"}},\"round_trip_us\":{\"all\":");
-        let calls = self.round_trips.iter().map(|(_, times)| times);
-        LatencyHistogram::sum(calls.chain([&self.other_round_trips])).write_json(&mut out);
-        if self.other_round_trips.len() > 0 {
-            write_member("other_peers", &self.other_round_trips, &mut out);
-        }
-        out.extend_from_slice(b",\"by_peer\":{");
-        let peers: Vec<&str> = peers.collect();
-        let calls = self.round_trips.iter().map(|(peer, times)| (peers[*peer].into(), times));
-        omitted += write_times(&mut out, REPORT_MAX - 30, calls);
-        out.extend_from_slice(b"}}");
+
+        let mut omitted = self.write_service_times(&mut out);
+        omitted += self.write_round_trips(&peers.collect::<Vec<_>>(), &mut out);
         write_member("omitted", &omitted, &mut out);
         out.push(b'}');
         String::from_utf8(out).expect("it was written from strings")
+    }
+
+    fn all_service_times(&self) -> LatencyHistogram {
+        LatencyHistogram::sum(self.kinds.iter().map(|kind| &kind.times))
+    }
+
+    /// Appends the member `service_us`. Returns the number of types that do not fit.
+    fn write_service_times(&self, out: &mut Vec<u8>) -> u64 {
+        out.extend_from_slice(b",\"service_us\":{\"all\":");
+        self.all_service_times().write_json(out);
+        write_member("other_types", &self.kinds[0].times, out);
+
+        out.extend_from_slice(b",\"by_type\":{");
+        let by_type = self.kinds[1..].iter().map(|kind| (kind.name.text(), &kind.times));
+        let omitted = write_times(out, REPORT_MAX / 2, by_type);
+        out.extend_from_slice(b"}}");
+        omitted
+    }
+
+    /// Appends the member `round_trip_us`. Returns the number of peers that do not fit.
+    fn write_round_trips(&self, peers: &[&str], out: &mut Vec<u8>) -> u64 {
+        /// Bytes left for the closing braces and the member `omitted`.
+        const END_BYTES: usize = 30;
+
+        out.extend_from_slice(b",\"round_trip_us\":{\"all\":");
+        let times = self.round_trips.iter().map(|trips| &trips.times);
+        LatencyHistogram::sum(times.chain([&self.other_round_trips])).write_json(out);
+        if self.other_round_trips.len() > 0 {
+            write_member("other_peers", &self.other_round_trips, out);
+        }
+
+        out.extend_from_slice(b",\"by_peer\":{");
+        let by_peer = self.round_trips.iter().map(|trips| (peers[trips.peer].into(), &trips.times));
+        let omitted = write_times(out, REPORT_MAX - END_BYTES, by_peer);
+        out.extend_from_slice(b"}}");
+        omitted
     }
 }
 
@@ -292,13 +331,20 @@ struct LatencyHistogram {
     /// Number of times above a minute.
     beyond: u64,
     /// The last time and its count, which are not in `histogram` yet. Messages of one turn often have the same time.
-    last: (Duration, u64),
+    last: Repeated,
+}
+
+/// A time that was measured `count` times in a row.
+#[derive(Clone, Copy, Debug, Default)]
+struct Repeated {
+    took: Duration,
+    count: u64,
 }
 
 impl LatencyHistogram {
     fn new() -> Self {
         let histogram = Histogram::new_with_bounds(1, TIME_MAX_US, 2).expect("the bounds are valid");
-        Self { histogram, beyond: 0, last: Default::default() }
+        Self { histogram, beyond: 0, last: Repeated::default() }
     }
 
     /// Returns a histogram that has all times in `histogram`.
@@ -313,19 +359,19 @@ impl LatencyHistogram {
     }
 
     fn len(&self) -> u64 {
-        self.histogram.len() + self.last.1
+        self.histogram.len() + self.last.count
     }
 
     #[inline]
     fn record(&mut self, took: Duration, count: u64) {
-        if took != self.last.0 {
+        if took != self.last.took {
             self.add(self.last);
-            self.last = (took, 0);
+            self.last = Repeated { took, count: 0 };
         }
-        self.last.1 += count;
+        self.last.count += count;
     }
 
-    fn add(&mut self, (took, count): (Duration, u64)) {
+    fn add(&mut self, Repeated { took, count }: Repeated) {
         let micros = took.as_micros();
         if micros > TIME_MAX_US {
             self.beyond += count;
@@ -338,6 +384,7 @@ impl LatencyHistogram {
 impl WriteJson for LatencyHistogram {
     fn write_json(&self, out: &mut Vec<u8>) {
         let Self { histogram: times, beyond, .. } = Self::sum([self].into_iter());
+
         out.extend_from_slice(b"{\"count\":");
         times.len().write_json(out);
         write_member("mean", &((times.mean() * 10.0).round() / 10.0), out);
@@ -359,7 +406,8 @@ fn write_times<'a>(
     times: impl Iterator<Item = (Cow<'a, str>, &'a LatencyHistogram)>,
 ) -> u64 {
     let mut times: Vec<_> = times.filter(|(_, times)| times.len() > 0).collect();
-    times.sort_by_cached_key(|(_, times)| Reverse(times.len()));
+    times.sort_by_key(|(_, times)| Reverse(times.len()));
+
     let mut omitted = 0;
     for (name, times) in times {
         let start = out.len();
@@ -395,6 +443,7 @@ mod tests {
         }
         metrics.handle_written(at(1_000_140));
         assert_eq!(metrics.summary(at(3_000_000)).answered, 3);
+
         metrics.start_turn(at(1_002_000));
         metrics.answered_late(kind, at(1_000_100));
         // Stdout was full for two turns.
@@ -402,6 +451,7 @@ mod tests {
         metrics.start_turn(at(1_002_050));
         metrics.answered_unknown();
         metrics.handle_written(at(1_002_100));
+
         let summary = metrics.summary(at(3_000_000));
         assert_eq!((summary.answered, summary.elapsed), (6, Duration::from_secs(2)));
         let report = metrics.report("n1", at(3_000_000), &Counters::default(), [].into_iter());
@@ -421,6 +471,7 @@ mod tests {
             metrics.round_trip(n % 100, Duration::from_secs(n as u64));
         }
         metrics.handle_written(at(100_000_000));
+
         let peers = peers.iter().map(String::as_str);
         let report = metrics.report(&"n".repeat(5000), at(100_000_000), &Counters::default(), peers);
         assert!(report.len() <= REPORT_MAX, "{}", report.len());

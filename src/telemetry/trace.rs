@@ -116,6 +116,12 @@ struct Slot {
     kind: Label,
 }
 
+impl Slot {
+    fn to_sent(&self, in_reply_to: &[u8], line: Line) -> Sent {
+        Sent { dest: self.other.clone(), kind: self.kind.clone(), in_reply_to: in_reply_to.into(), line }
+    }
+}
+
 impl fmt::Debug for Trace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Trace").field("count", &self.count).finish_non_exhaustive()
@@ -147,20 +153,28 @@ impl Trace {
     /// The newest messages, at most `count` of them, the oldest first.
     pub fn newest(&self, count: usize) -> Vec<Entry> {
         let capacity = self.ring.len() - 1;
-        let known = usize::try_from(self.count).map_or(capacity, |count| count.min(capacity));
-        let (newer, older) = self.ring.split_at(self.next);
-        let slots = older[1..].iter().chain(newer).skip(capacity - known.min(count));
-        let entries = slots.map(|slot| {
-            let own = if slot.is_own { &self.node } else { &slot.own };
-            let (src, dest) = match slot.direction {
-                Direction::Received => (&slot.other, own),
-                Direction::Sent => (own, &slot.other),
-            };
-            let [src, dest, kind] = [src, dest, &slot.kind].map(|label| label.text().into_owned());
-            let unix_us = self.start_unix_us + slot.at.as_micros();
-            Entry { unix_us, direction: slot.direction, src, dest, kind }
-        });
-        entries.collect()
+        let recorded = usize::try_from(self.count).unwrap_or(usize::MAX);
+        let count = count.min(recorded).min(capacity);
+
+        // The slot at `next` is for the staged message.
+        let newer = &self.ring[..self.next];
+        let older = &self.ring[self.next + 1..];
+        older.iter().chain(newer).skip(capacity - count).map(|slot| self.entry(slot)).collect()
+    }
+
+    fn entry(&self, slot: &Slot) -> Entry {
+        let own = if slot.is_own { &self.node } else { &slot.own };
+        let (src, dest) = match slot.direction {
+            Direction::Received => (&slot.other, own),
+            Direction::Sent => (own, &slot.other),
+        };
+        Entry {
+            unix_us: self.start_unix_us + slot.at.as_micros(),
+            direction: slot.direction,
+            src: src.text().into_owned(),
+            dest: dest.text().into_owned(),
+            kind: slot.kind.text().into_owned(),
+        }
     }
 
     /// Sets the node's id.
@@ -195,9 +209,7 @@ impl Trace {
     pub(crate) fn withheld(&mut self, line: &[u8], in_reply_to: &[u8]) {
         let slot = &self.ring[self.next];
         if let Some(sent) = &mut self.sent {
-            let (dest, kind) = (slot.other.clone(), slot.kind.clone());
-            let line = Line::Withheld(line.into());
-            sent.push(Sent { dest, kind, in_reply_to: in_reply_to.into(), line });
+            sent.push(slot.to_sent(in_reply_to, Line::Withheld(line.into())));
         }
     }
 
@@ -251,31 +263,38 @@ impl Trace {
         line: &[u8],
         in_reply_to: &[u8],
     ) -> bool {
-        let place = self.next;
-        let slot = &mut self.ring[place];
+        let index = self.next;
+        let slot = &mut self.ring[index];
         slot.at = now;
         slot.direction = direction;
+
         self.next += 1;
         if self.next == self.ring.len() {
             self.next = 0;
         }
         self.count += 1;
-        !self.is_watched || self.record_details(place, line, in_reply_to)
+
+        !self.is_watched || self.record_details(index, line, in_reply_to)
     }
 
     /// Adds a message to `sent` and to the lines for the file. Returns `false` if the buffer of the file is full.
     #[cold]
-    fn record_details(&mut self, place: usize, message: &[u8], in_reply_to: &[u8]) -> bool {
+    fn record_details(&mut self, index: usize, message: &[u8], in_reply_to: &[u8]) -> bool {
+        /// Maximum bytes of a line without its message and the node's name.
         const FRAME_MAX: usize = 128;
-        let slot = &self.ring[place];
-        if let (Some(sent), Direction::Sent) = (&mut self.sent, slot.direction) {
-            let (dest, kind) = (slot.other.clone(), slot.kind.clone());
-            sent.push(Sent { dest, kind, in_reply_to: in_reply_to.into(), line: Line::Out(message.len()) });
+
+        let slot = &self.ring[index];
+        if let Some(sent) = &mut self.sent
+            && slot.direction == Direction::Sent
+        {
+            sent.push(slot.to_sent(in_reply_to, Line::Out(message.len())));
         }
+
         let Some(lines) = &mut self.file else { return true };
         if lines.len() + message.len() + FRAME_MAX + 2 * LABEL_MAX > FILE_BUFFER_MAX {
             return false;
         }
+
         let node = if self.node.is("") { &slot.own } else { &self.node };
         // Several nodes can append to a file, so each line has the version.
         lines.extend_from_slice(b"{\"version\":1");
