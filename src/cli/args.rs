@@ -7,54 +7,65 @@ use clap::{Args, FromArgMatches};
 use log::LevelFilter;
 
 use super::shell::program_name;
-use super::terminal::{INVALID_ARGUMENTS, complain, end};
+use super::terminal::{INVALID_ARGUMENTS, exit_code, print_error};
 use crate::workbench::workload;
 
 #[derive(Args)]
-pub struct LogArgs {
+pub(super) struct LogArgs {
     /// What to log to stderr: off, error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL", default_value = "info")]
-    pub log_level: LevelFilter,
+    pub(super) log_level: LevelFilter,
 }
 
 /// Parses the command line. If the process must exit, for instance after `--help`, returns the exit status as the error.
-pub fn parsed<C: FromArgMatches>(command: &clap::Command) -> Result<C, ExitCode> {
+pub(super) fn parse_command_line<C: FromArgMatches>(command: &clap::Command) -> Result<C, ExitCode> {
     let given: Vec<String> =
         std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-    let suggest = |words: &str| format!("Did you mean `{} {words}`?", program_name());
+
     // Check this before clap parses the arguments: clap reads `-nemesis` as `-n emesis`.
     if let Some(words) = with_two_hyphens(command, &given) {
-        complain(&format_args!("a long option needs two hyphens. {}", suggest(&words)));
-        return Err(ExitCode::from(INVALID_ARGUMENTS));
+        print_error(&format_args!("a long option needs two hyphens. {}", suggestion(&words)));
+        return Err(INVALID_ARGUMENTS.into());
     }
+
     let matches = command.clone().try_get_matches();
-    matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| {
-        let printed = error.print();
-        if error.exit_code() == 0 {
-            return end(printed.map(|()| ExitCode::SUCCESS));
-        }
-        if let Some(words) = as_test(command, &given) {
-            let _ = writeln!(io::stderr(), "\n{}", suggest(&words));
-        }
-        ExitCode::from(INVALID_ARGUMENTS)
-    })
+    let error = match matches.and_then(|matches| C::from_arg_matches(&matches)) {
+        Ok(args) => return Ok(args),
+        Err(error) => error,
+    };
+
+    let printed = error.print();
+    // clap also returns the help and the version as errors.
+    if error.exit_code() == 0 {
+        return Err(exit_code(printed.map(|()| ExitCode::SUCCESS)));
+    }
+    if let Some(words) = as_test(command, &given) {
+        let _ = writeln!(io::stderr(), "\n{}", suggestion(&words));
+    }
+    Err(INVALID_ARGUMENTS.into())
+}
+
+fn suggestion(words: &str) -> String {
+    format!("Did you mean `{} {words}`?", program_name())
 }
 
 fn has_option(command: &clap::Command, word: &str) -> bool {
-    let name = word.trim_start_matches('-').split('=').next();
-    command.get_arguments().any(|arg| arg.get_long().is_some() && arg.get_long() == name)
+    let word = word.trim_start_matches('-');
+    let name = word.split_once('=').map_or(word, |(name, _)| name);
+    command.get_arguments().any(|arg| arg.get_long() == Some(name))
 }
 
 /// Returns the corrected arguments if a long option has only one hyphen, such as `-bin`.
 fn with_two_hyphens(command: &clap::Command, given: &[String]) -> Option<String> {
-    let command = command.find_subcommand(given.first()?)?;
-    let of_command = given.iter().position(|word| word == "--").unwrap_or(given.len());
-    let is_wrong = |word: &String| {
-        word.len() > 2 && word.starts_with('-') && !word.starts_with("--") && has_option(command, word)
-    };
-    let place = given[..of_command].iter().position(is_wrong)?;
+    let subcommand = command.find_subcommand(given.first()?)?;
+    // The words after `--` are for the nodes.
+    let index = given.iter().take_while(|word| *word != "--").position(|word| {
+        let has_one_hyphen = word.starts_with('-') && !word.starts_with("--");
+        has_one_hyphen && word.len() > 2 && has_option(subcommand, word)
+    })?;
+
     let mut words = given.to_vec();
-    words[place].insert(0, '-');
+    words[index].insert(0, '-');
     Some(words.join(" "))
 }
 
@@ -62,9 +73,12 @@ fn with_two_hyphens(command: &clap::Command, given: &[String]) -> Option<String>
 fn as_test(command: &clap::Command, given: &[String]) -> Option<String> {
     let (first, rest) = given.split_first()?;
     let test = command.find_subcommand("test")?;
+
     if workload::by_name(first).is_some() {
         return Some(format!("test -w {first} {}", rest.join(" ")).trim_end().to_owned());
     }
-    let is_option = first == "-w" || first.starts_with("--") && has_option(test, first);
-    is_option.then(|| format!("test {}", given.join(" ")))
+    if first == "-w" || (first.starts_with("--") && has_option(test, first)) {
+        return Some(format!("test {}", given.join(" ")));
+    }
+    None
 }

@@ -1,27 +1,29 @@
 //! `messenger check`: checks a recorded history.
 
+use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use clap::Args;
+
+use super::options::workloads;
+use super::terminal::{coloured, invalid, print, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{Settings, TxnOptions};
+use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
 use crate::workbench::workload::{self, Workload};
-use clap::Args;
-
-use super::options::workloads;
-use super::terminal::{coloured, invalid, print, show, status};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct CheckArgs {
+pub(super) struct CheckArgs {
     /// Workload of the history
     #[arg(short, long, value_parser = workloads(&workload::ALL))]
     workload: &'static dyn Workload,
@@ -56,62 +58,94 @@ A history may take 4 GiB of memory, about four million transactions.
 
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 invalid arguments or history, 255 the file cannot be read.";
 
-pub fn run(args: &CheckArgs) -> io::Result<ExitCode> {
-    let workload = args.workload;
-    let file = text_file::open(&args.file).map_err(with_path(&args.file))?;
-    let recorded = history_file::read_all(file, workload, Limits::default());
-    let Recorded { histories, names, .. } =
-        recorded.map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
-    if args.edn {
-        let mut edn = Vec::new();
-        for (_, history) in &histories {
-            history_file::write_edn(&names.history(history), workload, &mut edn)?;
-        }
-        return print(&edn).map(|()| ExitCode::SUCCESS);
-    }
-    let transactions = TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() };
-    let settings = Settings { transactions, ..Settings::default() };
-    let names = Arc::new(names);
-    let count = histories.len();
-    let judged = histories.into_iter().map(|(key, history)| {
-        let judgement = Judgement::with_names(&history, workload, &settings, None, Arc::clone(&names));
-        (key, history, judgement)
-    });
-    // Show the first history with the worst verdict.
-    let worst = judged.reduce(|worst, next| if next.2.verdict > worst.2.verdict { next } else { worst });
-    let (key, history, judgement) = worst.expect("a file has at least one history");
-    if args.json {
-        let mut json = judgement.json();
-        if let Some(key) = key {
-            json["key"] = key.into();
-            names.restore(&mut json["key"]);
-        }
-        print(format!("{json:#}\n").as_bytes())?;
-    } else {
-        let of =
-            key.map_or_else(String::new, |key| format!(" of key {}, one of {count} keys", names.value(key)));
-        show(&summary(&judgement, history.len(), &of))?;
-    }
-    let verdict = judgement.verdict;
-    if let Some(folder) = &args.report {
-        let title = args.file.display().to_string();
-        report::write_recorded(folder, &title, workload, &history, judgement, &names)?;
-    }
-    Ok(ExitCode::from(status(verdict)))
+/// A history of the file, and its judgement.
+struct Checked {
+    /// The key, if the file has a history for each of several keys.
+    key: Option<i64>,
+    history: Vec<Invocation>,
+    judgement: Judgement,
 }
 
-fn summary(judgement: &Judgement, operations: usize, of: &str) -> String {
-    let verdict = if judgement.verdict == Verdict::Invalid { "INVALID" } else { judgement.verdict.name() };
-    let verdict = coloured(judgement.verdict, verdict);
-    let mut text = format!("{verdict}: {operations} operations{of}\n");
-    for (name, found) in [("anomalies", judgement.finding.anomalies()), ("not", judgement.finding.refuted())]
+pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
+    let file = text_file::open(&args.file).map_err(with_path(&args.file))?;
+    let recorded = history_file::read_all(file, args.workload, Limits::default())
+        .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
+    if args.edn {
+        print_edn(&recorded, args.workload)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+
+    let history_count = recorded.histories.len();
+    let names = Arc::new(recorded.names);
+    let worst = check_all(args, recorded.histories, &names);
+    if args.json {
+        print_json(&worst, &names)?;
+    } else {
+        print_styled(&summary(&worst, history_count, &names))?;
+    }
+
+    let verdict = worst.judgement.verdict;
+    if let Some(folder) = &args.report {
+        let title = args.file.display().to_string();
+        report::write_recorded(folder, &title, args.workload, &worst.history, worst.judgement, &names)?;
+    }
+    Ok(ExitCode::from(verdict_status(verdict)))
+}
+
+/// Checks all histories, and returns the first one with the worst verdict.
+fn check_all(
+    args: &CheckArgs,
+    histories: Vec<(Option<i64>, Vec<Invocation>)>,
+    names: &Arc<Names>,
+) -> Checked {
+    let transactions = TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() };
+    let settings = Settings { transactions, ..Settings::default() };
+
+    let mut worst: Option<Checked> = None;
+    for (key, history) in histories {
+        let judgement = Judgement::with_names(&history, args.workload, &settings, None, Arc::clone(names));
+        if worst.as_ref().is_none_or(|worst| judgement.verdict > worst.judgement.verdict) {
+            worst = Some(Checked { key, history, judgement });
+        }
+    }
+    worst.expect("a file has at least one history")
+}
+
+fn print_edn(recorded: &Recorded, workload: &'static dyn Workload) -> io::Result<()> {
+    let mut edn = Vec::new();
+    for (_, history) in &recorded.histories {
+        history_file::write_edn(&recorded.names.history(history), workload, &mut edn)?;
+    }
+    print(&edn)
+}
+
+fn print_json(checked: &Checked, names: &Names) -> io::Result<()> {
+    let mut json = checked.judgement.json();
+    if let Some(key) = checked.key {
+        json["key"] = key.into();
+        names.restore(&mut json["key"]);
+    }
+    print(format!("{json:#}\n").as_bytes())
+}
+
+fn summary(checked: &Checked, history_count: usize, names: &Names) -> String {
+    let Checked { key, history, judgement } = checked;
+
+    let word = if judgement.verdict == Verdict::Invalid { "INVALID" } else { judgement.verdict.name() };
+    let mut text = format!("{}: {} operations", coloured(judgement.verdict, word), history.len());
+    if let Some(key) = key {
+        let _ = write!(text, " of key {}, one of {history_count} keys", names.value(*key));
+    }
+    text.push('\n');
+
+    for (label, items) in [("anomalies", judgement.finding.anomalies()), ("not", judgement.finding.refuted())]
     {
-        if !found.is_empty() {
-            text += &["  ", name, ": ", &found.join(", "), "\n"].concat();
+        if !items.is_empty() {
+            let _ = writeln!(text, "  {label}: {}", items.join(", "));
         }
     }
     for sentence in judgement.explain() {
-        text += &["  ", &sentence, "\n"].concat();
+        let _ = writeln!(text, "  {sentence}");
     }
     text
 }

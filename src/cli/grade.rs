@@ -7,16 +7,12 @@ use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Output, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::{self, Receiver};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::workbench::checker::Verdict;
-use crate::workbench::grade::{BUILT_IN, Suite, Task};
-use crate::workbench::processes::interrupted;
-use crate::workbench::report::junit::{self, Case, CaseOutcome};
-use crate::workbench::text::format::with_path;
 use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 use rustix::process::{Pid, Signal, kill_process};
@@ -24,13 +20,18 @@ use serde_json::{Value, json};
 
 use super::interrupt::Interrupts;
 use super::options;
+use super::outcome::write_junit;
 use super::own_node::OwnNode;
-use super::terminal::{NOT_ENDED, coloured, complain, harmless, invalid, print, show};
+use super::terminal::{NO_VERDICT, coloured, invalid, print, print_error, print_styled, replace_controls};
 use crate::args::seconds;
+use crate::workbench::checker::Verdict;
+use crate::workbench::grade::{BUILT_IN, Suite, Task};
+use crate::workbench::processes::interrupted;
+use crate::workbench::report::junit::{Case, CaseOutcome};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
-pub struct GradeArgs {
+pub(super) struct GradeArgs {
     /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file
     #[arg(value_name = "SUITE", value_parser = SuiteParser, hide_possible_values = true)]
     suite: PathBuf,
@@ -49,8 +50,8 @@ pub struct GradeArgs {
     #[arg(long)]
     sim: bool,
     /// Maximum time for an expected response in a conversation
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
-    patience: crate::time::Duration,
+    #[arg(long = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    timeout: crate::time::Duration,
     /// Print the grade as JSON
     #[arg(long)]
     json: bool,
@@ -113,7 +114,7 @@ struct Stop {
 impl Stop {
     fn stop(&self, signal: i32) {
         let tests = self.tests.lock().expect(NO_PANIC);
-        complain(&format_args!("{} before the grade was complete", interrupted(signal)));
+        print_error(&format_args!("{} before the grade was complete", interrupted(signal)));
         self.is_stopped.store(true, Ordering::SeqCst);
         for &test in &*tests {
             let _ = kill_process(test, Signal::TERM);
@@ -130,10 +131,12 @@ impl Stop {
         if self.is_stopped() {
             return Err(ErrorKind::Interrupted.into());
         }
+
         let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let id = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         tests.extend(id);
         drop(tests);
+
         let output = child.wait_with_output();
         self.tests.lock().expect(NO_PANIC).retain(|&test| Some(test) != id);
         output
@@ -142,15 +145,9 @@ impl Stop {
 
 const NO_PANIC: &str = "no thread panics while it has the lock";
 
-pub fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
-    let (name, suite) = suite(&args.suite)?;
-    let unknown = args.tasks.iter().find(|name| suite.tasks.iter().all(|task| task.name != **name));
-    if let Some(unknown) = unknown {
-        let names: Vec<_> = suite.tasks.iter().map(|task| &*task.name).collect();
-        return Err(invalid(format!("--task {unknown}: expected one of {}", names.join(", "))));
-    }
-    let is_wanted = |task: &&Task| args.tasks.is_empty() || args.tasks.contains(&task.name);
-    let tasks: Vec<&Task> = suite.tasks.iter().filter(is_wanted).collect();
+pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+    let (name, suite) = load_suite(&args.suite)?;
+    let tasks = select_tasks(&suite, &args.tasks)?;
     if !args.json {
         let program = match &args.bin {
             Some(bin) => bin.clone(),
@@ -159,13 +156,19 @@ pub fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
         };
         let _ = writeln!(io::stdout(), "{}\ngrading {program}", suite.about);
     }
-    let (interrupts, stop) = (Interrupts::new()?, Arc::new(Stop::default()));
-    let stopped = Arc::clone(&stop);
-    let _guard = interrupts.on_first(move |signal| stopped.stop(signal))?;
-    let graded = in_parallel(args, &tasks, &stop);
+
+    let interrupts = Interrupts::new()?;
+    let stop = Arc::new(Stop::default());
+    let _guard = interrupts.on_first_signal({
+        let stop = Arc::clone(&stop);
+        move |signal| stop.stop(signal)
+    })?;
+
+    let graded = grade_all(args, &tasks, &stop);
     if stop.is_stopped() {
-        return Ok(ExitCode::from(NOT_ENDED));
+        return Ok(ExitCode::from(NO_VERDICT));
     }
+
     let passed = graded.iter().filter(|graded| graded.outcome == CaseOutcome::Passed).count();
     let text = if args.json {
         let tasks: Vec<Value> = graded.iter().map(Graded::json).collect();
@@ -175,26 +178,30 @@ pub fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
         format!("{passed} of {} passed\n", graded.len())
     };
     print(text.as_bytes())?;
+
     if let Some(path) = &args.junit {
-        let case = |Graded { task, took, outcome, .. }: &Graded<'_>| Case {
-            name: format!("{}: {}", task.name, task.about),
-            took: *took,
-            outcome: outcome.clone(),
-        };
-        write_junit(path, &name, &graded.iter().map(case).collect::<Vec<_>>())?;
+        let cases: Vec<Case> = graded.iter().map(Graded::junit_case).collect();
+        write_junit(path, &name, &cases)?;
     }
-    Ok(ExitCode::from(u8::from(passed < graded.len())))
+    Ok(if passed == graded.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-pub fn write_junit(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
-    fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
+/// Returns the tasks with these names in the order of the suite. Without names, returns all tasks.
+fn select_tasks<'a>(suite: &'a Suite, names: &[String]) -> io::Result<Vec<&'a Task>> {
+    let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
+    if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        return Err(invalid(format!("--task {unknown}: expected one of {}", known.join(", "))));
+    }
+    Ok(suite.tasks.iter().filter(|task| names.is_empty() || names.contains(&task.name)).collect())
 }
 
-fn suite(path: &Path) -> io::Result<(String, Suite)> {
+/// Returns the name and the tasks of a built-in suite or a file.
+fn load_suite(path: &Path) -> io::Result<(String, Suite)> {
     let name = path.to_string_lossy().into_owned();
     if let Some(suite) = Suite::built_in(&name) {
         return Ok((name, suite));
     }
+
     let text = fs::read_to_string(path).map_err(|error| {
         let names = BUILT_IN.map(|(name, _)| name).join(", ");
         invalid(format!("{name}: {error}; expected a TOML file, or one of {names}"))
@@ -204,57 +211,83 @@ fn suite(path: &Path) -> io::Result<(String, Suite)> {
 }
 
 /// Grades several tasks at a time, and prints their results in the order of the suite.
-fn in_parallel<'a>(args: &GradeArgs, tasks: &[&'a Task], stop: &Stop) -> Vec<Graded<'a>> {
-    let processors = || thread::available_parallelism().map_or(1, usize::from);
-    let jobs = args.jobs.map_or_else(|| if args.sim { processors() } else { 1 }, usize::from);
-    let next = Mutex::new(tasks.iter().copied().enumerate());
-    let next = || next.lock().expect(NO_PANIC).next().filter(|_| !stop.is_stopped());
+fn grade_all<'a>(args: &GradeArgs, tasks: &[&'a Task], stop: &Stop) -> Vec<Graded<'a>> {
+    let jobs = match args.jobs {
+        Some(jobs) => usize::from(jobs),
+        None if args.sim => thread::available_parallelism().map_or(1, usize::from),
+        None => 1,
+    };
+
+    let next = &AtomicUsize::new(0);
     let (sender, finished) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..jobs {
             let sender = sender.clone();
             scope.spawn(move || {
-                while let Some((place, task)) = next() {
-                    let _ = sender.send((place, grade_one(args, task, stop)));
+                while !stop.is_stopped() {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(task) = tasks.get(index) else { break };
+                    let _ = sender.send((index, grade_task(args, task, stop)));
                 }
             });
         }
         drop(sender);
-        let (mut graded, mut printed) = (BTreeMap::new(), 0);
-        for (place, task) in finished {
-            graded.insert(place, task);
-            while let Some(task) = graded.get(&printed).filter(|_| !stop.is_stopped()) {
-                if !args.json {
-                    // Errors are ignored here: if stdout cannot be written, `run` fails when it prints the total.
-                    let _ = show(&task.lines());
-                }
-                printed += 1;
-            }
-        }
-        graded.into_values().collect()
+        collect_in_order(args, finished, stop)
     })
 }
 
-fn grade_one<'a>(args: &GradeArgs, task: &'a Task, stop: &Stop) -> Graded<'a> {
-    let began = Instant::now();
-    let mut report = None;
-    let outcome = converse(args, task, stop).unwrap_or_else(|| match &task.test {
-        Some(_) => test(args, task, stop, &mut report),
-        None => CaseOutcome::Passed,
-    });
-    Graded { task, took: began.elapsed(), outcome, report }
+/// Collects graded tasks by their index. Prints each task as soon as all earlier tasks are printed.
+fn collect_in_order<'a>(
+    args: &GradeArgs,
+    finished: Receiver<(usize, Graded<'a>)>,
+    stop: &Stop,
+) -> Vec<Graded<'a>> {
+    let mut graded = BTreeMap::new();
+    let mut printed = 0;
+    for (index, task) in finished {
+        graded.insert(index, task);
+        while !args.json
+            && !stop.is_stopped()
+            && let Some(task) = graded.get(&printed)
+        {
+            // Errors are ignored here: if stdout cannot be written, `run` fails when it prints the total.
+            let _ = print_styled(&task.lines());
+            printed += 1;
+        }
+    }
+    graded.into_values().collect()
 }
 
-/// Runs the conversations of a task, and returns the first failure.
-fn converse(args: &GradeArgs, task: &Task, stop: &Stop) -> Option<CaseOutcome> {
+/// Runs the conversations of a task, and then its test.
+fn grade_task<'a>(args: &GradeArgs, task: &'a Task, stop: &Stop) -> Graded<'a> {
+    let started = Instant::now();
+    let mut report = None;
+    let outcome = if let Err(reason) = run_conversations(args, task, stop) {
+        CaseOutcome::Failed(reason)
+    } else if task.test.is_none() {
+        CaseOutcome::Passed
+    } else {
+        match run_test(args, task, stop) {
+            Ok(results) => {
+                report = results["report"].as_str().map(str::to_owned);
+                judge(task, &results)
+            }
+            Err(reason) => CaseOutcome::Error(format!("the test could not run: {reason}")),
+        }
+    };
+    Graded { task, took: started.elapsed(), outcome, report }
+}
+
+/// Runs the conversations of a task, up to the first failure.
+fn run_conversations(args: &GradeArgs, task: &Task, stop: &Stop) -> Result<(), String> {
     let program = match program(args, task) {
         Some(program) => options::program(program.into()),
         None => std::env::current_exe().unwrap_or_else(|_| "messenger".into()),
     };
-    let mut talks = task.conversations.iter();
-    talks
-        .find_map(|talk| talk.lead(&program, &args.args, args.patience.into(), &stop.is_stopped).err())
-        .map(CaseOutcome::Failed)
+    for conversation in &task.conversations {
+        conversation.lead(&program, &args.args, args.timeout.into(), &stop.is_stopped)?;
+    }
+    Ok(())
 }
 
 /// Returns the program for a task, if `--bin` is set.
@@ -263,33 +296,35 @@ fn program(args: &GradeArgs, task: &Task) -> Option<String> {
     args.bin.as_ref().map(|bin| bin.replace("{name}", &task.name).replace("{workload}", &workload))
 }
 
-/// Runs the test of a task in another process.
-fn test(args: &GradeArgs, task: &Task, stop: &Stop, report: &mut Option<String>) -> CaseOutcome {
-    let tested = std::env::current_exe().and_then(|messenger| {
-        let mut command = Command::new(messenger);
-        command.arg("test").args(task.flags()).arg("--json").arg("--store").arg(&args.store);
-        if let Some(program) = program(args, task) {
-            command.arg("--bin").arg(program);
-        }
-        if args.sim {
-            command.arg("--sim");
-        }
-        if !args.args.is_empty() {
-            command.arg("--").args(&args.args);
-        }
-        stop.run(&mut command)
-    });
-    let output = match tested {
-        Ok(output) => output,
-        Err(error) => return CaseOutcome::Error(format!("the test could not run: {error}")),
-    };
-    let Ok(results) = serde_json::from_slice::<Value>(&output.stdout) else {
+/// Runs the test of a task in another process. Returns its results, or the reason why it could not run.
+fn run_test(args: &GradeArgs, task: &Task, stop: &Stop) -> Result<Value, String> {
+    let mut command = test_command(args, task).map_err(|error| error.to_string())?;
+    let output = stop.run(&mut command).map_err(|error| error.to_string())?;
+
+    serde_json::from_slice(&output.stdout).map_err(|_| {
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let reason = stderr.lines().map(str::trim).find(|line| !line.is_empty());
-        return CaseOutcome::Error(format!("the test could not run: {}", reason.unwrap_or("no output")));
-    };
-    *report = results["report"].as_str().map(str::to_owned);
-    match task.judge(&results) {
+        let first_line = stderr.lines().map(str::trim).find(|line| !line.is_empty());
+        first_line.unwrap_or("no output").to_owned()
+    })
+}
+
+fn test_command(args: &GradeArgs, task: &Task) -> io::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg("test").args(task.flags()).arg("--json").arg("--store").arg(&args.store);
+    if let Some(program) = program(args, task) {
+        command.arg("--bin").arg(program);
+    }
+    if args.sim {
+        command.arg("--sim");
+    }
+    if !args.args.is_empty() {
+        command.arg("--").args(&args.args);
+    }
+    Ok(command)
+}
+
+fn judge(task: &Task, results: &Value) -> CaseOutcome {
+    match task.judge(results) {
         None => CaseOutcome::Passed,
         Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
         Some(reason) => CaseOutcome::Failed(reason),
@@ -312,14 +347,21 @@ impl Graded<'_> {
         let (word, verdict, reason) = self.outcome();
         let word = coloured(verdict, &format!("{word:5}"));
         let mut text = format!("  {word}  {name:14}  {about}\n");
-        if let Some(reason) = reason {
-            let _ = writeln!(text, "         why: {}", harmless(reason));
-            let hint = Some(hint).filter(|hint| !hint.is_empty());
-            for look_at in hint.into_iter().chain(&self.report) {
-                let _ = writeln!(text, "         look at: {look_at}");
-            }
+        let Some(reason) = reason else { return text };
+
+        let _ = writeln!(text, "         why: {}", replace_controls(reason));
+        if !hint.is_empty() {
+            let _ = writeln!(text, "         look at: {hint}");
+        }
+        if let Some(report) = &self.report {
+            let _ = writeln!(text, "         look at: {report}");
         }
         text
+    }
+
+    fn junit_case(&self) -> Case {
+        let name = format!("{}: {}", self.task.name, self.task.about);
+        Case { name, took: self.took, outcome: self.outcome.clone() }
     }
 
     fn json(&self) -> Value {

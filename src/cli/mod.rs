@@ -7,6 +7,7 @@ mod explore;
 mod grade;
 mod help;
 mod interrupt;
+mod lines;
 mod new;
 mod node;
 mod node_program;
@@ -27,12 +28,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::args::parsed;
+use self::args::parse_command_line;
 use self::interrupt::survive_file_size_limit;
 pub use self::node_program::NodeProgram;
 use self::own_node::OwnNode;
 use self::shell::program_name;
-use self::terminal::{INVALID_ARGUMENTS, end, end_node, invalid, print};
+use self::terminal::{INVALID_ARGUMENTS, exit_code, invalid, node_exit_code, print};
 use self::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
 use crate::workbench::workload;
@@ -105,44 +106,49 @@ enum Command {
 /// Runs the binary `messenger` with the arguments of this process.
 pub fn main() -> ExitCode {
     survive_file_size_limit();
+
     // The options of `node` also work without `node`, but only the help of `node` lists them.
     let command = help::with_topics(Cli::command().mut_args(|arg| arg.hide(true)), &workload::ALL);
-    let cli: Cli = match parsed(&command) {
-        Ok(cli) => cli,
-        Err(code) => return code,
-    };
-    let done = |()| ExitCode::SUCCESS;
-    end(match cli.command {
+    match parse_command_line(&command) {
+        Ok(cli) => exit_code(run(cli, command)),
+        Err(code) => code,
+    }
+}
+
+fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
+    let success = |()| ExitCode::SUCCESS;
+    match cli.command {
         // If this program replaces Maelstrom, print the help instead of running a node.
         None if program_name() == "maelstrom" => {
-            help::run(&help::HelpArgs::default(), command, &workload::ALL).map(|_| INVALID_ARGUMENTS.into())
+            help::run(&help::HelpArgs::default(), command, &workload::ALL)?;
+            Ok(INVALID_ARGUMENTS.into())
         }
-        None => Ok(end_node(node::run(node::Workload::default(), false, &cli.node))),
+        None => Ok(node_exit_code(node::run(node::Workload::default(), false, &cli.node))),
         Some(Command::Node { workload, over, args }) => {
-            Ok(end_node(node::run(workload, over.is_some(), &args)))
+            Ok(node_exit_code(node::run(workload, over.is_some(), &args)))
         }
-        Some(Command::Parse(args)) => parse::run(&args).map(done),
+        Some(Command::Parse(args)) => parse::run(&args).map(success),
         Some(Command::Workbench(command)) => {
             command.run(OwnNode { workloads: &workload::ALL, only: None, other: None })
         }
-        Some(Command::New(args)) => new::run(&args).map(done),
-        Some(Command::Serve(args)) => serve::run(&args).map(done),
-        Some(Command::Completions { shell }) => completions(shell, command).map(done),
-        Some(Command::Man { subcommand }) => man(subcommand.as_deref(), command).map(done),
+        Some(Command::New(args)) => new::run(&args).map(success),
+        Some(Command::Serve(args)) => serve::run(&args).map(success),
+        Some(Command::Completions { shell }) => completions(shell, command).map(success),
+        Some(Command::Man { subcommand }) => man(subcommand.as_deref(), command).map(success),
         Some(Command::Help(args)) => help::run(&args, command, &workload::ALL),
-        Some(Command::Demo { .. }) => {
-            let given = std::env::args().nth(1).unwrap_or_default();
-            let command = match &*given {
-                "doc" => "help broadcast",
-                "analyze" => "check -w broadcast store/latest/history.edn",
-                _ => "test -w echo",
-            };
-            Err(invalid(format!(
-                "{given}: messenger has no such command; use `{} {command}`",
-                program_name()
-            )))
-        }
-    })
+        Some(Command::Demo { .. }) => Err(maelstrom_command_error()),
+    }
+}
+
+/// Returns the error for a subcommand that only Maelstrom has. The error names a replacement.
+fn maelstrom_command_error() -> io::Error {
+    let given = std::env::args().nth(1).unwrap_or_default();
+    let replacement = match &*given {
+        "doc" => "help broadcast",
+        "analyze" => "check -w broadcast store/latest/history.edn",
+        _ => "test -w echo",
+    };
+    invalid(format!("{given}: messenger has no such command; use `{} {replacement}`", program_name()))
 }
 
 fn completions(shell: clap_complete::Shell, mut command: clap::Command) -> io::Result<()> {
@@ -159,6 +165,7 @@ fn man(subcommand: Option<&str>, mut command: clap::Command) -> io::Result<()> {
             .find_subcommand(name)
             .ok_or_else(|| invalid(format!("man {name}: expected a subcommand, such as test")))?,
     };
+
     let mut page = Vec::new();
     clap_mangen::Man::new(command.clone()).render(&mut page)?;
     print(&page)

@@ -14,7 +14,7 @@ use crate::workbench::text::format::with_path;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub struct NewArgs {
+pub(super) struct NewArgs {
     /// Folder to create; the node gets the name of the folder
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -44,8 +44,7 @@ enum Language {
 
 /// The files of a node in one language. Names in braces, such as `{name}`, are replaced.
 struct Template {
-    /// The path, description and text of each file.
-    files: &'static [(&'static str, &'static str, &'static str)],
+    files: &'static [File],
     /// The command that builds the program, if it needs one.
     build: Option<&'static str>,
     program: &'static str,
@@ -53,7 +52,14 @@ struct Template {
     bench: &'static str,
     /// The sentence in the README that describes how to switch on retries.
     retry: &'static str,
+    /// The text of `.gitignore`.
     ignored: &'static str,
+}
+
+struct File {
+    path: &'static str,
+    about: &'static str,
+    text: &'static str,
 }
 
 impl Language {
@@ -61,8 +67,12 @@ impl Language {
         match self {
             Self::Rust => Template {
                 files: &[
-                    ("src/main.rs", "the node", include_str!("new/rust/main.rs")),
-                    ("Cargo.toml", "its name and dependencies", include_str!("new/rust/Cargo.toml.txt")),
+                    File { path: "src/main.rs", about: "the node", text: include_str!("new/rust/main.rs") },
+                    File {
+                        path: "Cargo.toml",
+                        about: "its name and dependencies",
+                        text: include_str!("new/rust/Cargo.toml.txt"),
+                    },
                 ],
                 build: Some("cargo build"),
                 program: "target/debug/{name}",
@@ -71,7 +81,11 @@ impl Language {
                 ignored: "/target\n/store\n",
             },
             Self::Python => Template {
-                files: &[("node.py", "the node", include_str!("new/python/node.py"))],
+                files: &[File {
+                    path: "node.py",
+                    about: "the node",
+                    text: include_str!("new/python/node.py"),
+                }],
                 build: None,
                 program: "./node.py",
                 bench: "messenger bench --bin ./node.py",
@@ -80,8 +94,8 @@ impl Language {
             },
             Self::Go => Template {
                 files: &[
-                    ("main.go", "the node", include_str!("new/go/main.go")),
-                    ("go.mod", "its name", include_str!("new/go/go.mod.txt")),
+                    File { path: "main.go", about: "the node", text: include_str!("new/go/main.go") },
+                    File { path: "go.mod", about: "its name", text: include_str!("new/go/go.mod.txt") },
                 ],
                 build: Some("go build"),
                 program: "./{name}",
@@ -90,7 +104,7 @@ impl Language {
                 ignored: "/{name}\n/store\n",
             },
             Self::Js => Template {
-                files: &[("node.js", "the node", include_str!("new/js/node.js"))],
+                files: &[File { path: "node.js", about: "the node", text: include_str!("new/js/node.js") }],
                 build: None,
                 program: "./node.js",
                 bench: "messenger bench --bin ./node.js",
@@ -102,53 +116,79 @@ impl Language {
 }
 
 /// Creates the folder, and prints the next commands.
-pub fn run(args: &NewArgs) -> io::Result<()> {
+pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     let NewArgs { folder, lang, path } = args;
-    let name = &name(folder, *lang)?;
-    let source = source(path.as_deref(), *lang)?;
-    if fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some()) || folder.is_file() {
+    let name = program_name(folder, *lang)?;
+    let source = dependency_source(path.as_deref(), *lang)?;
+    let has_files = fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
+    if has_files || folder.is_file() {
         return Err(invalid(format!("{} exists: expected a new or an empty folder", folder.display())));
     }
-    let Template { files, build, program, bench, retry, ignored } = lang.template();
-    let write = |path: &str, text: &str| {
-        write(&folder.join(path), &text.replace("{name}", name).replace("{source}", &source))
-    };
-    let (mut list, mut made) = (String::new(), format!("created {}\n", folder.display()));
-    for (path, about, text) in files {
-        write(path, text)?;
-        // Writing to a string cannot fail.
-        let _ = writeln!(list, "- `{path}`: {about}.");
-        let _ = writeln!(made, "  {path:<12} {about}");
+
+    let template = lang.template();
+    let fill = |text: &str| text.replace("{name}", &name).replace("{source}", &source);
+    for file in template.files {
+        write(&folder.join(file.path), &fill(file.text))?;
     }
-    write(".gitignore", ignored)?;
-    let readme = include_str!("new/README.md.txt")
-        .replace("{files}", &(list + "- `store/`: reports of tests; `store/latest` is the newest."))
-        .replace("{build}", &build.map_or_else(String::new, |build| format!("Build it: `{build}`.\n\n")))
-        .replace("{bench}", bench)
-        .replace("{retry}", retry)
-        .replace("{bin}", program);
-    write("README.md", &readme)?;
-    made += "  README.md    how to test it, and the next steps\n\nNext:\n";
-    let cd = format!("cd {}", quoted(folder.as_os_str()));
-    let test = format!("messenger test -w echo --bin {program} --time-limit 5");
-    for command in [Some(&*cd), build, Some(&test)].into_iter().flatten() {
-        let _ = writeln!(made, "  {command}");
+    write(&folder.join(".gitignore"), &fill(template.ignored))?;
+    write(&folder.join("README.md"), &fill(&template.readme()))?;
+
+    print(template.instructions(folder).replace("{name}", &name).as_bytes())
+}
+
+impl Template {
+    fn readme(&self) -> String {
+        let mut files = String::new();
+        for File { path, about, .. } in self.files {
+            // Writing to a string cannot fail.
+            let _ = writeln!(files, "- `{path}`: {about}.");
+        }
+        files += "- `store/`: reports of tests; `store/latest` is the newest.";
+
+        let build = match self.build {
+            Some(build) => format!("Build it: `{build}`.\n\n"),
+            None => String::new(),
+        };
+
+        include_str!("new/README.md.txt")
+            .replace("{files}", &files)
+            .replace("{build}", &build)
+            .replace("{bench}", self.bench)
+            .replace("{retry}", self.retry)
+            .replace("{bin}", self.program)
     }
-    let _ = writeln!(made, "\nTo measure its throughput:\n  {bench}");
-    print(made.replace("{name}", name).as_bytes())
+
+    /// Returns the text for the terminal: the created files and the next commands.
+    fn instructions(&self, folder: &Path) -> String {
+        let mut text = format!("created {}\n", folder.display());
+        for File { path, about, .. } in self.files {
+            let _ = writeln!(text, "  {path:<12} {about}");
+        }
+        text += "  README.md    how to test it, and the next steps\n";
+
+        let _ = writeln!(text, "\nNext:\n  cd {}", quoted(folder.as_os_str()));
+        if let Some(build) = self.build {
+            let _ = writeln!(text, "  {build}");
+        }
+        let _ = writeln!(text, "  messenger test -w echo --bin {} --time-limit 5", self.program);
+
+        let _ = writeln!(text, "\nTo measure its throughput:\n  {}", self.bench);
+        text
+    }
 }
 
 /// Names that Cargo refuses for a program.
 const RESERVED: [&str; 4] = ["build", "deps", "examples", "incremental"];
 
 /// Returns the name of the folder, or an error if the language does not accept it for a program.
-fn name(folder: &Path, lang: Language) -> io::Result<String> {
+fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     // The path `.` has no name, but its absolute path has one.
-    let there = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-    let name = there.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let absolute = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+    let name = absolute.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if lang == Language::Rust && RESERVED.contains(&name) {
         return Err(invalid(format!("folder {name:?}: Cargo reserves this name")));
     }
+
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain) {
         return Ok(name.to_owned());
@@ -158,11 +198,14 @@ fn name(folder: &Path, lang: Language) -> io::Result<String> {
 }
 
 /// Returns the dependency on this crate for `Cargo.toml`. The crate is not in a registry, so the dependency is a path.
-fn source(given: Option<&Path>, lang: Language) -> io::Result<String> {
+fn dependency_source(given: Option<&Path>, lang: Language) -> io::Result<String> {
     if lang != Language::Rust {
-        let text = "--path: only a node in Rust needs messenger's sources";
-        return given.map_or_else(|| Ok(String::new()), |_| Err(invalid(text)));
+        if given.is_some() {
+            return Err(invalid("--path: only a node in Rust needs messenger's sources"));
+        }
+        return Ok(String::new());
     }
+
     let sources = given.unwrap_or(Path::new(env!("CARGO_MANIFEST_DIR")));
     let manifest = fs::read_to_string(sources.join("Cargo.toml")).unwrap_or_default();
     if !manifest.contains(concat!("name = \"", env!("CARGO_PKG_NAME"), "\"")) {
@@ -171,13 +214,16 @@ fn source(given: Option<&Path>, lang: Language) -> io::Result<String> {
             sources.display()
         )));
     }
+
     // In usual paths, Rust's debug format escapes the same characters as TOML.
     Ok(format!("path = {:?}", sources.canonicalize()?.to_string_lossy()))
 }
 
 /// Writes a file, and makes it executable if it is a script.
 fn write(path: &Path, text: &str) -> io::Result<()> {
-    path.parent().map_or(Ok(()), fs::create_dir_all).map_err(with_path(path))?;
+    if let Some(parent) = path.parent() {
+        fs::create_dir_all(parent).map_err(with_path(path))?;
+    }
     fs::write(path, text).map_err(with_path(path))?;
     if text.starts_with("#!") {
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).map_err(with_path(path))?;

@@ -2,8 +2,11 @@
 
 use std::io;
 
+use clap::ValueEnum;
+
+use super::terminal::{invalid, log_usage_hint};
 use crate::args::NodeArgs;
-use crate::node::{Config, Node};
+use crate::node::{Config, Handler, Node};
 use crate::nodes::broadcast::Broadcast;
 use crate::nodes::counter::Counter;
 use crate::nodes::course::Messenger;
@@ -17,12 +20,9 @@ use crate::nodes::txn_list_append::TxnListAppend;
 use crate::nodes::txn_rw_register::TxnRwRegister;
 use crate::nodes::unique_ids::UniqueIds;
 use crate::reactor::{self, Options};
-use clap::ValueEnum;
-
-use super::terminal::{greet, invalid};
 
 #[derive(Clone, Copy, Default, ValueEnum)]
-pub enum Workload {
+pub(super) enum Workload {
     /// The messages of the course: echo, validate, proxy, relay and others
     #[default]
     Messenger,
@@ -55,14 +55,17 @@ pub enum Workload {
 }
 
 /// Runs the node of a workload. If `over_seq_kv`, the node keeps its state in Maelstrom's service seq-kv.
-pub fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io::Result<()> {
+pub(super) fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io::Result<()> {
     reactor::log_to_stderr(args.log_level);
-    greet();
-    let (mut config, options) = (args.config(), args.options());
+    log_usage_hint();
+
+    let options = args.options();
+    let mut config = args.config();
     if args.answer_within.is_none() && matches!(workload, Workload::LinKv | Workload::Raft) {
         config.answer_within = lin_kv::ANSWER_WITHIN;
     }
     let answer_within = config.answer_within;
+
     match workload {
         Workload::GCounter if over_seq_kv => serve(SeqKvCounter::new(answer_within), config, &options),
         _ if over_seq_kv => Err(invalid("--over seq-kv: only the workload g-counter supports it")),
@@ -86,6 +89,6 @@ pub fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io::Result
     }
 }
 
-fn serve(workload: impl crate::node::Handler, config: Config, options: &Options) -> io::Result<()> {
-    reactor::run(&mut Node::new(workload, config), options)
+fn serve(handler: impl Handler, config: Config, options: &Options) -> io::Result<()> {
+    reactor::run(&mut Node::new(handler, config), options)
 }

@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use super::args::parsed;
+use super::args::parse_command_line;
 use super::help;
 use super::interrupt::survive_file_size_limit;
 use super::own_node::OwnNode;
 use super::shell::program_name;
-use super::terminal::{end, end_node, greet};
+use super::terminal::{exit_code, log_usage_hint, node_exit_code};
 use super::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
 use crate::node::{Config, Handler, Node};
@@ -51,51 +51,56 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
     /// Runs the node, or the subcommand on the command line.
     pub fn run(self) -> ExitCode {
         survive_file_size_limit();
+
         let command = help::with_topics(adapt_to_program(Cli::command()), &self.workloads);
-        let cli: Cli = match parsed(&command) {
+        let cli: Cli = match parse_command_line(&command) {
             Ok(cli) => cli,
             Err(code) => return code,
         };
-        let simulate = |world: &mut World| {
-            let answer_within = world.answer_within();
-            simulation::run(world, |_, seed| {
-                Box::new(Node::new((self.new)(), Config { seed, answer_within, ..Config::default() }))
-            });
-        };
+
+        let simulate = |world: &mut World| simulate(&self.new, world);
         let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), other: None };
         match cli.command {
-            None => end_node(self.serve(&cli.node)),
-            Some(Command::Workbench(command)) => end(command.run(own)),
-            Some(Command::Help(args)) => end(help::run(&args, command, &self.workloads)),
+            None => node_exit_code(self.serve(&cli.node)),
+            Some(Command::Workbench(command)) => exit_code(command.run(own)),
+            Some(Command::Help(args)) => exit_code(help::run(&args, command, &self.workloads)),
         }
     }
 
     fn serve(&self, args: &NodeArgs) -> std::io::Result<()> {
         reactor::log_to_stderr(args.log_level);
-        greet();
+        log_usage_hint();
+
         let mut node = Node::new((self.new)(), args.config());
         reactor::run(&mut node, &args.options())
     }
 }
 
+/// Runs a test in virtual time. `new` returns the handler of a node.
+fn simulate<H: Handler>(new: &impl Fn() -> H, world: &mut World) {
+    let answer_within = world.answer_within();
+    simulation::run(world, |_, seed| {
+        Box::new(Node::new(new(), Config { seed, answer_within, ..Config::default() }))
+    });
+}
+
 /// Adapts the command line to the name of this program and to its single node.
 fn adapt_to_program(command: clap::Command) -> clap::Command {
-    let name = program_name();
-    let rename_examples = |command: clap::Command| {
-        let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-        command.after_help(text.replace("messenger ", &format!("{name} ")))
-    };
-    let adapt_test = |command| {
-        rename_examples(command)
-            .mut_arg("planted", |arg| arg.hide(true))
-            .mut_arg("node", |arg| arg.hide(true))
-    };
-
     command
         .mut_subcommand("test", adapt_test)
         .mut_subcommand("explore", adapt_test)
         .mut_subcommand("bench", rename_examples)
-        .bin_name(name)
+        .bin_name(program_name())
+}
+
+/// Hides the options that select one of messenger's nodes, and renames the examples.
+fn adapt_test(command: clap::Command) -> clap::Command {
+    rename_examples(command).mut_arg("planted", |arg| arg.hide(true)).mut_arg("node", |arg| arg.hide(true))
+}
+
+fn rename_examples(command: clap::Command) -> clap::Command {
+    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    command.after_help(text.replace("messenger ", &format!("{} ", program_name())))
 }
 
 /// A node for Maelstrom, with subcommands that test it.

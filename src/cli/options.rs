@@ -19,35 +19,35 @@ use crate::workbench::workload::{self, Workload};
 
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args)]
-pub struct LoadArgs {
+pub(super) struct LoadArgs {
     /// Workload to run: its requests and its checker
     #[arg(short, long, display_order = 0, value_parser = workloads(&workload::ALL))]
-    pub workload: &'static dyn Workload,
+    pub(super) workload: &'static dyn Workload,
     /// Number of concurrent clients, or 4n for four per node
     #[arg(long, value_name = "COUNT", value_parser = concurrency)]
-    pub concurrency: Option<Concurrency>,
+    pub(super) concurrency: Option<Concurrency>,
     /// Operations per second of all clients together; 0: only final reads; max: clients do not pause
     #[arg(long, value_name = "RATE", value_parser = rate)]
-    pub rate: Option<f64>,
+    pub(super) rate: Option<f64>,
     /// Duration of a test in seconds, without final reads
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub time_limit: Duration,
+    pub(super) time_limit: Duration,
     /// Mean latency of messages between nodes, in milliseconds
     #[arg(long, value_name = "MILLIS", value_parser = millis)]
-    pub latency: Option<Duration>,
+    pub(super) latency: Option<Duration>,
     /// Distribution of latencies
     #[arg(long, value_name = "DISTRIBUTION", default_value = "constant", value_parser = distributions())]
     latency_dist: Distribution,
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
-    pub nemesis: Option<Vec<Fault>>,
+    pub(super) nemesis: Option<Vec<Fault>>,
     /// Mean time until a fault begins, and until it ends, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     nemesis_interval: Duration,
     /// Fault to inject at a given time: 'partition n1|n2,n3 at 3s for 5s'. Repeatable
     #[arg(long, value_name = "FAULT")]
-    pub fault: Vec<PlannedFault>,
+    pub(super) fault: Vec<PlannedFault>,
     /// Consistency models that transactions must satisfy: read-committed,repeatable-read
     #[arg(long, value_name = "MODELS", default_value = "strict-serializable",
         value_parser = Model::parse_list)]
@@ -57,15 +57,16 @@ pub struct LoadArgs {
 
 impl LoadArgs {
     /// Whether the clients do not pause between operations.
-    pub fn has_maximum_rate(&self) -> bool {
+    pub(super) fn has_maximum_rate(&self) -> bool {
         self.rate == Some(f64::INFINITY)
     }
 
     /// Returns the settings. The caller sets the numbers of nodes and clients.
-    pub fn settings(&self, is_virtual: bool) -> io::Result<Settings> {
+    pub(super) fn settings(&self, is_virtual: bool) -> io::Result<Settings> {
         if is_virtual && self.has_maximum_rate() {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
+
         Ok(Settings {
             rate: self.rate.filter(|rate| rate.is_finite()),
             time_limit: self.time_limit,
@@ -80,21 +81,21 @@ impl LoadArgs {
 }
 
 #[derive(Clone, Copy)]
-pub struct Concurrency {
+pub(super) struct Concurrency {
     clients: usize,
-    pub is_per_node: bool,
+    pub(super) is_per_node: bool,
 }
 
 impl Concurrency {
     /// The number of clients for this number of nodes.
-    pub const fn clients(self, nodes: usize) -> usize {
+    pub(super) const fn clients(self, nodes: usize) -> usize {
         if self.is_per_node { self.clients * nodes } else { self.clients }
     }
 }
 
 /// Parses a name from a list. `--help` and shell completions show the list.
 #[derive(Clone)]
-pub struct OneOf<T>(pub Vec<(PossibleValue, T)>);
+pub(super) struct OneOf<T>(pub Vec<(PossibleValue, T)>);
 
 impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     type Value = T;
@@ -102,10 +103,13 @@ impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<T, clap::Error> {
         // Remove spaces, because a list can have spaces after its commas.
         let value = value.to_str().map_or(value, |text| OsStr::new(text.trim()));
+
         let names = PossibleValuesParser::new(self.0.iter().map(|(name, _)| name.clone()));
-        let found = names.parse_ref(command, arg, value)?;
-        let value = self.0.iter().find(|(name, _)| name.matches(&found, false));
-        Ok(value.expect("the parser accepts no other name").1.clone())
+        let given = names.parse_ref(command, arg, value)?;
+
+        let found = self.0.iter().find(|(name, _)| name.matches(&given, false));
+        let (_, value) = found.expect("the parser accepts no other name");
+        Ok(value.clone())
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
@@ -113,18 +117,21 @@ impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     }
 }
 
-pub fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Workload> {
-    let name = |of: &dyn Workload| PossibleValue::new(of.name()).aliases(of.aliases());
-    OneOf(all.iter().map(|&of| (name(of), of)).collect())
+pub(super) fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Workload> {
+    let choices = all.iter().map(|&workload| {
+        let name = PossibleValue::new(workload.name()).aliases(workload.aliases());
+        (name, workload)
+    });
+    OneOf(choices.collect())
 }
 
-pub fn nodes(all: &[OtherNode]) -> OneOf<OtherNode> {
+pub(super) fn nodes(all: &[OtherNode]) -> OneOf<OtherNode> {
     OneOf(all.iter().map(|&node| (node.name.into(), node)).collect())
 }
 
 fn distributions() -> OneOf<Distribution> {
     let all = [Distribution::Constant, Distribution::Uniform, Distribution::Exponential];
-    OneOf(all.map(|of| (of.name().into(), of)).into())
+    OneOf(all.map(|distribution| (distribution.name().into(), distribution)).into())
 }
 
 fn nemeses() -> OneOf<Fault> {
@@ -139,41 +146,50 @@ fn nemeses() -> OneOf<Fault> {
 }
 
 /// Parses `--bin`.
-pub fn program_parser() -> impl TypedValueParser<Value = PathBuf> {
+pub(super) fn program_parser() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().map(program)
 }
 
 /// Returns the path of a program. A file in the current folder takes precedence over a program on `PATH`.
-pub fn program(name: PathBuf) -> PathBuf {
+pub(super) fn program(name: PathBuf) -> PathBuf {
     let is_bare = name.components().count() == 1 && !name.starts_with(".");
     if is_bare && name.is_file() { Path::new(".").join(name) } else { name }
 }
 
 /// Sets the workloads that `-w` accepts in each subcommand.
-pub fn with_workloads(command: Command, all: &[&'static dyn Workload]) -> Command {
-    ["test", "explore", "check"].into_iter().fold(command, |command, name| {
-        command.mut_subcommand(name, |of| of.mut_arg("workload", |arg| arg.value_parser(workloads(all))))
-    })
+pub(super) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
+    for name in ["test", "explore", "check"] {
+        command = command.mut_subcommand(name, |subcommand| {
+            subcommand.mut_arg("workload", |arg| arg.value_parser(workloads(all)))
+        });
+    }
+    command
 }
 
-pub fn count(text: &str) -> Result<usize, String> {
+pub(super) fn count(text: &str) -> Result<usize, String> {
     count_to(1_000, text)
 }
 
-pub fn count_to(max: usize, text: &str) -> Result<usize, String> {
-    text.parse().ok().filter(|count| (1..=max).contains(count)).ok_or_else(|| format!("expected 1 to {max}"))
+pub(super) fn count_to(max: usize, text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(count) if (1..=max).contains(&count) => Ok(count),
+        _ => Err(format!("expected 1 to {max}")),
+    }
 }
 
-fn concurrency(text: &str) -> Result<Concurrency, String> {
+fn concurrency(text: &str) -> Result<Concurrency, &'static str> {
     let number = text.strip_suffix('n').unwrap_or(text);
-    let clients = number.parse().ok().filter(|number| (1..=10_000).contains(number));
-    let clients = clients.ok_or("expected a number of clients such as 10, or 4n for four per node")?;
-    Ok(Concurrency { clients, is_per_node: number != text })
+    match number.parse() {
+        Ok(clients @ 1..=10_000) => Ok(Concurrency { clients, is_per_node: text.ends_with('n') }),
+        _ => Err("expected a number of clients such as 10, or 4n for four per node"),
+    }
 }
 
 /// Parses a rate. `max` is infinity.
-fn rate(text: &str) -> Result<f64, String> {
-    let number = text.parse().ok().filter(|rate| (0.0..=Settings::RATE_MAX).contains(rate));
-    let rate = if text == "max" { Some(f64::INFINITY) } else { number };
-    rate.ok_or_else(|| "expected operations per second from 0 to 1000000, or max".to_owned())
+fn rate(text: &str) -> Result<f64, &'static str> {
+    match text.parse() {
+        Ok(rate) if (0.0..=Settings::RATE_MAX).contains(&rate) => Ok(rate),
+        _ if text == "max" => Ok(f64::INFINITY),
+        _ => Err("expected operations per second from 0 to 1000000, or max"),
+    }
 }

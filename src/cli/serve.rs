@@ -15,7 +15,7 @@ use crate::workbench::text::format::Escaped;
 
 #[derive(Args)]
 #[command(args_override_self = true)]
-pub struct ServeArgs {
+pub(super) struct ServeArgs {
     /// Address to listen on: 0.0.0.0 lets other machines read the reports
     #[arg(short = 'b', long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     host: String,
@@ -30,12 +30,13 @@ pub struct ServeArgs {
 /// Maximum number of requests that are handled at the same time.
 const THREADS: usize = 4;
 
-/// Answers requests until a signal ends the process.
-pub fn run(args: &ServeArgs) -> io::Result<()> {
+/// Handles requests until a signal ends the process.
+pub(super) fn run(args: &ServeArgs) -> io::Result<()> {
     let ServeArgs { host, port, store } = args;
     let server = Server::http((host.as_str(), *port))
         .map_err(|error| io::Error::other(format!("cannot listen on {host}:{port}: {error}")))?;
     let _ = writeln!(io::stdout(), "reports of {} at http://{}/", store.display(), server.server_addr());
+
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {
@@ -51,36 +52,47 @@ pub fn run(args: &ServeArgs) -> io::Result<()> {
 }
 
 fn respond(store: &Path, request: &Request) -> ResponseBox {
-    let text = |status: u16, text: &str| Response::from_string(text).with_status_code(status).boxed();
     if !matches!(request.method(), Method::Get | Method::Head) {
-        return text(405, "this server is read-only\n");
+        return text_response(405, "this server is read-only\n");
     }
+
     let path = request.url().split(['?', '#']).next().unwrap_or_default();
-    let Some(found) = find(store, path) else { return text(404, "no such file in the store\n") };
+    let Some(found) = find(store, path) else {
+        return text_response(404, "no such file in the store\n");
+    };
     if found.is_dir() && !path.ends_with('/') {
         // Links in a page are relative to its folder, so the URL must end with `/`.
-        return text(301, "").with_header(header("Location", &format!("{path}/"))).boxed();
+        return text_response(301, "").with_header(header("Location", &format!("{path}/")));
     }
+
     let page = found.join("index.html");
     let file = if page.is_file() { page } else { found };
-    let kind = header("Content-Type", content_type(&file));
-    let answered = if file.is_dir() {
-        list(&file).map(|page| Response::from_string(page).with_header(kind).boxed())
+    file_response(&file).unwrap_or_else(|error| text_response(500, &format!("{error}\n")))
+}
+
+fn text_response(status: u16, text: &str) -> ResponseBox {
+    Response::from_string(text).with_status_code(status).boxed()
+}
+
+/// Returns the contents of a file, or the list of a folder.
+fn file_response(path: &Path) -> io::Result<ResponseBox> {
+    let response = if path.is_dir() {
+        Response::from_string(list(path)?).boxed()
     } else {
-        File::open(file).map(|file| Response::from_file(file).with_header(kind).boxed())
+        Response::from_file(File::open(path)?).boxed()
     };
-    answered.unwrap_or_else(|error| text(500, &format!("{error}\n")))
+    Ok(response.with_header(header("Content-Type", content_type(path))))
 }
 
 /// Returns the file or folder that a URL path names, if it is in the store.
 fn find(store: &Path, path: &str) -> Option<PathBuf> {
     let store = store.canonicalize().ok()?;
-    let path = decode(path.trim_start_matches('/'))?;
+    let path = percent_decode(path.trim_start_matches('/'))?;
     let found = store.join(OsStr::from_bytes(&path)).canonicalize().ok()?;
     found.starts_with(&store).then_some(found)
 }
 
-fn decode(text: &str) -> Option<Vec<u8>> {
+fn percent_decode(text: &str) -> Option<Vec<u8>> {
     let mut parts = text.split('%');
     let mut bytes = parts.next()?.as_bytes().to_vec();
     for part in parts {
@@ -110,6 +122,7 @@ fn list(folder: &Path) -> io::Result<String> {
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect();
     names.sort_unstable();
+
     let mut page = "<!DOCTYPE html>\n<ul>\n".to_owned();
     for name in names {
         let _ = writeln!(page, "<li><a href=\"./{0}\">{0}</a></li>", Escaped(&name));

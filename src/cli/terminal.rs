@@ -11,12 +11,12 @@ use super::shell::program_name;
 use crate::workbench::checker::Verdict;
 
 /// Exit status for invalid arguments, as in Jepsen.
-pub const INVALID_ARGUMENTS: u8 = 254;
+pub(super) const INVALID_ARGUMENTS: u8 = 254;
 
 /// Exit status if there is no verdict, for instance because the test could not finish.
-pub const NOT_ENDED: u8 = 255;
+pub(super) const NO_VERDICT: u8 = 255;
 
-pub const fn status(verdict: Verdict) -> u8 {
+pub(super) const fn verdict_status(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
         Verdict::Invalid => 1,
@@ -25,28 +25,32 @@ pub const fn status(verdict: Verdict) -> u8 {
 }
 
 /// Writes machine-readable output to stdout.
-pub fn print(bytes: &[u8]) -> io::Result<()> {
+pub(super) fn print(bytes: &[u8]) -> io::Result<()> {
     let mut stdout = io::stdout();
-    unless_closed(stdout.write_all(bytes).and_then(|()| stdout.flush()))
+    ignore_broken_pipe(stdout.write_all(bytes).and_then(|()| stdout.flush()))
 }
 
 /// Writes text for people to stdout, with colours only on a terminal and without `NO_COLOR`.
-pub fn show(text: &str) -> io::Result<()> {
+pub(super) fn print_styled(text: &str) -> io::Result<()> {
     let mut stdout = anstream::stdout();
-    unless_closed(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()))
+    ignore_broken_pipe(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()))
 }
 
 /// Ignores a closed pipe, so this error does not change the exit status.
-pub fn unless_closed(written: io::Result<()>) -> io::Result<()> {
-    written.or_else(|error| if error.kind() == ErrorKind::BrokenPipe { Ok(()) } else { Err(error) })
+pub(super) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+        written => written,
+    }
 }
 
-pub fn invalid(text: impl Into<String>) -> io::Error {
+/// Returns an error whose exit status is [`INVALID_ARGUMENTS`].
+pub(super) fn invalid(text: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text.into())
 }
 
-/// Returns a word in the colour of a verdict, for [`show`].
-pub fn coloured(verdict: Verdict, word: &str) -> String {
+/// Returns a word in the colour of a verdict, for [`print_styled`].
+pub(super) fn coloured(verdict: Verdict, word: &str) -> String {
     let colour = match verdict {
         Verdict::Valid => AnsiColor::Green,
         Verdict::Invalid => AnsiColor::Red,
@@ -57,11 +61,11 @@ pub fn coloured(verdict: Verdict, word: &str) -> String {
 }
 
 /// Writes an error to stderr, after the name of this program.
-pub fn complain(text: &dyn Display) {
+pub(super) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);
 }
 
-pub fn note(text: &dyn Display) {
+pub(super) fn print_note(text: &dyn Display) {
     write_stderr(Style::new().bold(), "note", text);
 }
 
@@ -71,7 +75,7 @@ fn write_stderr(style: Style, label: &str, text: &dyn Display) {
 }
 
 /// Logs that the node waits for messages, if stdin is a terminal.
-pub fn greet() {
+pub(super) fn log_usage_hint() {
     if io::stdin().is_terminal() {
         let name = program_name();
         info!(
@@ -81,30 +85,32 @@ pub fn greet() {
 }
 
 /// Returns the exit status of a subcommand, and prints its error.
-pub fn end(outcome: io::Result<ExitCode>) -> ExitCode {
-    outcome.unwrap_or_else(|error| {
-        let status = match error.kind() {
-            ErrorKind::BrokenPipe => return ExitCode::SUCCESS,
-            ErrorKind::InvalidInput => INVALID_ARGUMENTS,
-            _ => NOT_ENDED,
-        };
-        complain(&error);
-        ExitCode::from(status)
-    })
+pub(super) fn exit_code(outcome: io::Result<ExitCode>) -> ExitCode {
+    let error = match outcome {
+        Ok(code) => return code,
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => return ExitCode::SUCCESS,
+        Err(error) => error,
+    };
+
+    print_error(&error);
+    match error.kind() {
+        ErrorKind::InvalidInput => INVALID_ARGUMENTS.into(),
+        _ => NO_VERDICT.into(),
+    }
 }
 
 /// Returns the exit status of a node, and prints its error.
-pub fn end_node(outcome: io::Result<()>) -> ExitCode {
-    match unless_closed(outcome) {
+pub(super) fn node_exit_code(outcome: io::Result<()>) -> ExitCode {
+    match ignore_broken_pipe(outcome) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            complain(&error);
+            print_error(&error);
             ExitCode::FAILURE
         }
     }
 }
 
 /// Replaces the control characters in a node's text, because they would change the terminal.
-pub fn harmless(text: &str) -> String {
+pub(super) fn replace_controls(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
 }

@@ -1,24 +1,23 @@
 //! `messenger trace`: prints and draws the messages of trace files.
 
 use std::fs;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+use log::warn;
+
+use super::args::LogArgs;
+use super::lines::{Event, read_lines};
 use crate::reactor;
-use crate::wire::lines::NextLine;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::trace::recording::Recording;
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::trace::transfer::{Filter, Log, start};
-use clap::Args;
-use log::warn;
-
-use super::args::LogArgs;
-use super::parse::each_line;
 
 /// Number of lines at the start of a file. If none of them is a record, the file is refused.
-const PROBED: u64 = 10;
+const PROBED_LINES: u64 = 10;
 
 /// Maximum length of a line. By default, a node reads messages of up to 64 MiB, and a record is longer than its message.
 const MAX_LINE: usize = 65 << 20;
@@ -27,7 +26,7 @@ const MAX_LINE: usize = 65 << 20;
 const MAX_RECORDS: usize = 500_000;
 
 #[derive(Args)]
-pub struct TraceArgs {
+pub(super) struct TraceArgs {
     /// Trace files of nodes, or the journal.jsonl of a test; - for stdin
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
@@ -50,11 +49,12 @@ pub struct TraceArgs {
     log: LogArgs,
 }
 
-pub fn run(args: TraceArgs) -> io::Result<()> {
+pub(super) fn run(args: TraceArgs) -> io::Result<()> {
     reactor::log_to_stderr(args.log.log_level);
+
     let mut recording = Recording::new(MAX_RECORDS);
     for path in &args.files {
-        text_file::open(path).and_then(|file| read(&mut recording, path, file)).map_err(with_path(path))?;
+        read(&mut recording, path).map_err(with_path(path))?;
     }
     if recording.forgotten() > 0 {
         warn!(
@@ -62,32 +62,39 @@ pub fn run(args: TraceArgs) -> io::Result<()> {
             recording.forgotten()
         );
     }
+
     let mut transfers = recording.into_transfers();
     let start = start(&transfers);
     let filter = Filter { nodes: args.nodes, peers: args.peers, kinds: args.kinds };
     transfers.retain(|transfer| filter.matches(transfer));
+
     if let Some(path) = args.svg {
         fs::write(&path, diagram(&transfers, start, args.limit)).map_err(with_path(&path))?;
     }
+
     let mut stdout = io::BufWriter::new(io::stdout().lock());
     write!(stdout, "{}", Log { transfers: &transfers, start })?;
     stdout.flush()
 }
 
 /// Adds the records of a file. Logs a warning for each line that is not a record.
-fn read(recording: &mut Recording, path: &Path, file: impl Read) -> io::Result<()> {
-    let (path, mut records) = (path.display(), 0);
-    each_line(file, MAX_LINE, |line| {
-        match line {
-            None => {}
-            Some((number, NextLine::TooLong(length))) => {
+fn read(recording: &mut Recording, path: &Path) -> io::Result<()> {
+    let file = text_file::open(path)?;
+    let path = path.display();
+
+    let mut records = 0;
+    read_lines(file, MAX_LINE, |event| {
+        match event {
+            Event::Drained => {}
+            Event::TooLong { number, length } => {
                 warn!("{path}: line {number}: skipped: {length} bytes exceed the maximum of {MAX_LINE}");
             }
-            Some((number, NextLine::Line(line))) => match recording.add(line) {
+            Event::Line { number, line } => match recording.add(line) {
                 Ok(()) => records += 1,
                 // For a file of another kind, return one error instead of a warning for each line.
-                Err(error) if records == 0 && number >= PROBED => {
-                    let text = format!("none of the first {PROBED} lines is a record of a trace: {error}");
+                Err(error) if records == 0 && number >= PROBED_LINES => {
+                    let text =
+                        format!("none of the first {PROBED_LINES} lines is a record of a trace: {error}");
                     return Err(io::Error::new(io::ErrorKind::InvalidData, text));
                 }
                 Err(error) => warn!("{path}: line {number}: {error}"),

@@ -10,7 +10,7 @@ use super::{bench, check, explore, grade, test, trace};
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
-pub enum WorkbenchCommand {
+pub(super) enum WorkbenchCommand {
     /// Run a workload against a cluster, inject faults and check the results
     Test(test::TestArgs),
     /// Run tests with many seeds, and reduce the first failure to a small test that explains it
@@ -26,7 +26,7 @@ pub enum WorkbenchCommand {
 }
 
 impl WorkbenchCommand {
-    pub fn run(self, own: OwnNode<'_>) -> io::Result<ExitCode> {
+    pub(super) fn run(self, own: OwnNode<'_>) -> io::Result<ExitCode> {
         match self {
             Self::Test(args) => test::run(args, own),
             Self::Explore(args) => explore::run(&args, own),

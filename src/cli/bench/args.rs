@@ -20,16 +20,16 @@ const LOADS_MAX: usize = 32;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
-pub struct BenchArgs {
+pub(crate) struct BenchArgs {
     /// Node to measure: a file, or a program on PATH [default: this program's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
-    pub bin: Option<PathBuf>,
+    pub(super) bin: Option<PathBuf>,
     /// Workload of the requests
     #[arg(short, long, value_name = "NAME", default_value = "echo", value_parser = mixes())]
     workload: Mix,
     /// Another node to measure in turns: a program, or a command in quotes; repeatable
     #[arg(long, value_name = "PROGRAM", value_parser = command_line)]
-    pub against: Vec<CommandLine>,
+    pub(super) against: Vec<CommandLine>,
     /// Send as many requests as the node can handle
     #[arg(long, help_heading = "Loads")]
     flood: bool,
@@ -53,16 +53,16 @@ pub struct BenchArgs {
     timeout: Duration,
     /// Show what the node writes to stderr
     #[arg(long)]
-    pub log_stderr: bool,
+    pub(super) log_stderr: bool,
     /// Print the results as one line of JSON
     #[arg(long)]
-    pub json: bool,
+    pub(super) json: bool,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub store: PathBuf,
+    pub(super) store: PathBuf,
     /// Arguments for the node; {data} is replaced by an empty folder
     #[arg(last = true, value_name = "ARGS")]
-    pub args: Vec<OsString>,
+    pub(super) args: Vec<OsString>,
 }
 
 const EXAMPLES: &str = "The default loads are a flood, one request at a time, and five rates below the flood's throughput.
@@ -76,13 +76,13 @@ Examples:
 Exit status: 0 with figures, 1 after a wrong or missing response, 254 for invalid arguments, 255 for other errors.";
 
 #[derive(Clone)]
-pub struct CommandLine {
-    pub path: PathBuf,
-    pub args: Vec<OsString>,
+pub(super) struct CommandLine {
+    pub(super) path: PathBuf,
+    pub(super) args: Vec<OsString>,
 }
 
 impl BenchArgs {
-    pub fn settings(&self) -> io::Result<Settings> {
+    pub(super) fn settings(&self) -> io::Result<Settings> {
         if self.size.is_some() && self.workload != Mix::Echo {
             return Err(invalid("--size: only the workload echo supports it"));
         }
@@ -125,6 +125,7 @@ fn command_line(text: &str) -> Result<CommandLine, &'static str> {
     if Path::new(text).is_file() {
         return Ok(CommandLine { path: program(text.into()), args: Vec::new() });
     }
+
     let mut words = shlex::split(text).ok_or("expected a closing quote")?.into_iter();
     let path = words.next().ok_or("expected a program, such as ./node.py")?;
     Ok(CommandLine { path: program(path.into()), args: words.map(OsString::from).collect() })
@@ -144,10 +145,15 @@ fn rate(text: &str) -> Result<Load, &'static str> {
 }
 
 fn echo_size(text: &str) -> Result<usize, &'static str> {
-    size(text).ok().filter(|size| ECHO_SIZES.contains(size)).ok_or("expected 100 bytes to 1MiB")
+    match size(text) {
+        Ok(size) if ECHO_SIZES.contains(&size) => Ok(size),
+        _ => Err("expected 100 bytes to 1MiB"),
+    }
 }
 
 fn positive_seconds(text: &str) -> Result<Duration, &'static str> {
-    let duration = seconds(text).ok().map(Duration::from);
-    duration.filter(|duration| !duration.is_zero()).ok_or("expected more than 0 and at most 86400 seconds")
+    match seconds(text).map(Duration::from) {
+        Ok(duration) if !duration.is_zero() => Ok(duration),
+        _ => Err("expected more than 0 and at most 86400 seconds"),
+    }
 }

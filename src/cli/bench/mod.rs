@@ -7,21 +7,21 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::{env, io};
 
-pub use self::args::BenchArgs;
+pub(super) use self::args::BenchArgs;
 use self::args::CommandLine;
 use self::progress::Progress;
 use super::interrupt::Interrupts;
 use super::outcome::{create_folder, publish};
 use super::own_node::OwnNode;
 use super::shell::{program_name, quoted_command};
-use super::terminal::{note, print, show, status};
+use super::terminal::{print, print_note, print_styled, verdict_status};
 use crate::workbench::bench::{self, Candidate, Report, Settings};
 use crate::workbench::processes::Program;
 
-pub fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let settings = args.settings()?;
     if cfg!(debug_assertions) {
-        note(&"this is a debug build, which is slow: build with --release to measure throughput");
+        print_note(&"this is a debug build, which is slow: build with --release to measure throughput");
     }
 
     let workload = settings.mix.workload();
@@ -30,13 +30,13 @@ pub fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let total_time = candidates.iter().map(|_| settings.time_limit).sum();
 
     let interrupts = Interrupts::new()?;
-    let outcome = interrupts.held(|| bench::run(&candidates, &settings, &Progress::new(total_time)?))?;
+    let outcome = interrupts.suspend(|| bench::run(&candidates, &settings, &Progress::new(total_time)?))?;
 
     let report = Report { settings: &settings, outcome };
     report.write(&folder)?;
     publish(&args.store, workload, &folder);
     print_report(&report, &folder.join("index.html"), args.json)?;
-    Ok(status(report.verdict()).into())
+    Ok(verdict_status(report.verdict()).into())
 }
 
 /// Returns the node of `--bin` or this program's own node, and then the nodes of `--against`.
@@ -77,7 +77,7 @@ fn candidates(
 
 fn print_report(report: &Report<'_>, page: &Path, as_json: bool) -> io::Result<()> {
     if !as_json {
-        return show(&format!("{}report: {}\n", report.text(), page.display()));
+        return print_styled(&format!("{}report: {}\n", report.text(), page.display()));
     }
     let mut json = report.json();
     json["report"] = page.to_string_lossy().into();

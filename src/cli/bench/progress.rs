@@ -7,19 +7,19 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use signal_hook::iterator::Signals;
 
-use crate::cli::terminal::harmless;
+use crate::cli::terminal::replace_controls;
 use crate::reactor::ending_signals;
 use crate::workbench::bench::{Candidate, Load, Observer};
 use crate::workbench::processes::interrupted;
 
 /// A progress bar, which is drawn only if stderr is a terminal.
-pub struct Progress {
+pub(super) struct Progress {
     bar: ProgressBar,
     signals: RefCell<Signals>,
 }
 
 impl Progress {
-    pub fn new(total: Duration) -> io::Result<Self> {
+    pub(super) fn new(total: Duration) -> io::Result<Self> {
         let style = ProgressStyle::with_template("{bar:30} {wide_msg}").expect("the template is well formed");
         let bar = ProgressBar::new(millis(total)).with_style(style).with_finish(ProgressFinish::AndClear);
         Ok(Self { bar, signals: Signals::new(ending_signals())?.into() })
@@ -28,7 +28,7 @@ impl Progress {
 
 impl Observer for Progress {
     fn on_load(&self, candidate: &Candidate, load: Load) {
-        self.bar.set_message(format!("{load}: {}", harmless(&candidate.name)));
+        self.bar.set_message(format!("{load}: {}", replace_controls(&candidate.name)));
     }
 
     fn on_tick(&self) -> io::Result<()> {

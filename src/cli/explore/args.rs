@@ -8,7 +8,7 @@ use clap::{ArgAction, Args, value_parser};
 
 use crate::args::seconds;
 use crate::cli::options::{LoadArgs, count, nodes, program_parser};
-use crate::cli::terminal::{invalid, show, unless_closed};
+use crate::cli::terminal::{ignore_broken_pipe, invalid, print_styled};
 use crate::nodes::own::{self, OtherNode};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
@@ -20,57 +20,57 @@ use crate::workbench::explore::{Drawn, Swarm};
     mut_arg("time_limit", |arg| arg.required(false).default_value("5")),
     mut_arg("nemesis", |arg| arg.action(ArgAction::Append)),
     mut_arg("nemesis_interval", |arg| arg.required(false).default_value("1")))]
-pub struct ExploreArgs {
+pub(crate) struct ExploreArgs {
     /// Node to test: a file, or a program on PATH [default: messenger's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
-    pub bin: Option<PathBuf>,
+    pub(super) bin: Option<PathBuf>,
     /// Fail if virtual time is not available for --bin [default: run its tests in real time]
     #[arg(long)]
-    pub sim: bool,
+    pub(super) sim: bool,
     /// Run the tests of --bin in real time
     #[arg(long, requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
-    pub real_time: bool,
+    pub(super) real_time: bool,
     /// Another of messenger's nodes: raft for lin-kv, g-counter-over-seq-kv for g-counter
     #[arg(long, value_name = "NAME", conflicts_with_all = ["bin", "planted"], value_parser = nodes(&own::OTHERS))]
-    pub node: Option<OtherNode>,
+    pub(super) node: Option<OtherNode>,
     /// Run a node that has a bug on purpose: broadcast and lin-kv have one
     #[arg(long, conflicts_with = "bin")]
-    pub planted: bool,
+    pub(super) planted: bool,
     /// Maximum number of seeds
     #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = value_parser!(u64).range(1..))]
-    pub seeds: u64,
+    pub(super) seeds: u64,
     /// First seed
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    pub first_seed: u64,
+    pub(super) first_seed: u64,
     /// Stop after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
-    pub time: Option<Duration>,
+    pub(super) time: Option<Duration>,
     /// Maximum time for removing operations and faults from a failed test, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
-    pub shrink: Duration,
+    pub(super) shrink: Duration,
     /// Run one part of the seeds: 3/16 is the third of sixteen disjoint parts
-    #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = shard)]
-    pub shard: (u64, u64),
+    #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = Shard::parse)]
+    pub(super) shard: Shard,
     /// Number of tests that run in parallel [default: the number of processors]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..=1024))]
-    pub jobs: Option<u16>,
+    pub(super) jobs: Option<u16>,
     /// Print the result of each seed as JSON, one seed per line
     #[arg(long)]
-    pub json: bool,
+    pub(super) json: bool,
     /// Run each seed twice and print the first difference
     #[arg(long)]
-    pub check_determinism: bool,
+    pub(super) check_determinism: bool,
     /// Number of nodes
     #[arg(long, value_name = "COUNT", value_parser = count)]
     node_count: Option<usize>,
     #[command(flatten)]
-    pub load: LoadArgs,
+    pub(super) load: LoadArgs,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub store: PathBuf,
+    pub(super) store: PathBuf,
     /// Arguments for the nodes
     #[arg(last = true, value_name = "ARGS", requires = "bin")]
-    pub args: Vec<OsString>,
+    pub(super) args: Vec<OsString>,
 }
 
 const EXAMPLES: &str = "Examples:
@@ -87,20 +87,23 @@ latency of up to 100 ms, and some of the faults partition, pause, loss and dupli
 Exit status: 0 no seed failed, 1 a seed failed, 2 all seeds are unknown, 254 invalid arguments, 255 the search ended early.";
 
 /// Returns the settings that all seeds share, and marks the settings that each seed draws.
-pub fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
+pub(super) fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
     let load = &args.load;
     let mut fixed = load.settings(is_virtual)?;
     // The search needs no journal for this program's own nodes: a failed test runs again for its report.
     fixed.journal_size = if args.bin.is_none() { 0 } else { Settings::default().journal_size };
-    fixed.nodes = args.node_count.unwrap_or(fixed.nodes);
-    if let Some(given) = load.concurrency {
-        if given.is_per_node && args.node_count.is_none() {
+    if let Some(count) = args.node_count {
+        fixed.nodes = count;
+    }
+    if let Some(concurrency) = load.concurrency {
+        if concurrency.is_per_node && args.node_count.is_none() {
             let text =
                 "--concurrency per node needs --node-count: without it, the node count differs by seed";
             return Err(invalid(text));
         }
-        fixed.workers = given.clients(fixed.nodes);
+        fixed.workers = concurrency.clients(fixed.nodes);
     }
+
     let has_faults = load.nemesis.is_some() || !load.fault.is_empty();
     let drawn = Drawn {
         nodes: args.node_count.is_none(),
@@ -109,20 +112,43 @@ pub fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
         latency: load.latency.is_none(),
         faults: if has_faults { &[] } else { Drawn::ALL.faults },
     };
+
     let swarm = Swarm { workload: load.workload, fixed, drawn };
     swarm.settings(args.first_seed).check().map_err(|error| invalid(error.to_string()))?;
     Ok(swarm)
 }
 
 /// Prints a line to stdout, or with `--json` to stderr.
-pub fn say(args: &ExploreArgs, text: &str) -> io::Result<()> {
+pub(super) fn print_line(args: &ExploreArgs, text: &str) -> io::Result<()> {
     let text = format!("{text}\n");
-    if args.json { unless_closed(anstream::stderr().write_all(text.as_bytes())) } else { show(&text) }
+    if args.json {
+        ignore_broken_pipe(anstream::stderr().write_all(text.as_bytes()))
+    } else {
+        print_styled(&text)
+    }
 }
 
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    let parts = text.split_once('/').and_then(|(part, of)| Some((part.parse().ok()?, of.parse().ok()?)));
-    parts
-        .filter(|(part, parts)| (1..=*parts).contains(part))
-        .ok_or_else(|| "expected PART/PARTS, such as 3/16".to_owned())
+/// One of several disjoint parts of the seeds.
+#[derive(Clone, Copy)]
+pub(super) struct Shard {
+    /// From 1 to `parts`.
+    part: u64,
+    parts: u64,
+}
+
+impl Shard {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        const EXPECTED: &str = "expected PART/PARTS, such as 3/16";
+
+        let (part, parts) = text.split_once('/').ok_or(EXPECTED)?;
+        match (part.parse(), parts.parse()) {
+            (Ok(part), Ok(parts)) if (1..=parts).contains(&part) => Ok(Self { part, parts }),
+            _ => Err(EXPECTED),
+        }
+    }
+
+    /// Returns the seed with this index in the part. From seed 0, part 3 of 16 has the seeds 2, 18, 34 and so on.
+    pub(super) const fn seed(self, first_seed: u64, index: u64) -> u64 {
+        first_seed.wrapping_add(index.wrapping_mul(self.parts)).wrapping_add(self.part - 1)
+    }
 }

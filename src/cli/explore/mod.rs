@@ -9,12 +9,12 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant as Clock;
 
-pub use self::args::ExploreArgs;
-use self::args::{say, swarm};
+pub(super) use self::args::ExploreArgs;
+use self::args::{print_line, swarm};
 use self::search::{Found, Search};
 use self::tested::Tested;
 use super::own_node::OwnNode;
-use super::terminal::{invalid, status};
+use super::terminal::{invalid, verdict_status};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
@@ -24,38 +24,44 @@ use crate::workbench::text::format::counted;
 use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
 
-pub fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+pub(super) fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
+
     let own = OwnNode { other: args.node, ..own };
     let is_virtual = args.bin.is_none() || is_virtual(args)?;
     let swarm = swarm(args, is_virtual)?;
     if args.bin.is_none() {
         own.check(args.load.workload.name(), args.planted)?;
     }
+
     let tested = Tested { args, own, is_virtual, stopped: Mutex::default() };
     let verdict = match Search::new(&tested, swarm).run()? {
         Found::Nothing(verdict) => verdict,
         Found::Difference(text) => {
-            say(args, &text)?;
+            print_line(args, &text)?;
             Verdict::Invalid
         }
-        Found::Failure(failure, summary) => reduce(&tested, *failure, summary.as_deref())?,
+        Found::Failure { failure, summary } => reduce(&tested, *failure, summary.as_deref())?,
     };
-    Ok(ExitCode::from(status(verdict)))
+    Ok(ExitCode::from(verdict_status(verdict)))
 }
 
 /// Decides whether tests of a program run in virtual time.
 fn is_virtual(args: &ExploreArgs) -> io::Result<bool> {
-    if args.real_time || args.load.has_maximum_rate() && !args.sim {
+    if args.real_time || (args.load.has_maximum_rate() && !args.sim) {
         return Ok(false);
     }
+
     match traced::check() {
         Ok(()) => Ok(true),
         Err(reason) if args.sim || args.check_determinism => {
             Err(invalid(format!("virtual time is not available: {reason}")))
         }
         Err(reason) => {
-            say(args, &format!("tests run in real time, since virtual time is not available: {reason}"))?;
+            print_line(
+                args,
+                &format!("tests run in real time, since virtual time is not available: {reason}"),
+            )?;
             Ok(false)
         }
     }
@@ -64,33 +70,40 @@ fn is_virtual(args: &ExploreArgs) -> io::Result<bool> {
 /// Reduces a failed test and writes its report. If the reduced test does not fail again, prints `summary`, the summary of the
 /// first failure, and returns the verdict unknown.
 fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<&str>) -> io::Result<Verdict> {
-    let (args, FoundFailure { plan, signature }) = (tested.args, failure);
-    let (seed, before) = (plan.settings.seed, size(&plan));
+    let args = tested.args;
+    let FoundFailure { plan, signature } = failure;
+    let seed = plan.settings.seed;
+    let before = size(&plan);
+
     let started = Clock::now();
-    let may_go_on = || started.elapsed() < args.shrink.into();
-    let Shrunk { mut plan, tries, is_minimal } = tested.cut_down(plan, &signature, may_go_on);
+    let has_time = || started.elapsed() < args.shrink.into();
+    let Shrunk { mut plan, tries, is_minimal } = tested.reduce(plan, &signature, has_time);
     let took = started.elapsed().as_secs_f64();
-    tested.check_stopped()?;
-    plan.settings.journal_size = Settings::default().journal_size;
     let after = size(&plan);
-    let failing = tested.failing(&plan, &signature, if tested.is_virtual { 1 } else { 3 });
+    tested.check_stopped()?;
+
+    // The report needs a journal, so the reduced test runs again.
+    plan.settings.journal_size = Settings::default().journal_size;
+    let attempts = if tested.is_virtual { 1 } else { 3 };
+    let failing = tested.reproduce(&plan, &signature, attempts);
     tested.check_stopped()?;
     let Some((world, results)) = failing else {
-        say(
+        print_line(
             args,
             &format!("seed {seed} failed once and did not fail again. The report shows that failure."),
         )?;
-        say(args, summary.unwrap_or_default())?;
+        print_line(args, summary.unwrap_or_default())?;
         return Ok(Verdict::Unknown);
     };
-    let done = match (is_minimal, before == after) {
+
+    let remark = match (is_minimal, before == after) {
         (true, _) => "",
         (false, true) => "; --shrink reached its time limit before it could remove anything",
         (false, false) => "; stopped at the time limit of --shrink",
     };
-    say(args, &format!("seed {seed} fails; reduced in {took:.1} s and {tries} tests{done}"))?;
-    say(args, &format!("  before: {before}\n  after:  {after}"))?;
-    say(args, &tested.report(&world, &results)?)?;
+    print_line(args, &format!("seed {seed} fails; reduced in {took:.1} s and {tries} tests{remark}"))?;
+    print_line(args, &format!("  before: {before}\n  after:  {after}"))?;
+    print_line(args, &tested.report(&world, &results)?)?;
     Ok(Verdict::Invalid)
 }
 
@@ -98,8 +111,9 @@ fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<&str>) -> 
 fn size(plan: &Plan) -> String {
     let Settings { nodes, workers, planned_faults, time_limit, .. } = &plan.settings;
     let operations = plan.operations.as_ref().map_or(0, Vec::len);
+
     let counts =
         [(*nodes, "node"), (*workers, "client"), (operations, "operation"), (planned_faults.len(), "fault")];
-    let counts = counts.map(|(count, what)| counted(count, what)).join(", ");
-    format!("{counts}, {:.3} s", std::time::Duration::from(*time_limit).as_secs_f64())
+    let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
+    format!("{counts}, {:.3} s", time_limit.as_secs_f64())
 }

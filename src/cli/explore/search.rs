@@ -10,19 +10,20 @@ use std::time::{Duration as RealDuration, Instant as Clock};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use super::args::say;
+use super::args::print_line;
 use super::tested::Tested;
 use crate::cli::terminal::print;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{FoundFailure, Swarm, Tried, difference, run_plan};
 use crate::workbench::text::format::counted;
+use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
-pub enum Found {
-    /// A failed test. For a test of `--bin`, the text is the summary of its report.
-    Failure(Box<FoundFailure>, Option<String>),
+pub(super) enum Found {
+    /// A failed test. Only a test of `--bin` has a `summary` of its report.
+    Failure { failure: Box<FoundFailure>, summary: Option<String> },
     /// Two runs of a seed differ.
     Difference(String),
     /// No seed failed.
@@ -30,12 +31,13 @@ pub enum Found {
 }
 
 /// The search for a seed that fails.
-pub struct Search<'a> {
-    pub tested: &'a Tested<'a>,
-    pub swarm: Swarm,
+pub(super) struct Search<'a> {
+    tested: &'a Tested<'a>,
+    swarm: Swarm,
     started: Clock,
+    /// The index of the next seed in the shard.
     next: AtomicU64,
-    is_over: AtomicBool,
+    has_found: AtomicBool,
     counts: Mutex<Counts>,
     progress: ProgressBar,
 }
@@ -48,127 +50,169 @@ struct Counts {
     messages: u64,
     simulated: RealDuration,
     faults: BTreeMap<&'static str, usize>,
-    /// For each text of `sometimes!`: the number of seeds that checked it, and the number of seeds in which it was true.
-    sometimes: BTreeMap<String, (u64, u64)>,
+    /// The counts for each text of `sometimes!`.
+    sometimes: BTreeMap<String, Sometimes>,
     found: Option<Found>,
 }
 
+/// The number of seeds that checked a condition, and the number of seeds in which it was true.
+#[derive(Default)]
+struct Sometimes {
+    checked: u64,
+    occurred: u64,
+}
+
 impl<'a> Search<'a> {
-    pub fn new(tested: &'a Tested<'a>, swarm: Swarm) -> Self {
+    pub(super) fn new(tested: &'a Tested<'a>, swarm: Swarm) -> Self {
         let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
         Self {
             tested,
             swarm,
             started: Clock::now(),
             next: AtomicU64::new(0),
-            is_over: AtomicBool::new(false),
+            has_found: AtomicBool::new(false),
             counts: Mutex::default(),
             progress: ProgressBar::new_spinner().with_style(style),
         }
     }
 
     /// Runs the seeds and prints the counts.
-    pub fn run(self) -> io::Result<Found> {
+    pub(super) fn run(self) -> io::Result<Found> {
         let args = self.tested.args;
-        let processors = || thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let jobs = match args.jobs {
+            Some(jobs) => usize::from(jobs),
+            None => thread::available_parallelism().map_or(1, usize::from),
+        };
         thread::scope(|scope| {
-            for _ in 0..args.jobs.map_or_else(processors, usize::from) {
-                scope.spawn(|| self.work());
+            for _ in 0..jobs {
+                scope.spawn(|| {
+                    while let Some(seed) = self.next_seed() {
+                        self.run_seed(seed);
+                    }
+                });
             }
         });
         self.progress.finish_and_clear();
         self.tested.check_stopped()?;
+
         let mut counts = self.counts.lock().expect("no thread panicked");
-        say(args, &self.line(&counts))?;
-        for (text, (looked, occurrences)) in &counts.sometimes {
-            let line = match occurrences {
-                0 => format!("  NEVER: {text} (checked in {looked} seeds)"),
-                _ => format!("  sometimes: {text} (in {occurrences} of {looked} seeds)"),
-            };
-            say(args, &line)?;
-        }
+        self.print_counts(&counts)?;
+
         let is_unknown = counts.seeds > 0 && counts.unknown.len() == counts.seeds;
         let verdict = if is_unknown { Verdict::Unknown } else { Verdict::Valid };
         Ok(counts.found.take().unwrap_or(Found::Nothing(verdict)))
     }
 
-    fn work(&self) {
+    /// Takes the next seed. Returns `None` if the search is over.
+    fn next_seed(&self) -> Option<u64> {
         let args = self.tested.args;
-        let (part, parts) = args.shard;
-        let is_in_time = || args.time.is_none_or(|time| self.started.elapsed() < time.into());
-        while !self.is_over.load(Ordering::Relaxed) && is_in_time() && !self.tested.is_stopped() {
-            let number = self.next.fetch_add(1, Ordering::Relaxed);
-            if number >= args.seeds {
-                return;
-            }
-            // Part 3 of 16 has seeds 2, 18, 34 and so on.
-            let seed = args.first_seed.wrapping_add(number.wrapping_mul(parts)).wrapping_add(part - 1);
-            let run = |world: &mut World| self.tested.run(world);
-            let difference = args.check_determinism.then(|| difference(&self.swarm, seed, run)).flatten();
-            let settings = self.swarm.settings(seed);
-            let plan = Plan { workload: self.swarm.workload, settings, operations: None };
-            let (world, results) = run_plan(plan, run);
-            if self.tested.is_stopped() {
-                return;
-            }
-            let mut tried = Tried::of(&world, &results);
-            if args.json
-                && let Err(error) = print(format!("{}\n", json(&tried, difference.as_deref())).as_bytes())
-            {
+        let is_late = args.time.is_some_and(|time| self.started.elapsed() >= time.into());
+        if self.has_found.load(Ordering::Relaxed) || is_late || self.tested.is_stopped() {
+            return None;
+        }
+
+        let index = self.next.fetch_add(1, Ordering::Relaxed);
+        (index < args.seeds).then(|| args.shard.seed(args.first_seed, index))
+    }
+
+    fn run_seed(&self, seed: u64) {
+        let args = self.tested.args;
+        let run = |world: &mut World| self.tested.run(world);
+        let difference = if args.check_determinism { difference(&self.swarm, seed, run) } else { None };
+
+        let plan =
+            Plan { workload: self.swarm.workload, settings: self.swarm.settings(seed), operations: None };
+        let (world, results) = run_plan(plan, run);
+        if self.tested.is_stopped() {
+            return;
+        }
+
+        let mut tried = Tried::of(&world, &results);
+        if args.json {
+            let line = format!("{}\n", json(&tried, difference.as_deref()));
+            if let Err(error) = print(line.as_bytes()) {
                 self.tested.stop(error);
             }
-            let found = match (difference, tried.failure.take()) {
-                (Some(text), _) => Some(Found::Difference(format!("seed {seed}: two runs differ: {text}"))),
-                (None, Some(failure)) => {
-                    // The report shows this run, because a program can keep files and may not fail again.
-                    let report =
-                        || self.tested.report(&world, &results).unwrap_or_else(|error| error.to_string());
-                    Some(Found::Failure(Box::new(failure), args.bin.is_some().then(report)))
-                }
-                (None, None) => None,
-            };
-            self.take(tried, found);
         }
+
+        let found = if let Some(text) = difference {
+            Some(Found::Difference(format!("seed {seed}: two runs differ: {text}")))
+        } else if let Some(failure) = tried.failure.take() {
+            // The report shows this run, because a program can keep files and may not fail again.
+            let summary = args.bin.is_some().then(|| self.report(&world, &results));
+            Some(Found::Failure { failure: Box::new(failure), summary })
+        } else {
+            None
+        };
+        self.record(tried, found);
     }
 
-    fn take(&self, tried: Tried, found: Option<Found>) {
+    /// Writes the report of a failed test. Returns its summary, or the error that prevented the report.
+    fn report(&self, world: &World, results: &Results) -> String {
+        self.tested.report(world, results).unwrap_or_else(|error| error.to_string())
+    }
+
+    fn record(&self, tried: Tried, found: Option<Found>) {
         let mut counts = self.counts.lock().expect("no thread panicked");
-        counts.seeds += 1;
-        if tried.verdict == Verdict::Unknown {
-            counts.unknown.insert(tried.seed);
-        }
-        counts.messages += tried.messages;
-        counts.simulated += RealDuration::from(tried.simulated);
-        for (fault, count) in tried.faults {
-            *counts.faults.entry(fault).or_default() += count;
-        }
-        for (text, occurred) in tried.sometimes {
-            let (looked, occurrences) = counts.sometimes.entry(text).or_default();
-            *looked += 1;
-            *occurrences += u64::from(occurred);
-        }
+        counts.add(tried);
         if let Some(found) = found {
-            self.is_over.store(true, Ordering::Relaxed);
+            self.has_found.store(true, Ordering::Relaxed);
             counts.found.get_or_insert(found);
         }
-        self.progress.set_message(self.line(&counts));
+        self.progress.set_message(counts.line(self.started.elapsed()));
     }
 
-    fn line(&self, counts: &Counts) -> String {
-        let Counts { seeds, unknown, messages, simulated, faults, .. } = counts;
-        let elapsed = self.started.elapsed().as_secs_f64();
+    fn print_counts(&self, counts: &Counts) -> io::Result<()> {
+        let args = self.tested.args;
+        print_line(args, &counts.line(self.started.elapsed()))?;
+        for (text, Sometimes { checked, occurred }) in &counts.sometimes {
+            let line = match occurred {
+                0 => format!("  NEVER: {text} (checked in {checked} seeds)"),
+                _ => format!("  sometimes: {text} (in {occurred} of {checked} seeds)"),
+            };
+            print_line(args, &line)?;
+        }
+        Ok(())
+    }
+}
+
+impl Counts {
+    fn add(&mut self, tried: Tried) {
+        self.seeds += 1;
+        if tried.verdict == Verdict::Unknown {
+            self.unknown.insert(tried.seed);
+        }
+        self.messages += tried.messages;
+        self.simulated += RealDuration::from(tried.simulated);
+
+        for (fault, count) in tried.faults {
+            *self.faults.entry(fault).or_default() += count;
+        }
+        for (text, occurred) in tried.sometimes {
+            let sometimes = self.sometimes.entry(text).or_default();
+            sometimes.checked += 1;
+            sometimes.occurred += u64::from(occurred);
+        }
+    }
+
+    fn line(&self, elapsed: RealDuration) -> String {
+        let Self { seeds, unknown, messages, simulated, faults, .. } = self;
+        let elapsed = elapsed.as_secs_f64();
         #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
         let rate = *seeds as f64 / elapsed.max(0.001);
+
+        let unknown = match unknown.first() {
+            None => String::new(),
+            Some(seed) if unknown.len() == 1 => format!(", 1 unknown (seed {seed})"),
+            Some(seed) => format!(", {} unknown (the first is seed {seed})", unknown.len()),
+        };
         let faults: Vec<_> = faults.iter().map(|(fault, count)| format!("{count} {fault}")).collect();
-        let unknown = unknown.first().map_or_else(String::new, |seed| {
-            let first = if unknown.len() == 1 { "seed" } else { "the first is seed" };
-            format!(", {} unknown ({first} {seed})", unknown.len())
-        });
+        let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
+
         format!(
-            "{}{unknown}, {rate:.0} a second, {:.0} s simulated in {elapsed:.1} s, {messages} messages; faults: {}",
+            "{}{unknown}, {rate:.0} a second, {:.0} s simulated in {elapsed:.1} s, {messages} messages; faults: {faults}",
             counted(*seeds, "seed"),
             simulated.as_secs_f64(),
-            if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         )
     }
 }

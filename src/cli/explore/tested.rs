@@ -21,13 +21,13 @@ use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 /// The nodes to test: the program of `--bin`, or this program's own nodes.
-pub struct Tested<'a> {
-    pub args: &'a ExploreArgs,
-    pub own: OwnNode<'a>,
+pub(super) struct Tested<'a> {
+    pub(super) args: &'a ExploreArgs,
+    pub(super) own: OwnNode<'a>,
     /// Whether tests run in virtual time. Then a plan always gives the same test.
-    pub is_virtual: bool,
+    pub(super) is_virtual: bool,
     /// Why the search stopped early: a signal, or a program that cannot be started.
-    pub stopped: Mutex<Option<io::Error>>,
+    pub(super) stopped: Mutex<Option<io::Error>>,
 }
 
 /// Maximum recovery phase while a test in real time is reduced. The test for the report has the full phase.
@@ -37,7 +37,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(1);
 const SEEDS_MAX: u64 = 100;
 
 impl Tested<'_> {
-    pub fn run(&self, world: &mut World) {
+    pub(super) fn run(&self, world: &mut World) {
         match &self.args.bin {
             None => self.own.simulate(world, self.args.planted),
             Some(path) => {
@@ -59,97 +59,136 @@ impl Tested<'_> {
             logs: logs.clone(),
             shows_stderr: false,
         };
-        let ended = if self.is_virtual {
+
+        let ending = if self.is_virtual {
             traced::run(world, &program, |_, _| {})
         } else {
             processes::run(world, &program, |_, _| {})
         };
         let _ = fs::remove_dir_all(&logs);
-        ended?.cut_short.map_or(Ok(()), |reason| Err(io::Error::other(reason)))
+
+        match ending?.cut_short {
+            Some(reason) => Err(io::Error::other(reason)),
+            None => Ok(()),
+        }
     }
 
     /// Stops the search with this error, unless an earlier error has stopped it.
-    pub fn stop(&self, error: io::Error) {
+    pub(super) fn stop(&self, error: io::Error) {
         self.stopped.lock().expect("no thread panicked").get_or_insert(error);
     }
 
-    pub fn check_stopped(&self) -> io::Result<()> {
-        self.stopped.lock().expect("no thread panicked").take().map_or(Ok(()), Err)
+    /// Takes the error that has stopped the search, if there is one.
+    pub(super) fn check_stopped(&self) -> io::Result<()> {
+        match self.stopped.lock().expect("no thread panicked").take() {
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
     }
 
-    pub fn is_stopped(&self) -> bool {
+    pub(super) fn is_stopped(&self) -> bool {
         self.stopped.lock().expect("no thread panicked").is_some()
     }
 
-    /// Whether a plan fails with the signature `wanted`. In real time, two of three runs must fail.
-    fn fails(&self, plan: &Plan, wanted: &str) -> bool {
-        let try_once = || self.failing(plan, wanted, 1).is_some();
+    /// Whether a plan fails with the signature `expected`. In real time, two of three runs must fail.
+    fn fails(&self, plan: &Plan, expected: &str) -> bool {
+        let try_once = || self.reproduce(plan, expected, 1).is_some();
         if self.is_virtual {
             return try_once();
         }
+
         // Run two tests in parallel, because a test in real time mostly waits.
         let (first, second) = thread::scope(|scope| {
             let second = scope.spawn(try_once);
-            (try_once(), second.join().expect("a test does not panic"))
+            let first = try_once();
+            (first, second.join().expect("a test does not panic"))
         });
         if first == second { first } else { try_once() }
     }
 
-    /// Reduces a plan that fails with the signature `wanted`.
-    pub fn cut_down(&self, plan: Plan, wanted: &str, may_go_on: impl Fn() -> bool) -> Shrunk {
-        let fails = |plan: &Plan| self.fails(plan, wanted);
-        let may_go_on = || may_go_on() && !self.is_stopped();
+    /// Reduces a plan that fails with the signature `expected`.
+    pub(super) fn reduce(&self, plan: Plan, expected: &str, has_time: impl Fn() -> bool) -> Shrunk {
+        let fails = |plan: &Plan| self.fails(plan, expected);
+        let should_continue = || has_time() && !self.is_stopped();
+
         if self.is_virtual {
-            // First try only the operations and faults that the explanation names. The explanation needs a journal.
-            let mut whole = plan.clone();
-            whole.settings.journal_size = Settings::default().journal_size;
-            let (world, results) = run_plan(whole, |world| self.run(world));
-            let mut plans = explained(&world, &results);
-            for named in &mut plans {
-                named.settings.journal_size = plan.settings.journal_size;
-            }
-            let named = plans.into_iter().find(&fails);
+            let explained = self.explained_plans(&plan).into_iter().find(&fails);
             // Try only one seed for a program: programs start slowly, and a plan from the explanation is already small.
-            let seeds = if self.args.bin.is_some() && named.is_some() { 1 } else { SEEDS_MAX };
-            return shrink(named.unwrap_or(plan), seeds, fails, may_go_on);
+            let seeds = if self.args.bin.is_some() && explained.is_some() { 1 } else { SEEDS_MAX };
+            return shrink(explained.unwrap_or(plan), seeds, fails, should_continue);
         }
+
         let recovery = plan.settings.recovery;
         let mut short = plan.clone();
         short.settings.recovery = recovery.min(RECOVERY_MAX);
         if fails(&short) {
-            let mut shrunk = shrink(short, 1, fails, may_go_on);
+            let mut shrunk = shrink(short, 1, fails, should_continue);
             shrunk.plan.settings.recovery = recovery;
             // With the full recovery phase, the reduced plan may not fail.
             if fails(&shrunk.plan) {
                 return shrunk;
             }
         }
-        shrink(plan, 1, fails, may_go_on)
+        shrink(plan, 1, fails, should_continue)
     }
 
-    /// Runs the plan until it fails with the signature `wanted`, at most `tries` times.
-    pub fn failing(&self, plan: &Plan, wanted: &str, tries: usize) -> Option<(World, Results)> {
-        let mut runs = (0..tries).map(|_| run_plan(plan.clone(), |world| self.run(world)));
-        runs.find(|(_, results)| signature(results).as_deref() == Some(wanted))
+    /// Returns plans with only the operations and faults that the explanation of the failure names.
+    fn explained_plans(&self, plan: &Plan) -> Vec<Plan> {
+        // The explanation needs a journal.
+        let mut with_journal = plan.clone();
+        with_journal.settings.journal_size = Settings::default().journal_size;
+        let (world, results) = run_plan(with_journal, |world| self.run(world));
+
+        let mut candidates = explained(&world, &results);
+        for candidate in &mut candidates {
+            candidate.settings.journal_size = plan.settings.journal_size;
+        }
+        candidates
+    }
+
+    /// Runs the plan until it fails with the signature `expected`, at most `attempts` times.
+    pub(super) fn reproduce(&self, plan: &Plan, expected: &str, attempts: usize) -> Option<(World, Results)> {
+        for _ in 0..attempts {
+            let (world, results) = run_plan(plan.clone(), |world| self.run(world));
+            if signature(&results).as_deref() == Some(expected) {
+                return Some((world, results));
+            }
+        }
+        None
     }
 
     /// Writes the report of a failed test. Returns its summary.
-    pub fn report(&self, world: &World, results: &Results) -> io::Result<String> {
-        let ExploreArgs { bin, args, store, load, planted, node, .. } = self.args;
+    pub(super) fn report(&self, world: &World, results: &Results) -> io::Result<String> {
+        let ExploreArgs { bin, args, store, load, planted, .. } = self.args;
         let folder = create_folder(store, load.workload)?;
-        let plan = quoted(folder.join("plan.json").as_os_str());
-        let mut command = vec![self.own.command(), "test --plan".to_owned(), plan];
-        command.extend(self.is_virtual.then(|| "--sim".to_owned()));
-        command.extend(planted.then(|| "--planted".to_owned()));
-        command.extend(node.map(|node| format!("--node {}", node.name)));
-        command.extend(bin.as_ref().map(|path| format!("--bin {}", quoted(path.as_os_str()))));
-        command.extend((!args.is_empty()).then(|| "--".to_owned()));
-        command.extend(args.iter().map(|word| quoted(word)));
-        let command = command.join(" ");
+        let command = self.repeat_command(&folder.join("plan.json"));
         let tested = self.own.describe(bin.as_deref(), args, load.workload.name(), *planted, self.is_virtual);
+
         let report = Report { command: Some(&command), ..Report::new(world, results, &tested) };
         report.write(&folder)?;
         publish(store, load.workload, &folder);
         Ok(format!("{}  report: {}", summary(&report, true), folder.join("index.html").display()))
+    }
+
+    /// Returns the command that runs a plan with the tested nodes, quoted for a shell.
+    fn repeat_command(&self, plan: &Path) -> String {
+        let mut words = vec![self.own.command(), format!("test --plan {}", quoted(plan.as_os_str()))];
+        if self.is_virtual {
+            words.push("--sim".to_owned());
+        }
+        if self.args.planted {
+            words.push("--planted".to_owned());
+        }
+        if let Some(node) = self.args.node {
+            words.push(format!("--node {}", node.name));
+        }
+        if let Some(path) = &self.args.bin {
+            words.push(format!("--bin {}", quoted(path.as_os_str())));
+        }
+        if !self.args.args.is_empty() {
+            words.push("--".to_owned());
+            words.extend(self.args.args.iter().map(|word| quoted(word)));
+        }
+        words.join(" ")
     }
 }

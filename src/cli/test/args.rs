@@ -27,19 +27,19 @@ use crate::workbench::world::plan::Plan;
     mut_arg("time_limit", |arg| arg.required(false).default_value("60")),
     mut_arg("latency", |arg| arg.default_value("0")),
     mut_arg("nemesis_interval", |arg| arg.required(false).default_value("10")))]
-pub struct TestArgs {
+pub(crate) struct TestArgs {
     /// Node to test: a file, or a program on PATH [default: messenger's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
-    pub bin: Option<PathBuf>,
+    pub(super) bin: Option<PathBuf>,
     #[command(flatten)]
-    pub nodes: NodesArgs,
+    pub(super) nodes: NodesArgs,
     #[command(flatten)]
-    pub load: LoadArgs,
+    pub(super) load: LoadArgs,
     #[command(flatten)]
     workload: WorkloadArgs,
     /// Show what the nodes write to stderr
     #[arg(long)]
-    pub log_stderr: bool,
+    pub(super) log_stderr: bool,
     /// Log each message that is sent
     #[arg(long)]
     log_net_send: bool,
@@ -48,34 +48,34 @@ pub struct TestArgs {
     log_net_recv: bool,
     /// Number of tests, each with the next seed; stops at the first that is not valid
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
-    pub test_count: u64,
+    pub(super) test_count: u64,
     /// Seed of operations, latencies and faults, and with --sim of the nodes [default: random]
     #[arg(long, value_name = "NUMBER")]
-    pub seed: Option<u64>,
+    pub(super) seed: Option<u64>,
     /// Run the nodes in virtual time: a minute takes seconds, and the same seed gives the same test
     #[arg(long)]
-    pub sim: bool,
+    pub(super) sim: bool,
     /// With --sim: test an example node with a known bug
     #[arg(long, requires = "sim", conflicts_with = "bin")]
-    pub planted: bool,
+    pub(super) planted: bool,
     /// Repeat a test: the plan.json of its report, or a plan written by hand
-    #[arg(long, value_name = "FILE", conflicts_with_all = planned())]
-    pub plan: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan())]
+    pub(super) plan: Option<PathBuf>,
     /// Print the results as JSON, one test per line
     #[arg(long)]
-    pub json: bool,
+    pub(super) json: bool,
     /// Write the verdicts to this file as `JUnit` XML
     #[arg(long, value_name = "FILE")]
-    pub junit: Option<PathBuf>,
+    pub(super) junit: Option<PathBuf>,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub store: PathBuf,
+    pub(super) store: PathBuf,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
-    pub positional: Vec<OsString>,
+    pub(super) positional: Vec<OsString>,
     /// Arguments for the nodes
     #[arg(last = true, value_name = "ARGS")]
-    pub args: Vec<OsString>,
+    pub(super) args: Vec<OsString>,
 }
 
 #[derive(Args)]
@@ -123,48 +123,70 @@ Faults for --fault:
 
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 invalid arguments, 255 the test could not finish or a node crashed.";
 
-/// Returns the plan from `--plan`, or a plan from the other options. `drawn` is the seed if no option sets a seed.
-pub fn plan(args: &TestArgs, workloads: &[&'static dyn Workload], drawn: u64) -> io::Result<Plan> {
-    let Some(path) = &args.plan else {
-        let settings = settings(args, args.seed.unwrap_or(drawn))?;
-        return Ok(Plan { workload: args.load.workload, settings, operations: None });
-    };
-    let text = text_file::open(path).and_then(io::read_to_string).map_err(with_path(path))?;
-    let invalid = |error| invalid(format!("{}: {error}", path.display()));
-    let mut plan = Plan::of_workloads(workloads, &text).map_err(invalid)?;
-    plan.settings.logging = Logging { sent: args.log_net_send, received: args.log_net_recv };
-    plan.settings.seed = args.seed.unwrap_or(plan.settings.seed);
-    Ok(plan)
+impl TestArgs {
+    /// Returns the plan from `--plan`, or a plan from the other options. `default_seed` applies if no option sets a seed.
+    pub(super) fn to_plan(&self, workloads: &[&'static dyn Workload], default_seed: u64) -> io::Result<Plan> {
+        let Some(path) = &self.plan else {
+            let settings = self.settings(self.seed.unwrap_or(default_seed))?;
+            return Ok(Plan { workload: self.load.workload, settings, operations: None });
+        };
+
+        let text = text_file::open(path).and_then(io::read_to_string).map_err(with_path(path))?;
+        let mut plan = Plan::of_workloads(workloads, &text)
+            .map_err(|error| invalid(format!("{}: {error}", path.display())))?;
+
+        plan.settings.logging = self.logging();
+        if let Some(seed) = self.seed {
+            plan.settings.seed = seed;
+        }
+        Ok(plan)
+    }
+
+    fn settings(&self, seed: u64) -> io::Result<Settings> {
+        let Self { load, workload, .. } = self;
+        let mut settings = Settings {
+            topology: workload.topology,
+            availability: workload.availability.unwrap_or_default(),
+            key_count: workload.key_count,
+            max_txn_length: workload.max_txn_length,
+            max_writes_per_key: workload.max_writes_per_key,
+            seed,
+            logging: self.logging(),
+            ..load.settings(self.sim)?
+        };
+        settings.transactions.zipf_writes = workload.zipf_writes;
+
+        self.nodes.apply(&load.fault, &mut settings)?;
+        settings.workers = match load.concurrency {
+            Some(concurrency) => concurrency.clients(settings.nodes),
+            None => settings.nodes,
+        };
+
+        check_fault_nodes(&settings)?;
+        Ok(settings)
+    }
+
+    const fn logging(&self) -> Logging {
+        Logging { sent: self.log_net_send, received: self.log_net_recv }
+    }
 }
 
-fn settings(args: &TestArgs, seed: u64) -> io::Result<Settings> {
-    let TestArgs { load, workload, .. } = args;
-    let mut settings = Settings {
-        topology: workload.topology,
-        availability: workload.availability.unwrap_or_default(),
-        key_count: workload.key_count,
-        max_txn_length: workload.max_txn_length,
-        max_writes_per_key: workload.max_writes_per_key,
-        seed,
-        logging: Logging { sent: args.log_net_send, received: args.log_net_recv },
-        ..load.settings(args.sim)?
-    };
-    settings.transactions.zipf_writes = workload.zipf_writes;
-    args.nodes.set(&load.fault, &mut settings)?;
-    settings.workers = load.concurrency.map_or(settings.nodes, |given| given.clients(settings.nodes));
+/// Checks that each `--fault` names only nodes of the test.
+fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
     let numbers = settings.node_numbers();
-    for fault in &load.fault {
+    for fault in &settings.planned_faults {
         if let Some(node) = fault.node_outside(&numbers) {
-            let (first, last) = (numbers.start, numbers.end - 1);
+            let first = numbers.start;
+            let last = numbers.end - 1;
             let text = format!("--fault '{fault}': no node n{node}; this test has n{first} to n{last}");
             return Err(invalid(text));
         }
     }
-    Ok(settings)
+    Ok(())
 }
 
 /// Returns the options that conflict with `--plan`, because a plan contains their values.
-fn planned() -> Vec<Id> {
+fn options_in_plan() -> Vec<Id> {
     let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
     let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
     command.get_arguments().map(|arg| arg.get_id().clone()).chain(nodes).collect()
@@ -172,15 +194,21 @@ fn planned() -> Vec<Id> {
 
 fn topologies() -> OneOf<Topology> {
     let trees = [2, 3, 4].map(Topology::Tree);
-    let all = [Topology::Grid, Topology::Line, Topology::Total].into_iter().chain(trees);
-    let alias = |of| (of == Topology::Tree(2)).then_some("tree");
-    OneOf(all.map(|of| (PossibleValue::new(of.to_string()).aliases(alias(of)), of)).collect())
+    let mut choices = Vec::new();
+    for topology in [Topology::Grid, Topology::Line, Topology::Total].into_iter().chain(trees) {
+        let mut name = PossibleValue::new(topology.to_string());
+        if topology == Topology::Tree(2) {
+            name = name.alias("tree");
+        }
+        choices.push((name, topology));
+    }
+    OneOf(choices)
 }
 
-fn availability(text: &str) -> Result<Availability, String> {
-    let fraction = text.parse().ok().filter(|fraction| (0.0..=1.0).contains(fraction));
-    let total = (text == "total").then_some(Availability::Total);
-    total
-        .or(fraction.map(Availability::AtLeast))
-        .ok_or_else(|| "expected total, or a fraction from 0 to 1".to_owned())
+fn availability(text: &str) -> Result<Availability, &'static str> {
+    match text.parse() {
+        Ok(fraction @ 0.0..=1.0) => Ok(Availability::AtLeast(fraction)),
+        _ if text == "total" => Ok(Availability::Total),
+        _ => Err("expected total, or a fraction from 0 to 1"),
+    }
 }

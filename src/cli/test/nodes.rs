@@ -14,7 +14,7 @@ use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
 
 #[derive(Args)]
-pub struct NodesArgs {
+pub(super) struct NodesArgs {
     /// Number of nodes, named n0, n1 and so on [default: five, n1 to n5]
     #[arg(long, value_name = "COUNT", value_parser = count)]
     node_count: Option<usize>,
@@ -39,12 +39,16 @@ pub struct NodesArgs {
 
 /// Parses `--node`: one of messenger's own nodes, or, as in Maelstrom, the name of a node in the test.
 fn node(name: &str) -> Result<String, String> {
-    let is_numbered = name.strip_prefix('n').is_some_and(|number| number.parse::<usize>().is_ok());
-    if is_numbered || own_node(name).is_some() {
+    if node_number(name).is_some() || own_node(name).is_some() {
         return Ok(name.to_owned());
     }
     let names = OTHERS.map(|node| node.name).join(", ");
     Err(format!("expected {names}, or a name such as n1 (-n takes any name)"))
+}
+
+/// Returns 3 for `n3`.
+fn node_number(name: &str) -> Option<usize> {
+    name.strip_prefix('n')?.parse().ok()
 }
 
 fn own_node(name: &str) -> Option<OtherNode> {
@@ -53,12 +57,12 @@ fn own_node(name: &str) -> Option<OtherNode> {
 
 impl NodesArgs {
     /// The node of messenger that `--node` selects.
-    pub fn own(&self) -> Option<OtherNode> {
+    pub(super) fn own(&self) -> Option<OtherNode> {
         self.node.iter().rev().find_map(|name| own_node(name))
     }
 
     /// Sets the number of nodes and the number of the first node. Also sets the names, unless they are like `n1`, `n2`, `n3`.
-    pub fn set(&self, faults: &[PlannedFault], settings: &mut Settings) -> io::Result<()> {
+    pub(super) fn apply(&self, faults: &[PlannedFault], settings: &mut Settings) -> io::Result<()> {
         let names = self.names()?;
         if let Some(count) = self.node_count {
             settings.nodes = count;
@@ -68,34 +72,48 @@ impl NodesArgs {
             settings.first_node = usize::from(!has_n0);
         } else {
             settings.nodes = names.len();
-            settings.first_node =
-                names[0].strip_prefix('n').and_then(|number| number.parse().ok()).unwrap_or(1);
-            let numbers = settings.node_numbers();
-            if !numbers.map(|number| format!("n{number}")).eq(names.iter().cloned()) {
-                (settings.first_node, settings.node_names) = (1, names);
+            settings.first_node = node_number(&names[0]).unwrap_or(1);
+
+            let default_names = settings.node_numbers().map(|number| format!("n{number}"));
+            if !default_names.eq(names.iter().cloned()) {
+                settings.first_node = 1;
+                settings.node_names = names;
             }
         }
         Ok(())
     }
 
     fn names(&self) -> io::Result<Vec<String>> {
-        let file = self.nodes_file.as_ref().map_or(Ok(String::new()), |path| {
-            let invalid = |error| invalid(format!("--nodes-file {}: {error}", path.display()));
-            fs::read_to_string(path).map_err(invalid)
-        })?;
-        let of_test = self.node.iter().filter(|name| own_node(name).is_none());
-        let given = self.nodes.iter().chain(&self.names).chain(of_test).map(String::as_str);
+        let file = match &self.nodes_file {
+            Some(path) => fs::read_to_string(path)
+                .map_err(|error| invalid(format!("--nodes-file {}: {error}", path.display())))?,
+            None => String::new(),
+        };
+
+        let from_node_option = self.node.iter().filter(|name| own_node(name).is_none());
+        let given = self.nodes.iter().chain(&self.names).chain(from_node_option).map(String::as_str);
         let names = file.lines().chain(given).map(str::trim).filter(|name| !name.is_empty());
         Ok(names.map(str::to_owned).collect())
     }
 }
 
 /// Returns the given options that have no effect, because the nodes are local processes.
-pub fn unused() -> String {
-    const UNUSED: &str = "--username --password --ssh-private-key --no-ssh --strict-host-key-checking --leave-db-running \
-                          --logging-json";
-    let given = std::env::args_os().take_while(|word| word != "--");
-    let given: Vec<_> = given.map(|word| word.to_string_lossy().into_owned()).collect();
-    let is_given = |name: &&str| given.iter().any(|word| word.split('=').next() == Some(name));
-    UNUSED.split(' ').filter(is_given).collect::<Vec<_>>().join(", ")
+pub(super) fn unused_options() -> Vec<&'static str> {
+    const UNUSED: [&str; 7] = [
+        "--username",
+        "--password",
+        "--ssh-private-key",
+        "--no-ssh",
+        "--strict-host-key-checking",
+        "--leave-db-running",
+        "--logging-json",
+    ];
+
+    UNUSED.into_iter().filter(|option| is_given(option)).collect()
+}
+
+/// Whether the command line has this option, with or without `=VALUE`.
+fn is_given(option: &str) -> bool {
+    let mut words = std::env::args_os().take_while(|word| word != "--");
+    words.any(|word| word.to_string_lossy().split('=').next() == Some(option))
 }

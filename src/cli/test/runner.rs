@@ -1,0 +1,262 @@
+//! Runs tests, writes their reports and prints their results.
+
+use std::ffi::OsString;
+use std::fmt::Write as _;
+use std::io;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::args::TestArgs;
+use super::progress::Progress;
+use crate::cli::interrupt::{Guard, Interrupts};
+use crate::cli::outcome::{create_folder, link, publish, summary};
+use crate::cli::own_node::OwnNode;
+use crate::cli::shell::quoted;
+use crate::cli::terminal::{
+    NO_VERDICT, invalid, print, print_error, print_styled, replace_controls, verdict_status,
+};
+use crate::workbench::checker::Verdict;
+use crate::workbench::processes::{self, Ending, Program, interrupted};
+use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::report::{self, Report, last_line};
+use crate::workbench::traced;
+use crate::workbench::verdict::Results;
+use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
+
+pub(super) struct Runner<'a> {
+    pub(super) args: &'a TestArgs,
+    pub(super) own: OwnNode<'a>,
+    pub(super) interrupts: Interrupts,
+}
+
+impl Runner<'_> {
+    /// Runs tests until one is not valid, and returns the last exit status. Adds each test to `cases`.
+    pub(super) fn run_all(&self, cases: &mut Vec<Case>) -> io::Result<u8> {
+        let default_seed = fastrand::u64(..1 << 32);
+        for number in 0..self.args.test_count {
+            let mut plan = self.args.to_plan(self.own.workloads, default_seed)?;
+            plan.settings.seed = plan.settings.seed.wrapping_add(number);
+
+            let status = self.run_one(plan, cases)?;
+            if status != 0 {
+                return Ok(status);
+            }
+        }
+        Ok(0)
+    }
+
+    /// Runs one test, and returns its exit status.
+    fn run_one(&self, plan: Plan, cases: &mut Vec<Case>) -> io::Result<u8> {
+        let args = self.args;
+        let started = Instant::now();
+        let workload = plan.workload;
+        let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
+        self.check_nodes(workload.name())?;
+
+        let tested =
+            self.own.describe(args.bin.as_deref(), &args.args, workload.name(), args.planted, args.sim);
+        if !args.json {
+            print_styled(&heading(&world, &tested))?;
+        }
+
+        let folder = create_folder(&args.store, workload)?;
+        link(&args.store, "current", &folder);
+        let ending = self.run_nodes(&mut world, &folder)?;
+
+        // The recordings are written first, so that they exist if a signal interrupts a long check.
+        let guard = self.exit_on_signal(&folder)?;
+        let recorded = report::write_recordings(&world, &folder);
+        let results = check(&world);
+        let command = command_line(std::env::args_os(), world.settings().seed);
+        let report = Report {
+            cut_short: ending.cut_short.as_deref(),
+            hints: &ending.hints,
+            last_words: &ending.last_words,
+            command: Some(&command),
+            ..Report::new(&world, &results, &tested)
+        };
+
+        // An error of stdout is returned later, because it must not prevent the report.
+        let shown = if args.json { Ok(()) } else { print_styled(&summary(&report, args.sim)) };
+        let written = recorded.and(report.write_judged(&folder));
+        drop(guard);
+
+        cases.push(junit_case(&report, started.elapsed()));
+        if written.is_ok() {
+            publish(&args.store, workload, &folder);
+        }
+
+        let page = folder.join("index.html");
+        if args.json {
+            print_json(&report, &page)?;
+        }
+        shown?;
+        if let Err(error) = written {
+            print_error(&format_args!("the report is incomplete: {error}"));
+            return Ok(NO_VERDICT);
+        }
+        if !args.json {
+            print_styled(&footer(&report, &page))?;
+        }
+
+        let is_complete = ending.cut_short.is_none() && !has_crashed(&world, &ending);
+        Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
+    }
+
+    /// Checks that the options select nodes that can run this workload.
+    fn check_nodes(&self, workload: &str) -> io::Result<()> {
+        let args = self.args;
+        if self.own.other.is_some() && (args.bin.is_some() || args.planted) {
+            let text =
+                "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
+            return Err(invalid(text));
+        }
+
+        if args.bin.is_none() {
+            self.own.check(workload, args.planted)?;
+            if args.sim && !args.args.is_empty() {
+                return Err(invalid("with --sim, arguments for the nodes need --bin"));
+            }
+        } else if args.sim {
+            traced::check()
+                .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
+        }
+        Ok(())
+    }
+
+    /// Runs the nodes of a test, in this process or as processes.
+    fn run_nodes(&self, world: &mut World, folder: &Path) -> io::Result<Ending> {
+        if self.args.sim && self.args.bin.is_none() {
+            self.own.simulate(world, self.args.planted);
+            return Ok(Ending::default());
+        }
+
+        let program = self.program(world, folder)?;
+        let mut progress = Progress::new(world.settings().time_limit);
+        if self.args.sim {
+            traced::run(world, &program, |world, now| progress.update(world, now))
+        } else {
+            self.interrupts
+                .suspend(|| processes::run(world, &program, |world, now| progress.update(world, now)))
+        }
+    }
+
+    /// Returns the program of `--bin`, or this program with the arguments that make it a node.
+    fn program(&self, world: &World, folder: &Path) -> io::Result<Program> {
+        let mut args = Vec::new();
+        let path = if let Some(path) = &self.args.bin {
+            path.clone()
+        } else {
+            args.extend(self.own.arguments(world.workload().name()));
+            args.push("--answer-within".into());
+            args.push(format!("{}ms", world.answer_within().as_millis()).into());
+            std::env::current_exe()?
+        };
+        args.extend_from_slice(&self.args.args);
+
+        Ok(Program {
+            path,
+            args,
+            data: folder.join("data"),
+            logs: folder.join("node-logs"),
+            shows_stderr: self.args.log_stderr,
+        })
+    }
+
+    /// While the guard exists, a signal prints the folder of the recordings and ends the process.
+    fn exit_on_signal(&self, folder: &Path) -> io::Result<Guard<'_>> {
+        let folder = folder.display().to_string();
+        self.interrupts.on_first_signal(move |signal| {
+            let reason = interrupted(signal);
+            print_error(&format_args!("{reason} before the verdict: the recordings are in {folder}"));
+            std::process::exit(NO_VERDICT.into());
+        })
+    }
+}
+
+fn check(world: &World) -> Results {
+    let mut results = Results::of(world);
+    if is_idle(world, &results) {
+        results.verdict = Verdict::Valid;
+    }
+    results
+}
+
+/// Whether a test with `--rate 0` had only final reads, which all succeeded. Such a test is valid, as in Maelstrom.
+fn is_idle(world: &World, results: &Results) -> bool {
+    let stats = &results.stats.all;
+    world.settings().rate == Some(0.0)
+        && results.verdict == Verdict::Unknown
+        && stats.ok == stats.total()
+        && world.history().iter().all(|operation| operation.is_final)
+}
+
+/// Whether a node has exited, or has failed before its response to `init`.
+fn has_crashed(world: &World, ending: &Ending) -> bool {
+    let has_failed_at_start = world
+        .failure()
+        .is_some_and(|failure| failure.verdict == Verdict::Invalid && world.awaits_init(failure.node));
+    ending.has_exited || has_failed_at_start
+}
+
+/// Returns the lines that are printed before a test.
+fn heading(world: &World, tested: &str) -> String {
+    let settings = world.settings();
+    let mut text = format!("testing {}\n", replace_controls(tested));
+    for (number, name) in settings.node_numbers().zip(&settings.node_names) {
+        let _ = writeln!(text, "  n{number} is {}", replace_controls(name));
+    }
+    text
+}
+
+/// Returns the lines that are printed after the report is written.
+fn footer(report: &Report<'_>, page: &Path) -> String {
+    let mut text = format!("  report: {}\n", page.display());
+    if report.cut_short.is_none() {
+        let _ = writeln!(text, "\n{}", last_line(report.results.verdict));
+    }
+    text
+}
+
+fn print_json(report: &Report<'_>, page: &Path) -> io::Result<()> {
+    let mut json = report.json();
+    json["report"] = page.to_string_lossy().into();
+    print(format!("{json}\n").as_bytes())
+}
+
+fn junit_case(report: &Report<'_>, took: Duration) -> Case {
+    let reason = report.explain().into_iter().next().unwrap_or_default();
+    let outcome = match (report.cut_short, report.results.verdict) {
+        (None, Verdict::Valid) => CaseOutcome::Passed,
+        (None, Verdict::Invalid) => CaseOutcome::Failed(reason),
+        _ => CaseOutcome::Error(format!("{}: {reason}", report.verdict())),
+    };
+
+    let name = format!("{} with seed {}", report.world.workload().name(), report.world.settings().seed);
+    Case { name, took, outcome }
+}
+
+/// Returns the command that repeats this test with its seed, quoted for a shell.
+fn command_line(mut given: impl Iterator<Item = OsString>, seed: u64) -> String {
+    let mut words = Vec::new();
+    let mut node_args = Vec::new();
+    while let Some(word) = given.next() {
+        match &*word.to_string_lossy() {
+            "--seed" | "--test-count" => {
+                // Skip the value as well.
+                given.next();
+            }
+            word if word.starts_with("--seed=") || word.starts_with("--test-count=") => {}
+            "--" => {
+                node_args.push("--".to_owned());
+                node_args.extend(given.by_ref().map(|word| quoted(&word)));
+            }
+            _ => words.push(quoted(&word)),
+        }
+    }
+
+    words.push(format!("--seed {seed}"));
+    words.extend(node_args);
+    words.join(" ")
+}
