@@ -36,7 +36,7 @@ pub(super) fn run(args: &ParseArgs) -> io::Result<()> {
                 Err(error) => warn!("line {number}: {error}"),
             },
             Event::TooLong { number, length } => {
-                warn!("line {number}: skipped: {length} bytes exceed --max-line")
+                warn!("line {number}: skipped: {length} bytes exceed --max-line");
             }
             Event::Drained => stdout.flush()?,
         }
