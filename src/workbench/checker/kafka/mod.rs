@@ -7,7 +7,8 @@
 //!
 //! The check takes O(n log n) for n messages sent and polled.
 
-mod found;
+mod anomaly;
+mod finder;
 mod history;
 mod kind;
 mod lag;
@@ -17,7 +18,8 @@ mod sentence;
 
 use std::collections::{BTreeMap, HashSet};
 
-use self::found::Found;
+pub use self::anomaly::{Anomaly, Cause};
+use self::finder::Found;
 pub use self::history::{Action, Commit, History, Key, LogOperation, Message, Payload, Start};
 pub use self::kind::Kind;
 pub use self::lag::Lag;
@@ -59,53 +61,6 @@ pub struct KafkaResults {
     pub keys: Vec<Box<str>>,
     /// Keys with anomalies, the most severe first. Each key has the offset of its most severe anomaly.
     pub broken: Vec<(Key, Option<i64>)>,
-}
-
-/// One case of an anomaly.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Anomaly {
-    /// The key.
-    pub key: Box<str>,
-    /// The offset of the anomaly, if it is known.
-    pub offset: Option<i64>,
-    /// The operation's place in the history.
-    pub operation: usize,
-    /// A description without a full stop.
-    pub sentence: String,
-    /// The cause, for the first few cases of each kind.
-    pub cause: Option<Cause>,
-}
-
-/// The cause of an anomaly. Operations are given by their places in the history.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Cause {
-    /// A poll did not return a message.
-    Missed {
-        /// The send of the message.
-        send: usize,
-        /// The message, as JSON.
-        message: String,
-        /// The polls that should have returned the message.
-        polls: Vec<usize>,
-    },
-    /// One node has a message at two offsets.
-    Twice {
-        /// The send of the message.
-        send: usize,
-        /// The message, as JSON.
-        message: String,
-        /// The operation that saw the second offset.
-        seen: usize,
-    },
-    /// Two sends got the same offset.
-    SameOffset {
-        /// The first send.
-        first: usize,
-        /// The second send.
-        again: usize,
-    },
 }
 
 impl KafkaResults {

@@ -5,11 +5,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::found::Case;
+use super::anomaly::{Anomaly, Cause};
+use super::finder::Case;
 use super::history::{Action, Key, LogOperation, Message, Spot};
 use super::kind::Kind;
 use super::logs::Logs;
-use super::{Anomaly, Cause};
 use crate::workbench::checker::{Completion, Findings, Place};
 use crate::workbench::text::format::Seconds;
 
