@@ -36,10 +36,13 @@ pub(crate) mod address;
 pub(crate) mod canonical;
 #[doc(hidden)]
 pub mod data;
+mod events;
 pub(crate) mod interval;
 mod names;
 mod operation;
 
+pub use self::events::write_jsonl;
+pub(crate) use self::events::{CUT, Event, VERSION, events};
 pub use self::names::Names;
-pub(crate) use self::operation::{CUT, ErrorKind, Event, VERSION, events};
-pub use self::operation::{Invocation, NO_ANSWER, Operation, Outcome, answered_at, write_jsonl};
+pub(crate) use self::operation::ErrorKind;
+pub use self::operation::{Invocation, NO_ANSWER, Operation, Outcome, answered_at};
