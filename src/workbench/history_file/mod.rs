@@ -24,6 +24,7 @@
 //!
 //! A file is read record by record. [`Limits`] bounds the memory.
 
+mod clock;
 mod edn;
 mod error;
 mod event;
