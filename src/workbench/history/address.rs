@@ -20,15 +20,9 @@ impl Address {
     /// Parses a name. The node or client need not exist.
     #[inline]
     pub fn parse(name: &str) -> Option<Self> {
-        let number = |digits: &[u8]| match digits {
-            [] | [b'0', _, ..] => None,
-            _ => digits.iter().try_fold(0_usize, |number, &digit| {
-                number.checked_mul(10)?.checked_add(char::from(digit).to_digit(10)? as usize)
-            }),
-        };
         match name.as_bytes() {
-            [b'n', digits @ ..] => number(digits).map(Self::Node),
-            [b'c', digits @ ..] => number(digits).map(Self::Client),
+            [b'n', digits @ ..] => parse_number(digits).map(Self::Node),
+            [b'c', digits @ ..] => parse_number(digits).map(Self::Client),
             _ => Service::ALL.into_iter().find(|service| service.name() == name).map(Self::Service),
         }
     }
@@ -45,6 +39,18 @@ impl Address {
     pub const fn is_client(self) -> bool {
         matches!(self, Self::Client(_))
     }
+}
+
+/// Parses a decimal number without a sign or leading zeros.
+#[inline]
+fn parse_number(digits: &[u8]) -> Option<usize> {
+    if matches!(digits, [] | [b'0', _, ..]) {
+        return None;
+    }
+    digits.iter().try_fold(0_usize, |number, &digit| {
+        let digit = char::from(digit).to_digit(10)?;
+        number.checked_mul(10)?.checked_add(digit as usize)
+    })
 }
 
 impl WriteJson for Address {

@@ -18,6 +18,7 @@ pub(crate) fn canonical(text: &str) -> Cow<'_, str> {
     if is_plain {
         return Cow::Borrowed(text);
     }
+
     // The parser accepts only objects and arrays, so put the value in an array. The parser also limits the recursion.
     let line = format!("[{text}]");
     match Parser::new().value(line.as_bytes()) {
@@ -34,24 +35,28 @@ fn canonical_value(value: Value<'_>) -> String {
         format!("[{}]", elements.map(canonical_value).collect::<Vec<_>>().join(","))
     } else if let Some(members) = value.as_object() {
         let members: BTreeMap<_, _> =
-            members.map(|(key, value)| (scalar(key), canonical_value(value))).collect();
+            members.map(|(key, value)| (canonical_scalar(key), canonical_value(value))).collect();
         let members: Vec<_> = members.iter().map(|(key, value)| format!("{key}:{value}")).collect();
         format!("{{{}}}", members.join(","))
     } else {
-        scalar(value)
+        canonical_scalar(value)
     }
 }
 
-fn scalar(value: Value<'_>) -> String {
+fn canonical_scalar(value: Value<'_>) -> String {
     if let Some(string) = value.as_str() {
         let mut json = Vec::with_capacity(string.len() + 2);
         string.write_json(&mut json);
         return String::from_utf8_lossy(&json).into_owned();
     }
-    match value.as_f64() {
-        _ if value.raw() == "-0" => "0".to_owned(),
-        Some(float) if value.kind() == Kind::Float => format!("{float:?}"),
-        _ => value.raw().to_owned(),
+    if value.kind() == Kind::Float
+        && let Some(float) = value.as_f64()
+    {
+        return format!("{float:?}");
+    }
+    match value.raw() {
+        "-0" => "0".to_owned(),
+        raw => raw.to_owned(),
     }
 }
 
@@ -60,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_means_the_same_is_the_same() {
+    fn equal_values_have_the_same_text() {
         for (one, other) in [
             ("17", " 17 "),
             ("1.0", "10e-1"),
@@ -77,19 +82,19 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_stays_different() {
+    fn different_values_have_different_texts() {
         let texts = r#"1 1.0 "1" [1] ["1"] ["1,2"] [1,2] [12] {} [] null "null" "\"" "\\" {"a":1} {"a":"1"} "{\"a\":1}"
             18446744073709551616 18446744073709551617 1e400 1e401 "\ud83d" "\ud83e""#;
         let texts: Vec<&str> = texts.split_whitespace().collect();
-        for (place, one) in texts.iter().enumerate() {
-            for other in &texts[..place] {
+        for (index, one) in texts.iter().enumerate() {
+            for other in &texts[..index] {
                 assert_ne!(canonical(one), canonical(other));
             }
         }
     }
 
     #[test]
-    fn what_is_no_json_stands_for_itself() {
+    fn invalid_json_stays_unchanged() {
         for text in ["", "]", "{\"a\"", "1]", "[", "\"\\", "\u{7f}"] {
             assert_eq!(canonical(text), text);
         }

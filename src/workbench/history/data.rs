@@ -50,9 +50,12 @@ impl Data {
             // With a known length, the vector has no spare capacity.
             return Self::Ints(items.iter().map(|item| item.as_int().unwrap_or_default()).collect());
         }
-        let pair = |item: &Self| item.as_ints().and_then(|pair| <[i64; 2]>::try_from(pair).ok());
-        let pairs: Option<Vec<[i64; 2]>> = items.iter().map(pair).collect();
-        pairs.map_or(Self::List(items), |pairs| Self::Pairs(pairs.into_flattened()))
+
+        let pairs: Option<Vec<[i64; 2]>> = items.iter().map(|item| item.as_ints()?.try_into().ok()).collect();
+        match pairs {
+            Some(pairs) => Self::Pairs(pairs.into_flattened()),
+            None => Self::List(items),
+        }
     }
 
     /// The integer, if the value is an integer.
@@ -92,31 +95,27 @@ impl Data {
         }
     }
 
-    /// The item of a list at this place, counted from 0.
-    pub fn item(&self, place: usize) -> Option<Cow<'_, Self>> {
+    /// The item of a list at this index, counted from 0.
+    pub fn item(&self, index: usize) -> Option<Cow<'_, Self>> {
         match self {
             Self::Pairs(integers) => {
-                integers.chunks(2).nth(place).map(|pair| Cow::Owned(Self::Ints(pair.to_vec())))
+                integers.chunks(2).nth(index).map(|pair| Cow::Owned(Self::Ints(pair.to_vec())))
             }
-            Self::List(items) => items.get(place).map(Cow::Borrowed),
-            Self::Constant(items) => items.get(place).map(Cow::Borrowed),
-            list => list.as_ints()?.get(place).map(|&integer| Cow::Owned(Self::Int(integer))),
+            Self::List(items) => items.get(index).map(Cow::Borrowed),
+            Self::Constant(items) => items.get(index).map(Cow::Borrowed),
+            list => list.as_ints()?.get(index).map(|&integer| Cow::Owned(Self::Int(integer))),
         }
     }
 
     /// The items of a list. Other values have no items.
     pub fn items(&self) -> impl Iterator<Item = Cow<'_, Self>> {
-        (0..self.item_count().unwrap_or_default()).filter_map(|place| self.item(place))
+        (0..self.item_count().unwrap_or_default()).filter_map(|index| self.item(index))
     }
 
     /// The value of a key of a map.
     pub fn get(&self, key: &str) -> Option<&Self> {
-        match self {
-            Self::Map(members) => {
-                members.iter().find(|(of, _)| of.as_text() == Some(key)).map(|(_, value)| value)
-            }
-            _ => None,
-        }
+        let Self::Map(members) = self else { return None };
+        members.iter().find(|(name, _)| name.as_text() == Some(key)).map(|(_, value)| value)
     }
 
     /// Approximate size in memory: 1 for each contained value, and 1 for each 8 bytes of text.
@@ -139,6 +138,7 @@ impl Data {
         let Some((last, others)) = lists.split_last_mut() else { return };
         let Self::Ints(all) = last else { return };
         let all = Arc::new(mem::take(all));
+
         for list in others {
             if let Self::Ints(integers) = list
                 && all.starts_with(integers)
@@ -183,21 +183,7 @@ impl From<Value<'_>> for Data {
             Kind::Integer => value.as_i64().map_or_else(raw, Self::Int),
             Kind::Float => raw(),
             Kind::String => value.as_str().map_or_else(raw, |text| Self::Text(text.into())),
-            Kind::Array => {
-                let text = value.raw();
-                let read = |depth| {
-                    let mut integers = Vec::new();
-                    let is_whole = for_each_integer(text, depth, |integer| {
-                        if integers.is_empty() {
-                            integers.reserve_exact(1 + memchr::memchr_iter(b',', text.as_bytes()).count());
-                        }
-                        integers.push(integer);
-                    });
-                    is_whole.then_some(integers)
-                };
-                let items = || Self::list(value.as_array().into_iter().flatten().map(Self::from));
-                read(1).map(Self::Ints).or_else(|| read(2).map(Self::Pairs)).unwrap_or_else(items)
-            }
+            Kind::Array => from_array(value),
             Kind::Object => {
                 let members = value.as_object().into_iter().flatten();
                 let mut members: Vec<_> =
@@ -209,11 +195,38 @@ impl From<Value<'_>> for Data {
     }
 }
 
+fn from_array(array: Value<'_>) -> Data {
+    if let Some(integers) = read_integers(array.raw(), 1) {
+        Data::Ints(integers)
+    } else if let Some(integers) = read_integers(array.raw(), 2) {
+        Data::Pairs(integers)
+    } else {
+        Data::list(array.as_array().into_iter().flatten().map(Data::from))
+    }
+}
+
+/// Collects the integers that [`for_each_integer`] finds, in a vector without spare capacity.
+fn read_integers(array: &str, depth: i32) -> Option<Vec<i64>> {
+    let mut integers = Vec::new();
+    let has_only_integers = for_each_integer(array, depth, |integer| {
+        if integers.is_empty() {
+            integers.reserve_exact(1 + memchr::memchr_iter(b',', array.as_bytes()).count());
+        }
+        integers.push(integer);
+    });
+    has_only_integers.then_some(integers)
+}
+
 /// Calls `found` for each integer. `depth` is 1 for an array of integers, 2 for an array of pairs, and 0 for the last
 /// part of an array of integers. Returns `false` for other arrays and for integers of more than 18 digits.
 pub(crate) fn for_each_integer(array: &str, depth: i32, mut found: impl FnMut(i64)) -> bool {
-    let (mut level, mut items) = (0, 0);
-    let (mut number, mut digits, mut sign) = (0_i64, 0, 1);
+    let mut level = 0;
+    // Number of integers since the last opening bracket.
+    let mut items = 0;
+    let mut number = 0_i64;
+    let mut digits = 0;
+    let mut sign = 1;
+
     for byte in array.bytes() {
         match byte {
             b'0'..=b'9' => {
@@ -221,14 +234,20 @@ pub(crate) fn for_each_integer(array: &str, depth: i32, mut found: impl FnMut(i6
                 digits += 1;
             }
             b'-' => sign = -1,
-            b'[' => (level, items) = (level + 1, 0),
+            b'[' => {
+                level += 1;
+                items = 0;
+            }
             b',' | b']' => {
                 if digits > 0 {
                     if level != depth || digits > 18 {
                         return false;
                     }
                     found(sign * number);
-                    (number, digits, sign, items) = (0, 0, 1, items + 1);
+                    items += 1;
+                    number = 0;
+                    digits = 0;
+                    sign = 1;
                 }
                 if byte == b']' {
                     if level == 2 && items != 2 {
@@ -286,23 +305,26 @@ impl WriteJson for Data {
             Self::Pairs(integers) => integers.chunks(2).collect::<Vec<_>>().write_json(out),
             Self::List(items) => items.write_json(out),
             Self::Constant(items) => items.write_json(out),
-            Self::Map(members) => {
-                let start = out.len();
-                for (key, value) in members {
-                    out.push(b',');
-                    match key {
-                        Self::Text(text) => (**text).write_json(out),
-                        // A string that could not be decoded.
-                        Self::Raw(json) if json.starts_with('"') => out.extend_from_slice(json.as_bytes()),
-                        other => other.to_string().write_json(out),
-                    }
-                    out.push(b':');
-                    value.write_json(out);
-                }
-                end_object(start, out);
-            }
+            Self::Map(members) => write_object(members, out),
         }
     }
+}
+
+/// Writes a map as a JSON object. A key that is not a string becomes a string with its JSON.
+fn write_object(members: &[(Data, Data)], out: &mut Vec<u8>) {
+    let start = out.len();
+    for (key, value) in members {
+        out.push(b',');
+        match key {
+            Data::Text(text) => (**text).write_json(out),
+            // A string that could not be decoded.
+            Data::Raw(json) if json.starts_with('"') => out.extend_from_slice(json.as_bytes()),
+            other => other.to_string().write_json(out),
+        }
+        out.push(b':');
+        value.write_json(out);
+    }
+    end_object(start, out);
 }
 
 /// Ends an object whose members begin at `start`, each with a comma before it.
@@ -353,9 +375,12 @@ mod tests {
         for (list, last) in [("[1,\"a\"]", "\"a\""), ("[1,2]", "2"), ("[[1,2],[3,4]]", "[3,4]")] {
             assert_eq!(read(list).items().last().as_deref(), Some(&read(last)));
         }
-        let (constant, list) = (Data::Constant(&[Data::Null]), read("[null]"));
+
+        let constant = Data::Constant(&[Data::Null]);
+        let list = read("[null]");
         assert_eq!([&constant, &list], [&list, &constant]);
         assert!(constant.items().eq(list.items()) && constant.to_string() == "[null]");
+
         let mut lists = ["[1]", "[2]", "[1,2]"].map(read);
         Data::share(&mut lists);
         assert_eq!(lists, ["[1]", "[2]", "[1,2]"].map(read));

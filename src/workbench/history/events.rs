@@ -33,59 +33,90 @@ pub fn write_jsonl(history: &[Invocation], out: &mut impl Write) -> io::Result<(
 /// The invocation or the completion of an operation: a line of the file.
 #[derive(Debug)]
 pub(crate) struct Event<'a> {
-    pub at: Instant,
+    pub(crate) at: Instant,
     /// `invoke`, `ok`, `fail` or `info`.
-    pub kind: &'static str,
-    pub invocation: &'a Invocation,
-    pub value: &'a Data,
-    pub error: Option<&'a str>,
+    pub(crate) kind: &'static str,
+    pub(crate) invocation: &'a Invocation,
+    pub(crate) value: &'a Data,
+    pub(crate) error: Option<&'a str>,
+}
+
+/// The position of an event in the file. Events are sorted by these fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    at: Instant,
+    /// Number of earlier operations of the process that completed in this microsecond.
+    turn: usize,
+    is_completion: bool,
+    /// The index of the operation in the history.
+    operation: usize,
 }
 
 /// All events in the order of the file.
 pub(crate) fn events(history: &[Invocation]) -> impl Iterator<Item = Event<'_>> {
-    let ends_only = processes_of_ends(history);
-    // For each process: when its last operation ended, and how many of its operations had ended in that microsecond.
-    let mut last: HashMap<usize, (Instant, usize)> = HashMap::new();
-    let mut events = Vec::with_capacity(2 * history.len());
-    for (place, of) in history.iter().enumerate() {
-        let Interval { invoked, completed } = of.interval;
-        let turn = last.get(&of.process).filter(|last| last.0 == invoked).map_or(0, |last| last.1 + 1);
-        if !ends_only.contains(&of.process) {
-            events.push((invoked, turn, false, place));
+    let without_invocations = overlapping_processes(history);
+    // For each process: the time and the turn of its last completion.
+    let mut last_completions: HashMap<usize, (Instant, usize)> = HashMap::new();
+    let mut positions = Vec::with_capacity(2 * history.len());
+    for (operation, invocation) in history.iter().enumerate() {
+        let Interval { invoked, completed } = invocation.interval;
+        let turn = match last_completions.get(&invocation.process) {
+            Some(&(at, turn)) if at == invoked => turn + 1,
+            _ => 0,
+        };
+        if !without_invocations.contains(&invocation.process) {
+            positions.push(Position { at: invoked, turn, is_completion: false, operation });
         }
+
         let turn = if invoked == completed { turn } else { 0 };
-        if of.is_complete() {
-            events.push((completed, turn, true, place));
+        if invocation.is_complete() {
+            positions.push(Position { at: completed, turn, is_completion: true, operation });
         }
-        last.insert(of.process, (completed, turn));
+        last_completions.insert(invocation.process, (completed, turn));
     }
-    events.sort_unstable();
-    events.into_iter().map(|(at, _, is_end, place)| Event::of(at, is_end, &history[place]))
+
+    positions.sort_unstable();
+    positions.into_iter().map(|position| Event::new(&position, &history[position.operation]))
 }
 
 /// Returns the processes whose operations overlap. They come from a file that had only completions of operations.
-fn processes_of_ends(history: &[Invocation]) -> HashSet<usize> {
-    let mut ended = HashMap::new();
-    let overlaps = |of: &&Invocation| {
-        let before = ended.insert(of.process, of.interval.completed);
-        before.is_some_and(|before| before > of.interval.invoked)
-    };
-    history.iter().filter(overlaps).map(|of| of.process).collect()
+fn overlapping_processes(history: &[Invocation]) -> HashSet<usize> {
+    let mut last_completions = HashMap::new();
+    let mut overlapping = HashSet::new();
+    for &Invocation { process, interval, .. } in history {
+        if let Some(previous) = last_completions.insert(process, interval.completed)
+            && previous > interval.invoked
+        {
+            overlapping.insert(process);
+        }
+    }
+    overlapping
 }
 
 impl<'a> Event<'a> {
-    fn of(at: Instant, is_end: bool, invocation: &'a Invocation) -> Self {
-        let asked = &invocation.operation.value;
-        let (kind, value, error) = match &invocation.outcome {
-            _ if !is_end => ("invoke", asked, None),
-            Outcome::Ok(value) => ("ok", value, None),
-            Outcome::Fail(reason) => ("fail", asked, Some(&**reason)),
-            Outcome::Info(reason) => ("info", asked, Some(&**reason)),
-            Outcome::Silence { is_indefinite } => {
-                (if *is_indefinite { "info" } else { "fail" }, asked, Some(NO_ANSWER))
+    fn new(position: &Position, invocation: &'a Invocation) -> Self {
+        let value = &invocation.operation.value;
+        let event = Self { at: position.at, kind: "invoke", invocation, value, error: None };
+        if !position.is_completion {
+            return event;
+        }
+
+        match &invocation.outcome {
+            Outcome::Ok(value) => Self { kind: "ok", value, ..event },
+            Outcome::Fail(reason) => Self { kind: "fail", error: Some(reason), ..event },
+            Outcome::Info(reason) => Self { kind: "info", error: Some(reason), ..event },
+            Outcome::Silence { is_indefinite: false } => {
+                Self { kind: "fail", error: Some(NO_ANSWER), ..event }
             }
-        };
-        Self { at, kind, invocation, value, error }
+            Outcome::Silence { is_indefinite: true } => {
+                Self { kind: "info", error: Some(NO_ANSWER), ..event }
+            }
+        }
+    }
+
+    /// Whether the event is the completion of an operation that got no response in time.
+    pub(crate) const fn is_timeout(&self) -> bool {
+        self.error.is_some() && matches!(self.invocation.outcome, Outcome::Silence { .. })
     }
 
     fn write(&self, index: usize, line: &mut Vec<u8>) {
@@ -97,6 +128,7 @@ impl<'a> Event<'a> {
             line.extend_from_slice(b"\":");
             value.write_json(line);
         };
+
         member("index", &index);
         member("time", &(1_000 * self.at.as_micros()));
         member("type", &self.kind);
@@ -109,10 +141,11 @@ impl<'a> Event<'a> {
         if let Some(error) = self.error {
             member("error", &error);
         }
-        for (name, is_so) in [("final", *is_final), ("probe", *is_probe)] {
-            if is_so {
-                member(name, &true);
-            }
+        if *is_final {
+            member("final", &true);
+        }
+        if *is_probe {
+            member("probe", &true);
         }
         if index == 0 {
             member("version", &VERSION);

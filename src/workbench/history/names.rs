@@ -56,7 +56,8 @@ impl Names {
 
     /// A time: `1.203 s`, or `line 48 (index 107)` if the history has no times.
     pub fn time(&self, at: Instant) -> String {
-        match usize::try_from(at.as_micros() / 1_000).ok().and_then(|event| self.events.get(event)) {
+        let event = usize::try_from(at.as_micros() / 1_000).unwrap_or(usize::MAX);
+        match self.events.get(event) {
             Some((line, Some(index))) => format!("line {line} (index {index})"),
             Some((line, None)) => format!("line {line}"),
             None => Seconds(at).to_string(),
@@ -112,14 +113,22 @@ impl Names {
 
     /// Returns the number for a value of a file. `integer` is the value as an integer, if it is one.
     pub(crate) fn number(&mut self, value: &Data, integer: Option<i64>) -> i64 {
-        if let Some(integer) = integer.filter(|integer| *integer < FIRST) {
+        if let Some(integer) = integer
+            && integer < FIRST
+        {
             return integer;
         }
+
         let next = FIRST + i64::try_from(self.values.len()).unwrap_or(i64::MAX - FIRST);
         *self.numbers.entry(value.to_string()).or_insert_with(|| {
             self.values.push(value.clone());
             next
         })
+    }
+
+    /// Adds the next event of a file, with its line and its `:index`.
+    pub(crate) fn add_event(&mut self, line: u64, index: Option<i64>) {
+        self.events.push((line, index));
     }
 
     /// Whether a number replaces this value.
@@ -129,7 +138,8 @@ impl Names {
 
     /// The value that a number replaces.
     pub(crate) fn replaced(&self, number: i64) -> Option<&Data> {
-        self.values.get(usize::try_from(number.checked_sub(FIRST)?).ok()?)
+        let index = usize::try_from(number.checked_sub(FIRST)?).ok()?;
+        self.values.get(index)
     }
 }
 
