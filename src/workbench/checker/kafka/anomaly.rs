@@ -8,7 +8,7 @@ pub struct Anomaly {
     pub key: Box<str>,
     /// The offset of the anomaly, if it is known.
     pub offset: Option<i64>,
-    /// The operation's place in the history.
+    /// The operation's index in the history.
     pub operation: usize,
     /// A description without a full stop.
     pub sentence: String,
@@ -16,7 +16,7 @@ pub struct Anomaly {
     pub cause: Option<Cause>,
 }
 
-/// The cause of an anomaly. Operations are given by their places in the history.
+/// The cause of an anomaly. Operations are given by their indices in the history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cause {

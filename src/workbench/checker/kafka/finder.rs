@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::history::{Action, Key, LogOperation, Message, Spot, count};
+use super::history::{Action, History, Key, LogOperation, Message, OperationId, Witness, to_u32};
 use super::kind::Kind;
 use super::lag::Lags;
-use super::logs::{Logs, Sighting};
-use super::process::Process;
+use super::logs::{Facts, Logs, Sighting};
+use super::process::{Process, Sent};
 use crate::workbench::checker::Completion;
 
 /// An anomaly without its description.
@@ -15,100 +15,135 @@ pub(super) struct Case {
     pub(super) key: Key,
     /// The severity in comparison with other anomalies of the same kind.
     pub(super) weight: u64,
-    pub(super) spot: Spot,
-    /// The earlier operation or message that `spot` contradicts, or a copy of `spot` if there is no earlier operation.
-    pub(super) other: Spot,
+    pub(super) witness: Witness,
+    /// The earlier operation or message that `witness` contradicts, or a copy of `witness` if there is none.
+    pub(super) other: Witness,
 }
 
-pub(super) struct Found<'a> {
-    pub(super) logs: &'a Logs<'a>,
+/// Collects the cases of each kind of anomaly.
+pub(super) struct Finder<'a> {
+    history: &'a History,
+    logs: &'a Logs<'a>,
     pub(super) cases: BTreeMap<Kind, Vec<Case>>,
 }
 
-impl<'a> Found<'a> {
-    fn add(&mut self, kind: Kind, key: Key, weight: u64, spot: Spot, other: Spot) {
-        self.cases.entry(kind).or_default().push(Case { key, weight, spot, other });
+/// A message that a poll returned, ordered by its first index.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Polled {
+    index: u32,
+    message: Message,
+    poll: OperationId,
+}
+
+/// The end of a key's log.
+#[derive(Clone, Copy)]
+struct LogEnd {
+    offset: i64,
+    /// The largest distance between two successive offsets, at least 1.
+    gap_max: i64,
+}
+
+impl<'a> Finder<'a> {
+    pub(super) const fn new(logs: &'a Logs<'a>) -> Self {
+        Self { history: logs.history, logs, cases: BTreeMap::new() }
     }
 
-    fn operation(&self, place: u32) -> &'a LogOperation {
-        &self.logs.history.operations[place as usize]
+    fn add(&mut self, kind: Kind, key: Key, weight: u64, witness: Witness, other: Witness) {
+        self.cases.entry(kind).or_default().push(Case { key, weight, witness, other });
     }
 
     /// Finds offsets with two messages, and messages with two offsets.
-    pub(super) fn in_logs(&mut self) {
+    pub(super) fn check_logs(&mut self) {
         let mut sightings: Vec<&Sighting> = self.logs.sightings.iter().collect();
         for at_offset in sightings.chunk_by(|a, b| (a.key, a.offset) == (b.key, b.offset)) {
-            self.add_repeated(Kind::InconsistentOffsets, at_offset);
+            self.add_if_repeated(Kind::InconsistentOffsets, at_offset);
         }
-        sightings.sort_by_cached_key(|sighting| sighting.message);
-        for of_message in sightings.chunk_by(|a, b| a.message == b.message) {
-            self.add_repeated(Kind::Duplicate, of_message);
+
+        sightings.sort_by_key(|sighting| sighting.message);
+        for with_message in sightings.chunk_by(|a, b| a.message == b.message) {
+            self.add_if_repeated(Kind::Duplicate, with_message);
         }
     }
 
-    fn add_repeated(&mut self, kind: Kind, sightings: &[&Sighting]) {
-        let spot = |of: &Sighting| Spot::of(of.operation, (of.offset, of.message));
-        if let [one, two, more @ ..] = sightings {
-            self.add(kind, two.key, more.len() as u64, spot(two), spot(one));
+    fn add_if_repeated(&mut self, kind: Kind, sightings: &[&Sighting]) {
+        if let [first, second, more @ ..] = sightings {
+            self.add(kind, second.key, more.len() as u64, second.witness(), first.witness());
         }
     }
 
     /// Finds messages that are lost, unseen or unexpected.
-    pub(super) fn in_messages(&mut self) {
-        let logs = self.logs;
-        let messages = || (0..).map(Message).zip(&logs.facts);
-        // For each key: the highest index of a polled message, the message and the poll.
-        let mut polled: Vec<Option<(u32, Message, u32)>> = vec![None; logs.history.keys.len()];
-        for (message, of) in messages() {
-            let last = &mut polled[logs.history.key_of(message).0 as usize];
-            *last = of.first.zip(of.read_ok).map(|(first, read)| (first, message, read)).max(*last);
-        }
-        for (message, of) in messages() {
-            let key = logs.history.key_of(message);
-            let spot =
-                |operation| Spot { operation, message: Some(message), offset: logs.offset_of(message) };
-            if let (Some(sent), None) = (of.sent_ok, of.read_ok) {
-                self.add(Kind::Unseen, key, 0, spot(sent), spot(sent));
-                if let Some((place, later, read)) = polled[key.0 as usize]
-                    && of.last.is_some_and(|last| last <= place)
-                {
-                    let later = Spot::of(read, (logs.offsets[place as usize].1, later));
-                    self.add(Kind::LostWrite, key, 0, spot(sent), later);
-                }
-            }
-            let Some(read) = of.read_ok else { continue };
-            match (of.sent, of.sent_fail) {
-                (None, _) => self.add(Kind::Phantom, key, 0, spot(read), spot(read)),
-                (_, Some(failed)) if !of.may_be_sent => {
-                    self.add(Kind::AbortedRead, key, 0, spot(read), spot(failed));
-                }
-                (Some(sent), _)
-                    if self.operation(read).interval.completed < self.operation(sent).interval.invoked =>
-                {
-                    self.add(Kind::ReadBeforeSend, key, 0, spot(read), spot(sent));
-                }
-                _ => {}
+    pub(super) fn check_messages(&mut self) {
+        let highest_polled = self.highest_polled();
+        for (message, facts) in self.logs.messages() {
+            if let Some(poll) = facts.ok_poll {
+                self.check_polled(message, facts, poll);
+            } else if let Some(send) = facts.ok_send {
+                let key = self.history.key_of(message);
+                self.add_unseen(message, send, highest_polled[key.index()]);
             }
         }
     }
 
-    /// Finds anomalies between successive operations of a process.
-    pub(super) fn in_process(&mut self, places: &[u32], lags: &mut Lags) {
+    /// Returns the polled message with the highest index for each key.
+    fn highest_polled(&self) -> Vec<Option<Polled>> {
+        let mut by_key = vec![None; self.history.keys.len()];
+        for (message, facts) in self.logs.messages() {
+            if let (Some(index), Some(poll)) = (facts.first_index, facts.ok_poll) {
+                let highest = &mut by_key[self.history.key_of(message).index()];
+                *highest = Some(Polled { index, message, poll }).max(*highest);
+            }
+        }
+        by_key
+    }
+
+    /// Adds an acknowledged message that no poll returned. It is also lost if a poll reached its index.
+    fn add_unseen(&mut self, message: Message, send: OperationId, highest: Option<Polled>) {
+        let key = self.history.key_of(message);
+        let acknowledged = self.logs.witness(send, message);
+        self.add(Kind::Unseen, key, 0, acknowledged, acknowledged);
+
+        if let Some(highest) = highest
+            && let Some(index) = self.logs.facts(message).last_index
+            && index <= highest.index
+        {
+            let polled = Witness::new(highest.poll, self.logs.offset_at(highest.index), highest.message);
+            self.add(Kind::LostWrite, key, 0, acknowledged, polled);
+        }
+    }
+
+    /// Checks that a send can have taken effect before the first poll that returned its message.
+    fn check_polled(&mut self, message: Message, facts: &Facts, poll: OperationId) {
+        let polled_at = self.history.operation(poll).interval.completed;
+        let (kind, other) = match (facts.first_send, facts.failed_send) {
+            (None, _) => (Kind::Phantom, poll),
+            (_, Some(send)) if !facts.may_be_sent => (Kind::AbortedRead, send),
+            (Some(send), _) if polled_at < self.history.operation(send).interval.invoked => {
+                (Kind::ReadBeforeSend, send)
+            }
+            _ => return,
+        };
+
+        let key = self.history.key_of(message);
+        self.add(kind, key, 0, self.logs.witness(poll, message), self.logs.witness(other, message));
+    }
+
+    /// Finds anomalies between successive operations of a process, and records the lag of its polls.
+    pub(super) fn check_process(&mut self, operations: &[OperationId], lags: &mut Lags) {
         let mut process = Process::default();
-        for &place in places {
-            let operation = self.operation(place);
+        for &id in operations {
+            let operation = self.history.operation(id);
             match &operation.action {
                 Action::Send { message, offset } if operation.completion != Completion::Fail => {
-                    self.send(&mut process, place, *message, *offset);
+                    self.check_send(&mut process, id, *message, *offset);
                 }
                 Action::Poll { lists, .. } => {
                     for (key, list) in lists {
-                        self.poll(&mut process, place, *key, list);
+                        self.check_poll(&mut process, id, *key, list);
                     }
                     match operation.completion {
-                        Completion::Ok => lags.poll(operation, &process),
+                        Completion::Ok => lags.record_poll(operation, &process),
                         // The client's offsets can have advanced: Jepsen's client reports a failed poll if the commit fails.
-                        Completion::Fail => process.read.clear(),
+                        Completion::Fail => process.last_polled.clear(),
                         Completion::Info => {}
                     }
                 }
@@ -120,72 +155,114 @@ impl<'a> Found<'a> {
         }
     }
 
-    fn send(&mut self, process: &mut Process, place: u32, message: Message, offset: Option<i64>) {
-        let key = self.logs.history.key_of(message);
+    /// Checks that a message is after the previous message that the process sent to its key.
+    fn check_send(
+        &mut self,
+        process: &mut Process,
+        send: OperationId,
+        message: Message,
+        offset: Option<i64>,
+    ) {
+        let key = self.history.key_of(message);
         let index = match offset {
-            Some(offset) => self.logs.offsets.binary_search(&(key, offset)).ok().map(count),
+            Some(offset) => self.logs.offsets.binary_search(&(key, offset)).ok().map(to_u32),
             None => self.logs.facts(message).index,
         };
         let Some(index) = index else { return };
-        let spot = Spot::of(place, (self.logs.offsets[index as usize].1, message));
-        if let Some((before, earlier)) = process.sent.insert(key, (index, spot))
-            && index <= before
+
+        let witness = Witness::new(send, self.logs.offset_at(index), message);
+        if let Some(previous) = process.last_sent.insert(key, Sent { index, witness })
+            && index <= previous.index
         {
-            self.add(Kind::NonmonotonicSend, key, u64::from(before - index), spot, earlier);
+            let distance = u64::from(previous.index - index);
+            self.add(Kind::NonmonotonicSend, key, distance, witness, previous.witness);
         }
     }
 
     /// Checks the messages of one key in a poll.
-    fn poll(&mut self, process: &mut Process, place: u32, key: Key, list: &[(i64, Message)]) {
-        let spot = |pair| Spot::of(place, pair);
-        for pair in list.windows(2) {
-            self.compare(key, spot(pair[0]), spot(pair[1]), (Kind::SkipInPoll, Kind::NonmonotonicInPoll));
+    fn check_poll(
+        &mut self,
+        process: &mut Process,
+        poll: OperationId,
+        key: Key,
+        messages: &[(i64, Message)],
+    ) {
+        let (Some(&first), Some(&last)) = (messages.first(), messages.last()) else { return };
+        let witness = |(offset, message)| Witness::new(poll, offset, message);
+
+        for pair in messages.windows(2) {
+            let previous = witness(pair[0]);
+            self.check_neighbours(
+                key,
+                previous,
+                witness(pair[1]),
+                Kind::SkipInPoll,
+                Kind::NonmonotonicInPoll,
+            );
         }
-        let (Some(&first), Some(&newest)) = (list.first(), list.last()) else { return };
-        if let Some(before) = process.read.get(&key) {
-            self.compare(key, *before, spot(first), (Kind::Skip, Kind::Nonmonotonic));
+        if let Some(&previous) = process.last_polled.get(&key) {
+            self.check_neighbours(key, previous, witness(first), Kind::Skip, Kind::Nonmonotonic);
         }
-        if self.operation(place).completion == Completion::Ok {
-            process.read.insert(key, spot(newest));
-            let highest = list.iter().map(|(offset, _)| *offset).max().unwrap_or(-1);
-            let position = process.position.entry(key).or_insert(-1);
-            *position = highest.max(*position);
+
+        if self.history.operation(poll).completion == Completion::Ok {
+            process.last_polled.insert(key, witness(last));
+            let highest = process.highest_offsets.entry(key).or_insert(-1);
+            *highest = messages.iter().map(|(offset, _)| *offset).fold(*highest, i64::max);
         }
     }
 
-    /// Checks that two successive messages are neighbours in the log.
-    fn compare(&mut self, key: Key, one: Spot, two: Spot, (skip, back): (Kind, Kind)) {
-        let index = |spot: Spot| self.logs.facts(spot.message?).index.map(i64::from);
-        let distance = index(two).zip(index(one)).map_or(1, |(two, one)| two - one);
-        if distance != 1 {
-            self.add(if distance > 1 { skip } else { back }, key, distance.unsigned_abs(), two, one);
-        }
+    /// Checks that `next` follows `previous` directly in the log. A message without an index can be anywhere.
+    fn check_neighbours(
+        &mut self,
+        key: Key,
+        previous: Witness,
+        next: Witness,
+        skip: Kind,
+        nonmonotonic: Kind,
+    ) {
+        let Some(from) = self.logs.index_of(previous) else { return };
+        let Some(to) = self.logs.index_of(next) else { return };
+
+        let kind = match i64::from(to) - i64::from(from) {
+            1 => return,
+            2.. => skip,
+            _ => nonmonotonic,
+        };
+        self.add(kind, key, u64::from(to.abs_diff(from)), next, previous);
     }
 
     /// Finds committed offsets beyond the end of the log. The next offset is allowed, because some nodes commit it.
-    pub(super) fn in_commits(&mut self) {
-        let is_unknown = |of: &LogOperation| {
-            of.completion == Completion::Info && !matches!(of.action, Action::Assign { .. } | Action::Crash)
-        };
-        let operations = &self.logs.history.operations;
-        if operations.iter().any(is_unknown) {
+    pub(super) fn check_commits(&mut self) {
+        if self.history.operations.iter().any(can_hide_offsets) {
             return;
         }
-        // For each key: the last offset, and the largest gap between two offsets.
-        let mut ends = BTreeMap::<Key, (i64, i64)>::new();
-        for &(key, offset) in &self.logs.offsets {
-            let (end, gap) = ends.entry(key).or_insert((offset, 1));
-            (*end, *gap) = (offset, offset.saturating_sub(*end).max(*gap));
-        }
-        for (place, operation) in (0..).zip(operations) {
+
+        let ends = self.log_ends();
+        for (id, operation) in self.history.numbered() {
             let Action::Assign { committed, .. } = &operation.action else { continue };
             for &(key, offset) in committed {
-                let (end, gap) = ends.get(&key).copied().unwrap_or((0, 1));
-                if offset > end.saturating_add(gap) {
-                    let spot = |offset| Spot { operation: place, message: None, offset: Some(offset) };
-                    self.add(Kind::CommitFromNowhere, key, 0, spot(offset), spot(end));
+                let end = ends.get(&key).copied().unwrap_or(LogEnd { offset: 0, gap_max: 1 });
+                if offset > end.offset.saturating_add(end.gap_max) {
+                    let witness = |offset| Witness { operation: id, message: None, offset: Some(offset) };
+                    self.add(Kind::CommitFromNowhere, key, 0, witness(offset), witness(end.offset));
                 }
             }
         }
     }
+
+    fn log_ends(&self) -> BTreeMap<Key, LogEnd> {
+        let mut ends = BTreeMap::new();
+        for &(key, offset) in &self.logs.offsets {
+            let end = ends.entry(key).or_insert(LogEnd { offset, gap_max: 1 });
+            end.gap_max = end.gap_max.max(offset.saturating_sub(end.offset));
+            end.offset = offset;
+        }
+        ends
+    }
+}
+
+/// Whether an operation is an indeterminate send or poll, so that a log can be longer than the history shows.
+fn can_hide_offsets(operation: &LogOperation) -> bool {
+    operation.completion == Completion::Info
+        && matches!(operation.action, Action::Send { .. } | Action::Poll { .. })
 }

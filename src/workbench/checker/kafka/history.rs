@@ -34,6 +34,21 @@ pub struct Key(pub(super) u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message(pub(super) u32);
 
+impl Key {
+    pub(super) const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+impl Message {
+    pub(super) const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+/// The number of an operation in the history, from 0.
+pub(super) type OperationId = u32;
+
 /// An operation of a client.
 #[derive(Clone, Debug)]
 pub struct LogOperation {
@@ -120,21 +135,23 @@ impl LogOperation {
 impl History {
     /// Returns the key with this name. Adds the key if it is new.
     pub fn key(&mut self, name: &str) -> Key {
-        Key(self.key_ids.get(name).copied().unwrap_or_else(|| {
-            self.keys.push(name.into());
-            let id = count(self.keys.len() - 1);
-            self.key_ids.insert(name.into(), id);
-            id
-        }))
+        if let Some(&id) = self.key_ids.get(name) {
+            return Key(id);
+        }
+
+        let id = to_u32(self.keys.len());
+        self.keys.push(name.into());
+        self.key_ids.insert(name.into(), id);
+        Key(id)
     }
 
     /// Returns the message with this value in the log of a key. Adds the message if it is new.
     pub fn message(&mut self, key: Key, value: Payload) -> Message {
-        let messages = &mut self.messages;
-        Message(*self.message_ids.entry((key, value)).or_insert_with_key(|entry| {
-            messages.push(entry.clone());
-            count(messages.len() - 1)
-        }))
+        let id = self.message_ids.entry((key, value)).or_insert_with_key(|message| {
+            self.messages.push(message.clone());
+            to_u32(self.messages.len() - 1)
+        });
+        Message(*id)
     }
 
     /// Frees the index of messages. After this, no message may be added.
@@ -152,42 +169,50 @@ impl History {
         &self.operations
     }
 
+    pub(super) fn operation(&self, id: OperationId) -> &LogOperation {
+        &self.operations[id as usize]
+    }
+
+    /// The operations with their numbers.
+    pub(super) fn numbered(&self) -> impl Iterator<Item = (OperationId, &LogOperation)> {
+        (0..).zip(&self.operations)
+    }
+
     /// The name of a key.
     pub fn key_name(&self, key: Key) -> &str {
-        &self.keys[key.0 as usize]
+        &self.keys[key.index()]
     }
 
     /// The key of a message.
     pub fn key_of(&self, message: Message) -> Key {
-        self.messages[message.0 as usize].0
+        self.messages[message.index()].0
     }
 
     /// The value of a message, as JSON.
     pub fn value(&self, message: Message) -> Cow<'_, str> {
-        match &self.messages[message.0 as usize].1 {
+        match &self.messages[message.index()].1 {
             Payload::Integer(value) => Cow::Owned(value.to_string()),
             Payload::Text(text) => Cow::Borrowed(text),
         }
     }
 }
 
-/// Converts a number of keys, messages or places to `u32`.
-pub(super) fn count(length: usize) -> u32 {
-    u32::try_from(length).expect("no history has four billion messages")
+/// Converts a number of keys, messages or offsets to `u32`.
+pub(super) fn to_u32(count: usize) -> u32 {
+    u32::try_from(count).expect("no history has four billion messages")
 }
 
-/// An operation with one of its messages.
+/// An operation with the message and the offset that show an anomaly.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Spot {
-    /// The operation's place in the history.
-    pub(super) operation: u32,
+pub(super) struct Witness {
+    pub(super) operation: OperationId,
     /// `None` for a committed offset.
     pub(super) message: Option<Message>,
     pub(super) offset: Option<i64>,
 }
 
-impl Spot {
-    pub(super) const fn of(operation: u32, (offset, message): (i64, Message)) -> Self {
+impl Witness {
+    pub(super) const fn new(operation: OperationId, offset: i64, message: Message) -> Self {
         Self { operation, message: Some(message), offset: Some(offset) }
     }
 }

@@ -21,12 +21,14 @@ pub struct Lag {
     pub lag: Duration,
 }
 
+/// Number of intervals into which a test is divided.
+const INTERVALS: u64 = 200;
+
 /// The times at which offsets became known, and the resulting lags.
 pub(super) struct Lags {
-    /// For each key, each new highest offset with the time at which it became known.
-    records: Vec<Vec<(i64, Instant)>>,
-    /// Length of an interval in microseconds. The test is divided into 200 intervals.
-    stretch: u64,
+    /// For each key: the offsets that were its highest offset, in ascending order.
+    ends: Vec<Vec<KnownOffset>>,
+    interval_us: u64,
     pub(super) worst: Option<Lag>,
     /// The highest lag for each interval and process.
     pub(super) by_process: BTreeMap<(u64, u64), Lag>,
@@ -34,57 +36,86 @@ pub(super) struct Lags {
     pub(super) by_key: BTreeMap<(u64, Key), Lag>,
 }
 
+/// An offset, with the time of the first response that showed it.
+#[derive(Clone, Copy)]
+struct KnownOffset {
+    offset: i64,
+    since: Instant,
+}
+
 impl Lags {
-    pub(super) fn of(logs: &Logs<'_>) -> Self {
-        let mut records: Vec<Vec<(i64, Instant)>> = vec![Vec::new(); logs.history.keys.len()];
+    pub(super) fn new(logs: &Logs<'_>) -> Self {
+        let mut ends = vec![Vec::new(); logs.history.keys.len()];
         for sightings in logs.sightings.chunk_by(|a, b| a.key == b.key) {
-            let mut known: Vec<_> = sightings.iter().map(|of| (of.offset, of.at)).collect();
-            known.sort_by_cached_key(|&(_, at)| at);
-            known.dedup_by(|(offset, _), (highest, _)| offset <= highest);
-            records[sightings[0].key.0 as usize] = known;
+            let mut known: Vec<_> =
+                sightings.iter().map(|seen| KnownOffset { offset: seen.offset, since: seen.at }).collect();
+            known.sort_by_key(|known| known.since);
+            known.dedup_by(|next, highest| next.offset <= highest.offset);
+            ends[sightings[0].key.index()] = known;
         }
-        let last =
-            logs.history.operations.iter().map(|operation| operation.interval.invoked.as_micros()).max();
-        let stretch = last.unwrap_or(0) / 200 + 1;
-        Self { records, stretch, worst: None, by_process: BTreeMap::new(), by_key: BTreeMap::new() }
+
+        let invocations = logs.history.operations.iter().map(|operation| operation.interval.invoked);
+        let duration_us = invocations.max().map_or(0, Instant::as_micros);
+        let interval_us = duration_us / INTERVALS + 1;
+        Self { ends, interval_us, worst: None, by_process: BTreeMap::new(), by_key: BTreeMap::new() }
     }
 
     /// Records the lag of a process for each key after a poll.
-    pub(super) fn poll(&mut self, operation: &LogOperation, process: &Process) {
-        for (&key, &position) in &process.position {
-            let records = &self.records[key.0 as usize];
-            let newer = records.partition_point(|&(offset, _)| offset <= position);
-            let at = operation.interval.invoked;
-            let Some(&(_, since)) = records.get(newer).filter(|(_, since)| *since < at) else { continue };
-            let lag = Lag { at, process: operation.process, key, lag: at - since };
-            let stretch = at.as_micros() / self.stretch;
-            let worse = |old: &mut Lag| *old = if lag.lag > old.lag { lag } else { *old };
-            self.by_process.entry((stretch, lag.process)).and_modify(worse).or_insert(lag);
-            self.by_key.entry((stretch, key)).and_modify(worse).or_insert(lag);
-            worse(self.worst.get_or_insert(lag));
+    pub(super) fn record_poll(&mut self, poll: &LogOperation, process: &Process) {
+        let at = poll.interval.invoked;
+        let interval = at.as_micros() / self.interval_us;
+        for (&key, &highest_polled) in &process.highest_offsets {
+            let ends = &self.ends[key.index()];
+            let polled = ends.partition_point(|end| end.offset <= highest_polled);
+            if let Some(missing) = ends.get(polled)
+                && missing.since < at
+            {
+                let lag = Lag { at, process: poll.process, key, lag: at - missing.since };
+                keep_worse(self.by_process.entry((interval, poll.process)).or_insert(lag), lag);
+                keep_worse(self.by_key.entry((interval, key)).or_insert(lag), lag);
+                keep_worse(self.worst.get_or_insert(lag), lag);
+            }
         }
     }
 }
 
+fn keep_worse(kept: &mut Lag, new: Lag) {
+    if new.lag > kept.lag {
+        *kept = new;
+    }
+}
+
+/// A change of the number of unseen messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change {
+    Polled,
+    Acknowledged,
+}
+
 /// Returns, over time, the number of acknowledged messages of each key that no poll had returned.
 pub(super) fn unseen_over_time(history: &History, facts: &[Facts]) -> Vec<(Instant, Key, usize)> {
-    let completed = |place: u32| history.operations[place as usize].interval.completed;
-    let mut changes: Vec<(Instant, Key, bool)> = Vec::new();
-    for (known, (key, _)) in facts.iter().zip(&history.messages) {
-        let Some(sent) = known.sent_ok.map(completed) else { continue };
-        let read = known.read_ok.map(completed);
-        if read.is_none_or(|read| read > sent) {
-            changes.push((sent, *key, true));
-            changes.extend(read.map(|read| (read, *key, false)));
+    let completed = |id| history.operation(id).interval.completed;
+    let mut changes = Vec::new();
+    for (facts, &(key, _)) in facts.iter().zip(&history.messages) {
+        let Some(acknowledged) = facts.ok_send.map(completed) else { continue };
+        let polled = facts.ok_poll.map(completed);
+        if polled.is_none_or(|polled| polled > acknowledged) {
+            changes.push((acknowledged, key, Change::Acknowledged));
+            changes.extend(polled.map(|polled| (polled, key, Change::Polled)));
         }
     }
     changes.sort_unstable();
+
     let mut unseen = vec![0_usize; history.keys.len()];
-    let mut points: Vec<(Instant, Key, usize)> = Vec::new();
-    for (at, key, is_more) in changes {
-        let count = &mut unseen[key.0 as usize];
-        *count = if is_more { *count + 1 } else { *count - 1 };
-        points.pop_if(|last| (last.0, last.1) == (at, key));
+    let mut points = Vec::new();
+    for (at, key, change) in changes {
+        let count = &mut unseen[key.index()];
+        match change {
+            Change::Acknowledged => *count += 1,
+            Change::Polled => *count -= 1,
+        }
+        // A key has one point for each time.
+        points.pop_if(|&mut (last_at, last_key, _)| (last_at, last_key) == (at, key));
         points.push((at, key, *count));
     }
     points

@@ -1,6 +1,6 @@
 //! The logs of all keys, and the facts about each message.
 
-use super::history::{Action, History, Key, Message, count};
+use super::history::{Action, History, Key, Message, OperationId, Witness, to_u32};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
 
@@ -11,9 +11,14 @@ pub(super) struct Sighting {
     pub(super) offset: i64,
     /// The time of the response.
     pub(super) at: Instant,
-    /// The operation's place in the history.
-    pub(super) operation: u32,
+    pub(super) operation: OperationId,
     pub(super) message: Message,
+}
+
+impl Sighting {
+    pub(super) const fn witness(&self) -> Witness {
+        Witness::new(self.operation, self.offset, self.message)
+    }
 }
 
 /// The logs of all keys, one after the other.
@@ -24,102 +29,132 @@ pub(super) struct Logs<'a> {
     /// The key and offset of each index.
     pub(super) offsets: Vec<(Key, i64)>,
     /// The first message that was seen at each index.
-    pub(super) picked: Vec<Message>,
+    first_messages: Vec<Message>,
+    /// The facts about each message.
     pub(super) facts: Vec<Facts>,
 }
 
-/// The facts about a message. Operations are given by their places in the history.
+/// The facts about a message.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Facts {
-    /// The first send.
-    pub(super) sent: Option<u32>,
+    pub(super) first_send: Option<OperationId>,
     /// The first send that was acknowledged.
-    pub(super) sent_ok: Option<u32>,
+    pub(super) ok_send: Option<OperationId>,
     /// The first send that failed.
-    pub(super) sent_fail: Option<u32>,
+    pub(super) failed_send: Option<OperationId>,
     /// Whether a send succeeded or is indeterminate.
     pub(super) may_be_sent: bool,
     /// The successful poll that first returned the message.
-    pub(super) read_ok: Option<u32>,
-    /// The first and the last index of the message.
-    pub(super) first: Option<u32>,
-    pub(super) last: Option<u32>,
+    pub(super) ok_poll: Option<OperationId>,
+    pub(super) first_index: Option<u32>,
+    pub(super) last_index: Option<u32>,
     /// The last index at which this message is the first message that was seen.
     pub(super) index: Option<u32>,
 }
 
 impl<'a> Logs<'a> {
-    pub(super) fn of(history: &'a History) -> Self {
-        let mut facts = facts(history);
-        // Polls return each message many times, in most cases at the same offset. Keep only the first copy at an offset.
-        let mut of_message: Vec<Option<Sighting>> = vec![None; facts.len()];
-        let mut sightings = Vec::new();
-        for (place, operation) in (0..).zip(&history.operations) {
-            for (offset, message) in operation.seen() {
-                let (key, at) = (history.key_of(message), operation.interval.completed);
-                let sighting = Sighting { key, offset, at, operation: place, message };
-                match &mut of_message[message.0 as usize] {
-                    Some(first) if first.offset != offset => sightings.push(sighting),
-                    Some(first) => *first = sighting.min(*first),
-                    none => *none = Some(sighting),
-                }
-            }
-        }
-        sightings.reserve_exact(facts.len());
-        sightings.extend(of_message.into_iter().flatten());
-        sightings.sort_unstable_by_key(|of| (of.key, of.offset, of.message, of.at, of.operation));
-        sightings.dedup_by_key(|of| (of.key, of.offset, of.message));
-        sightings.sort_unstable();
+    pub(super) fn new(history: &'a History) -> Self {
+        let mut facts = sends_and_polls(history);
+        let sightings = sightings(history);
 
-        let (mut offsets, mut picked) =
-            (Vec::with_capacity(sightings.len()), Vec::with_capacity(sightings.len()));
+        let mut offsets = Vec::with_capacity(sightings.len());
+        let mut first_messages = Vec::with_capacity(sightings.len());
         for &Sighting { key, offset, message, .. } in &sightings {
-            let of = &mut facts[message.0 as usize];
+            let facts = &mut facts[message.index()];
             if offsets.last() != Some(&(key, offset)) {
-                of.index = Some(count(offsets.len()));
+                facts.index = Some(to_u32(offsets.len()));
                 offsets.push((key, offset));
-                picked.push(message);
+                first_messages.push(message);
             }
-            of.last = Some(count(offsets.len() - 1));
-            of.first = of.first.or(of.last);
+            let index = to_u32(offsets.len() - 1);
+            facts.first_index.get_or_insert(index);
+            facts.last_index = Some(index);
         }
-        Self { history, sightings, offsets, picked, facts }
+        Self { history, sightings, offsets, first_messages, facts }
     }
 
-    pub(super) fn facts(&self, message: Message) -> Facts {
-        self.facts[message.0 as usize]
+    pub(super) fn messages(&self) -> impl Iterator<Item = (Message, &Facts)> {
+        (0..).map(Message).zip(&self.facts)
     }
 
-    pub(super) fn offset_of(&self, message: Message) -> Option<i64> {
-        self.facts(message).last.map(|place| self.offsets[place as usize].1)
+    pub(super) fn facts(&self, message: Message) -> &Facts {
+        &self.facts[message.index()]
+    }
+
+    pub(super) fn offset_at(&self, index: u32) -> i64 {
+        self.offsets[index as usize].1
+    }
+
+    /// The first message that was seen at an index.
+    pub(super) fn message_at(&self, index: u32) -> Message {
+        self.first_messages[index as usize]
+    }
+
+    pub(super) fn last_offset(&self, message: Message) -> Option<i64> {
+        self.facts(message).last_index.map(|index| self.offset_at(index))
+    }
+
+    /// The index of the message of a witness.
+    pub(super) fn index_of(&self, witness: Witness) -> Option<u32> {
+        self.facts(witness.message?).index
+    }
+
+    /// Returns an operation as the witness of a message at its last offset.
+    pub(super) fn witness(&self, operation: OperationId, message: Message) -> Witness {
+        Witness { operation, message: Some(message), offset: self.last_offset(message) }
     }
 }
 
-/// The facts that do not depend on the logs.
-fn facts(history: &History) -> Vec<Facts> {
-    let mut facts = vec![Facts::default(); history.messages.len()];
-    let at = |place: u32| history.operations[place as usize].interval;
-    let earlier = |slot: &mut Option<u32>, place: u32, time: fn(Interval) -> Instant| {
-        if slot.is_none_or(|old| time(at(place)) < time(at(old))) {
-            *slot = Some(place);
+/// Returns the first sighting of each message at each of its offsets, sorted.
+fn sightings(history: &History) -> Vec<Sighting> {
+    // Polls return each message many times, in most cases at the same offset. Keep only the first copy at that offset.
+    let mut by_message: Vec<Option<Sighting>> = vec![None; history.messages.len()];
+    let mut sightings = Vec::new();
+    for (id, operation) in history.numbered() {
+        let at = operation.interval.completed;
+        for (offset, message) in operation.seen() {
+            let sighting = Sighting { key: history.key_of(message), offset, at, operation: id, message };
+            match &mut by_message[message.index()] {
+                Some(first) if first.offset != offset => sightings.push(sighting),
+                Some(first) => *first = sighting.min(*first),
+                empty => *empty = Some(sighting),
+            }
         }
-    };
-    for (place, operation) in (0..).zip(&history.operations) {
+    }
+    sightings.reserve_exact(by_message.len());
+    sightings.extend(by_message.into_iter().flatten());
+
+    // Remove the later copies at the other offsets of a message.
+    sightings.sort_unstable_by_key(|seen| (seen.key, seen.offset, seen.message, seen.at, seen.operation));
+    sightings.dedup_by_key(|seen| (seen.key, seen.offset, seen.message));
+
+    sightings.sort_unstable();
+    sightings
+}
+
+/// Returns the facts about each message, without its indices.
+fn sends_and_polls(history: &History) -> Vec<Facts> {
+    let mut facts = vec![Facts::default(); history.messages.len()];
+    for (id, operation) in history.numbered() {
+        let keep_first = |slot: &mut Option<OperationId>, time: fn(Interval) -> Instant| {
+            if slot.is_none_or(|kept| time(operation.interval) < time(history.operation(kept).interval)) {
+                *slot = Some(id);
+            }
+        };
         match &operation.action {
             Action::Send { message, .. } => {
-                let of = &mut facts[message.0 as usize];
-                earlier(&mut of.sent, place, |interval| interval.invoked);
+                let facts = &mut facts[message.index()];
+                keep_first(&mut facts.first_send, |interval| interval.invoked);
                 match operation.completion {
-                    Completion::Ok => earlier(&mut of.sent_ok, place, |interval| interval.completed),
-                    Completion::Fail => earlier(&mut of.sent_fail, place, |interval| interval.completed),
+                    Completion::Ok => keep_first(&mut facts.ok_send, |interval| interval.completed),
+                    Completion::Fail => keep_first(&mut facts.failed_send, |interval| interval.completed),
                     Completion::Info => {}
                 }
-                of.may_be_sent |= operation.completion != Completion::Fail;
+                facts.may_be_sent |= operation.completion != Completion::Fail;
             }
             Action::Poll { .. } if operation.completion == Completion::Ok => {
                 for (_, message) in operation.seen() {
-                    let read = &mut facts[message.0 as usize].read_ok;
-                    earlier(read, place, |interval| interval.completed);
+                    keep_first(&mut facts[message.index()].ok_poll, |interval| interval.completed);
                 }
             }
             _ => {}

@@ -8,6 +8,7 @@
 //! The check takes O(n log n) for n messages sent and polled.
 
 mod anomaly;
+mod final_polls;
 mod finder;
 mod history;
 mod kind;
@@ -17,16 +18,20 @@ mod process;
 mod sentence;
 
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 pub use self::anomaly::{Anomaly, Cause};
-use self::finder::Found;
+use self::finder::{Case, Finder};
+use self::history::OperationId;
 pub use self::history::{Action, Commit, History, Key, LogOperation, Message, Payload, Start};
 pub use self::kind::Kind;
 pub use self::lag::Lag;
 use self::lag::{Lags, unseen_over_time};
 use self::logs::Logs;
+use self::sentence::{Describer, client_name};
 use super::{Completion, Findings, Verdict, unchecked};
 use crate::time::Instant;
+use crate::workbench::history::Names;
 
 /// The result of the check.
 #[derive(Clone, Debug)]
@@ -61,12 +66,13 @@ pub struct KafkaResults {
     pub keys: Vec<Box<str>>,
     /// Keys with anomalies, the most severe first. Each key has the offset of its most severe anomaly.
     pub broken: Vec<(Key, Option<i64>)>,
+    pub(crate) names: Arc<Names>,
 }
 
 impl KafkaResults {
     /// The name of a key.
     pub fn key_name(&self, key: Key) -> &str {
-        &self.keys[key.0 as usize]
+        &self.keys[key.index()]
     }
 
     /// Explains the verdict.
@@ -76,12 +82,12 @@ impl KafkaResults {
         for (kind, findings) in &self.anomalies {
             findings.explain(&mut sentences, |anomaly| format!("{kind}: {}", anomaly.sentence));
         }
+
         if self.anomalies.contains_key(&Kind::Unseen) && !self.blind.is_empty() {
-            let processes: Vec<_> = self.blind.iter().map(ToString::to_string).collect();
-            sentences.push(format!(
-                "unseen messages may exist: at the end no poll of process {} succeeded",
-                processes.join(", ")
-            ));
+            let clients: Vec<_> =
+                self.blind.iter().map(|&process| client_name(&self.names, process)).collect();
+            let clients = clients.join(", ");
+            sentences.push(format!("unseen messages may exist: at the end no poll of {clients} succeeded"));
         }
         if self.commits > 0 && self.commits_ok == 0 {
             sentences.push(format!("none of {} commit_offsets succeeded", self.commits));
@@ -100,52 +106,39 @@ const COMMITS_MIN: usize = 10;
 
 /// Checks a history of logs.
 pub fn check(history: &History) -> KafkaResults {
-    let logs = Logs::of(history);
-    let processes = by_process(history);
-    let mut lag = Lags::of(&logs);
-    let mut found = Found { logs: &logs, cases: BTreeMap::new() };
-    found.in_logs();
-    found.in_messages();
-    for operations in processes.values() {
-        found.in_process(operations, &mut lag);
-    }
-    found.in_commits();
-    let mut cases = found.cases;
-    let anomalies = logs.describe(&mut cases);
-    let mut is_known = HashSet::new();
-    let broken = cases.values().flatten().filter(|case| is_known.insert(case.key));
+    check_with_names(history, &Arc::default())
+}
 
-    let sent = logs.facts.iter().filter(|message| message.sent_ok.is_some()).count();
-    let polled = logs.facts.iter().filter(|message| message.read_ok.is_some()).count();
-    let (mut commits, mut commits_ok, mut lists) = (0, 0, (0, 0));
-    for operation in &history.operations {
-        match operation.action {
-            Action::Poll { commit, .. } => {
-                commits += usize::from(commit != Commit::None);
-                commits_ok += usize::from(commit == Commit::Ok);
-            }
-            Action::Assign { start: Start::Zero | Start::Committed, .. } => {
-                lists.0 += 1;
-                lists.1 += usize::from(operation.completion == Completion::Ok);
-            }
-            _ => {}
-        }
+/// Like [`check`], with the names that the sentences use.
+pub(crate) fn check_with_names(history: &History, names: &Arc<Names>) -> KafkaResults {
+    let logs = Logs::new(history);
+    let processes = by_process(history);
+    let mut poll_lags = Lags::new(&logs);
+
+    let mut finder = Finder::new(&logs);
+    finder.check_logs();
+    finder.check_messages();
+    for operations in processes.values() {
+        finder.check_process(operations, &mut poll_lags);
     }
-    let blind = blind(history, &processes);
-    let is_certain = |kind: &Kind| *kind != Kind::Unseen || blind.is_empty();
-    let refused = if commits_ok == 0 { commits } else { 0 };
-    // Free the other tables before the last one is built.
-    let (Logs { facts, .. }, Lags { worst, by_process, by_key, .. }) = (logs, lag);
+    finder.check_commits();
+
+    let mut cases = finder.cases;
+    let describer = Describer::new(&logs, names);
+    let anomalies = cases.iter_mut().map(|(&kind, cases)| (kind, describer.describe(kind, cases))).collect();
+    let counts = Counts::new(&logs);
+    let blind = final_polls::failed_processes(history, &processes);
+
+    // Moving the whole values frees their other tables before the last one is built.
+    let Logs { facts, .. } = { logs };
+    let Lags { worst, by_process, by_key, .. } = { poll_lags };
     KafkaResults {
-        verdict: Verdict::of(
-            anomalies.keys().any(is_certain) || refused >= COMMITS_MIN,
-            !anomalies.is_empty() || refused > 0 || sent + polled == 0,
-        ),
-        sent,
-        polled,
-        commits,
-        commits_ok,
-        lists,
+        verdict: verdict(&anomalies, &counts, &blind),
+        sent: counts.sent,
+        polled: counts.polled,
+        commits: counts.commits_ok + counts.commits_failed,
+        commits_ok: counts.commits_ok,
+        lists: (counts.lists, counts.lists_ok),
         blind,
         anomalies,
         worst_lag: worst,
@@ -153,50 +146,78 @@ pub fn check(history: &History) -> KafkaResults {
         lags_by_key: by_key.into_values().collect(),
         unseen: unseen_over_time(history, &facts),
         keys: history.keys.clone(),
-        broken: broken.map(|case| (case.key, case.spot.offset)).collect(),
+        broken: broken_keys(&cases),
+        names: Arc::clone(names),
     }
 }
 
-/// The places of the operations of each process, in the order of their invocations.
-fn by_process(history: &History) -> BTreeMap<u64, Vec<u32>> {
-    let mut processes = BTreeMap::<u64, Vec<u32>>::new();
-    for (place, operation) in (0..).zip(&history.operations) {
-        processes.entry(operation.process).or_default().push(place);
+/// The numbers of messages and requests in a history.
+#[derive(Default)]
+struct Counts {
+    sent: usize,
+    polled: usize,
+    commits_ok: usize,
+    commits_failed: usize,
+    lists: usize,
+    lists_ok: usize,
+}
+
+impl Counts {
+    fn new(logs: &Logs<'_>) -> Self {
+        let mut counts = Self {
+            sent: logs.facts.iter().filter(|facts| facts.ok_send.is_some()).count(),
+            polled: logs.facts.iter().filter(|facts| facts.ok_poll.is_some()).count(),
+            ..Self::default()
+        };
+        for operation in &logs.history.operations {
+            match operation.action {
+                Action::Poll { commit: Commit::Ok, .. } => counts.commits_ok += 1,
+                Action::Poll { commit: Commit::Failed, .. } => counts.commits_failed += 1,
+                Action::Assign { start: Start::Zero | Start::Committed, .. } => {
+                    counts.lists += 1;
+                    if operation.completion == Completion::Ok {
+                        counts.lists_ok += 1;
+                    }
+                }
+                _ => {}
+            }
+        }
+        counts
     }
-    for places in processes.values_mut() {
-        places.sort_by_cached_key(|&place| history.operations[place as usize].interval.invoked);
+}
+
+/// See [`KafkaResults::verdict`]. `blind` has the processes whose final polls all failed.
+fn verdict(anomalies: &BTreeMap<Kind, Findings<Anomaly>>, counts: &Counts, blind: &[u64]) -> Verdict {
+    let has_certain_anomaly = anomalies.keys().any(|kind| *kind != Kind::Unseen || blind.is_empty());
+    let commits_failed = if counts.commits_ok == 0 { counts.commits_failed } else { 0 };
+    let has_messages = counts.sent > 0 || counts.polled > 0;
+
+    if has_certain_anomaly || commits_failed >= COMMITS_MIN {
+        Verdict::Invalid
+    } else if !anomalies.is_empty() || commits_failed > 0 || !has_messages {
+        Verdict::Unknown
+    } else {
+        Verdict::Valid
+    }
+}
+
+/// Returns the operations of each process, in the order of their invocations.
+fn by_process(history: &History) -> BTreeMap<u64, Vec<OperationId>> {
+    let mut processes = BTreeMap::<u64, Vec<OperationId>>::new();
+    for (id, operation) in history.numbered() {
+        processes.entry(operation.process).or_default().push(id);
+    }
+    for operations in processes.values_mut() {
+        operations.sort_by_key(|&id| history.operation(id).interval.invoked);
     }
     processes
 }
 
-/// Returns the processes whose final polls all failed. The final polls begin at offset 0. A process is left out if a later
-/// process of the same node polled its keys successfully.
-fn blind(history: &History, processes: &BTreeMap<u64, Vec<u32>>) -> Vec<u64> {
-    let (mut blind, mut seeing) = (Vec::new(), Vec::new());
-    for places in processes.values() {
-        let is_rewind = |of: &LogOperation| matches!(of.action, Action::Assign { start: Start::Rewind, .. });
-        let operations = places.iter().map(|&place| &history.operations[place as usize]);
-        let mut operations = operations.skip_while(|of| !is_rewind(of));
-        let Some(&LogOperation { process, node, interval, action: Action::Assign { ref keys, .. }, .. }) =
-            operations.next()
-        else {
-            continue;
-        };
-        let polls = operations.filter(|of| matches!(of.action, Action::Poll { .. }));
-        let polls: Vec<Completion> = polls.map(|of| of.completion).collect();
-        if polls.contains(&Completion::Ok) {
-            seeing.push((node, interval.invoked, keys.iter().copied().collect::<HashSet<_>>()));
-        } else if !polls.is_empty() {
-            blind.push((process, node, interval.invoked, keys));
-        }
-    }
-    blind.retain(|(_, node, since, keys)| {
-        node.is_none()
-            || !seeing.iter().any(|(other, later, polled)| {
-                other == node && later > since && keys.iter().all(|key| polled.contains(key))
-            })
-    });
-    blind.into_iter().map(|(process, ..)| process).collect()
+/// Returns each key of the sorted cases once, with the offset of its first case.
+fn broken_keys(cases: &BTreeMap<Kind, Vec<Case>>) -> Vec<(Key, Option<i64>)> {
+    let mut keys = HashSet::new();
+    let first_cases = cases.values().flatten().filter(|case| keys.insert(case.key));
+    first_cases.map(|case| (case.key, case.witness.offset)).collect()
 }
 
 #[cfg(test)]

@@ -7,61 +7,66 @@ use std::ops::Range;
 
 use super::anomaly::{Anomaly, Cause};
 use super::finder::Case;
-use super::history::{Action, Key, LogOperation, Message, Spot};
+use super::history::{Action, History, Key, Message, Witness};
 use super::kind::Kind;
 use super::logs::Logs;
 use crate::workbench::checker::{Completion, Findings, Place};
-use crate::workbench::text::format::Seconds;
+use crate::workbench::history::Names;
 
 /// Maximum number of anomalies of a kind that are reported with their cause.
-const CAUSES: usize = 3;
+const CAUSES_MAX: usize = 3;
 
-impl Logs<'_> {
-    /// Sorts the cases of each kind, the worst first, and describes them.
-    pub(super) fn describe(
-        &self,
-        cases: &mut BTreeMap<Kind, Vec<Case>>,
-    ) -> BTreeMap<Kind, Findings<Anomaly>> {
-        let describe = |(&kind, cases): (&Kind, &mut Vec<Case>)| {
-            cases.sort_by_key(|case| {
-                let at = self.operation(case.spot).interval.completed;
-                (Reverse(case.weight), at, case.key, case.spot.offset)
-            });
-            let anomaly = |(place, case): (usize, &Case)| Anomaly {
-                key: self.history.key_name(case.key).into(),
-                offset: case.spot.offset,
-                operation: case.spot.operation as usize,
-                sentence: format!("key {}: {}", self.history.key_name(case.key), self.sentence(kind, case)),
-                cause: if place < CAUSES { self.cause(kind, case) } else { None },
-            };
-            let listed = cases.iter().enumerate().take(Findings::LISTED).map(anomaly).collect();
-            (kind, Findings { total: cases.len(), listed })
-        };
-        cases.iter_mut().map(describe).collect()
+/// Converts cases to anomalies with sentences and causes.
+pub(super) struct Describer<'a> {
+    history: &'a History,
+    logs: &'a Logs<'a>,
+    names: &'a Names,
+}
+
+impl<'a> Describer<'a> {
+    pub(super) const fn new(logs: &'a Logs<'a>, names: &'a Names) -> Self {
+        Self { history: logs.history, logs, names }
     }
 
-    fn operation(&self, spot: Spot) -> &LogOperation {
-        &self.history.operations[spot.operation as usize]
+    /// Sorts the cases of a kind, the worst first, and describes the first cases.
+    pub(super) fn describe(&self, kind: Kind, cases: &mut [Case]) -> Findings<Anomaly> {
+        cases.sort_by_key(|case| {
+            let at = self.history.operation(case.witness.operation).interval.completed;
+            (Reverse(case.weight), at, case.key, case.witness.offset)
+        });
+
+        let mut listed = Vec::new();
+        for (rank, case) in cases.iter().take(Findings::LISTED).enumerate() {
+            let key = self.history.key_name(case.key);
+            listed.push(Anomaly {
+                key: key.into(),
+                offset: case.witness.offset,
+                operation: case.witness.operation as usize,
+                sentence: format!("key {key}: {}", self.sentence(kind, case)),
+                cause: if rank < CAUSES_MAX { self.cause(kind, case) } else { None },
+            });
+        }
+        Findings { total: cases.len(), listed }
     }
 
     fn sentence(&self, kind: Kind, case: &Case) -> String {
-        let [(message, offset, operation), (before, other_offset, other)] =
-            [case.spot, case.other].map(|spot| {
-                let message = spot.message.map_or(Cow::Borrowed("?"), |message| self.history.value(message));
-                let offset =
-                    spot.offset.map_or("an unknown offset".into(), |offset| format!("offset {offset}"));
-                (message, offset, who(self.operation(spot)))
-            });
+        let message = self.message(case.witness);
+        let offset = offset_text(case.witness);
+        let operation = self.operation(case.witness);
+        let other_message = self.message(case.other);
+        let other_offset = offset_text(case.other);
+        let other = self.operation(case.other);
+
         match kind {
             Kind::InconsistentOffsets => {
-                format!("two messages are at {offset}: {before} ({other}) and {message} ({operation})")
+                format!("two messages are at {offset}: {other_message} ({other}) and {message} ({operation})")
             }
             Kind::Duplicate => format!(
                 "message {message} was sent once, but is at {other_offset} ({other}) and at {offset} ({operation})"
             ),
             Kind::LostWrite => format!(
-                "message {message} at {offset} was acknowledged ({operation}), but no poll returned it, although {before} \
-                 at {other_offset} was polled ({other})"
+                "message {message} at {offset} was acknowledged ({operation}), but no poll returned it, although \
+                 {other_message} at {other_offset} was polled ({other})"
             ),
             Kind::Unseen => format!(
                 "message {message} at {offset} was acknowledged ({operation}), but no poll returned it by the end of the test"
@@ -76,119 +81,163 @@ impl Logs<'_> {
             Kind::ReadBeforeSend => {
                 format!("message {message} was polled at {offset} ({operation}) before it was sent ({other})")
             }
-            Kind::SkipInPoll | Kind::NonmonotonicInPoll => {
-                let what = match kind {
-                    Kind::SkipInPoll => format!("without {}", self.left_out(case)),
-                    _ => "which is not a later message".to_owned(),
-                };
-                format!(
-                    "one poll ({operation}) returned {before} at {other_offset} and then {message} at {offset}, {what}"
-                )
-            }
-            Kind::Skip | Kind::Nonmonotonic => {
-                let what = match kind {
-                    Kind::Skip => format!(": it skipped {}", self.left_out(case)),
-                    _ => ", which is not a later message".to_owned(),
-                };
-                format!(
-                    "a client's poll ended with {before} at {other_offset} ({other}), and its next poll began with \
-                     {message} at {offset} ({operation}){what}"
-                )
-            }
-            Kind::NonmonotonicSend => format!(
-                "a client's message {message} got {offset} ({operation}), but its earlier message {before} got {other_offset} \
-                 ({other})"
+            Kind::SkipInPoll | Kind::NonmonotonicInPoll => format!(
+                "one poll ({operation}) returned {other_message} at {other_offset} and then {message} at {offset}{}",
+                self.wrong_order(kind, case)
             ),
-            Kind::UnaskedKey | Kind::BelowRequested => unreachable!("no check reports these kinds"),
+            Kind::Skip | Kind::Nonmonotonic => format!(
+                "a client's poll ended with {other_message} at {other_offset} ({other}), and its next poll began with \
+                 {message} at {offset} ({operation}){}",
+                self.wrong_order(kind, case)
+            ),
+            Kind::NonmonotonicSend => format!(
+                "a client's message {message} got {offset} ({operation}), but its earlier message {other_message} got \
+                 {other_offset} ({other})"
+            ),
             Kind::CommitFromNowhere => format!(
                 "the committed offset ({operation}) is {offset}, but the log ends at {other_offset}. Maelstrom does not report \
                  this: it ignores committed offsets"
             ),
+            Kind::UnaskedKey | Kind::BelowRequested => unreachable!("no check reports these kinds"),
+        }
+    }
+
+    fn message(&self, witness: Witness) -> Cow<'a, str> {
+        match witness.message {
+            Some(message) => self.history.value(message),
+            None => Cow::Borrowed("?"),
+        }
+    }
+
+    /// Formats the operation of a witness as `c3, n1 at 1.203 s`.
+    fn operation(&self, witness: Witness) -> String {
+        let operation = self.history.operation(witness.operation);
+        let client = client_name(self.names, operation.process);
+        let at = operation.interval.completed;
+        match operation.node {
+            Some(node) => format!("{client}, {}", self.names.place(Place { node, at })),
+            None => format!("{client}, {}", self.names.time(at)),
+        }
+    }
+
+    /// The end of the sentence about two successive messages that are not neighbours in the log.
+    fn wrong_order(&self, kind: Kind, case: &Case) -> String {
+        match kind {
+            Kind::SkipInPoll => format!(", without {}", self.skipped_text(case)),
+            Kind::Skip => format!(": it skipped {}", self.skipped_text(case)),
+            _ => ", which is not a later message".to_owned(),
         }
     }
 
     /// Describes the messages between the two messages of a case: `3 at offset 7`, or `3 at offset 7 and 2 more`.
-    fn left_out(&self, case: &Case) -> String {
-        let at = |message, offset: i64| format!("{} at offset {offset}", self.history.value(message));
+    fn skipped_text(&self, case: &Case) -> String {
         // A repeated message has the index of its last offset, but the client can have polled it at its first offset.
-        let is_twice = |message: &Message| self.facts(*message).first != self.facts(*message).last;
-        if let Some(twice) = [case.other, case.spot].iter().filter_map(|spot| spot.message).find(is_twice) {
-            let twice = at(twice, self.offset_of(twice).unwrap_or_default());
-            return format!("the messages before {twice}, which is its second offset");
+        for message in [case.other.message, case.witness.message].into_iter().flatten() {
+            let facts = self.logs.facts(message);
+            if facts.first_index != facts.last_index {
+                let value = self.history.value(message);
+                let offset = self.logs.last_offset(message).unwrap_or_default();
+                return format!("the messages before {value} at offset {offset}, which is its second offset");
+            }
         }
-        let Some(between) = self.between(case) else { return "?".to_owned() };
-        let first = between.start as usize;
-        let more = match between.len() {
-            1 => String::new(),
-            count => format!(" and {} more", count - 1),
-        };
-        at(self.picked[first], self.offsets[first].1) + &more
+
+        let Some(skipped) = self.skipped(case) else { return "?".to_owned() };
+        let value = self.history.value(self.logs.message_at(skipped.start));
+        let offset = self.logs.offset_at(skipped.start);
+        match skipped.len() {
+            1 => format!("{value} at offset {offset}"),
+            count => format!("{value} at offset {offset} and {} more", count - 1),
+        }
+    }
+
+    /// The indices between the two messages of a case, if there are any.
+    fn skipped(&self, case: &Case) -> Option<Range<u32>> {
+        let indices = self.logs.index_of(case.other)? + 1..self.logs.index_of(case.witness)?;
+        if indices.is_empty() { None } else { Some(indices) }
     }
 
     /// Returns the cause of an anomaly, if anomalies of this kind have one.
     fn cause(&self, kind: Kind, case: &Case) -> Option<Cause> {
-        let send = |message: Message| Some(self.facts(message).sent? as usize);
+        let message = case.witness.message?;
+        let seen = case.witness.operation as usize;
         let text = |message| self.history.value(message).into_owned();
-        let message = case.spot.message?;
-        let seen = case.spot.operation as usize;
         match kind {
             Kind::LostWrite | Kind::Unseen => {
-                let send = send(message)?;
+                let send = self.first_send(message)?;
                 Some(Cause::Missed { send, message: text(message), polls: self.last_polls(case.key, send) })
             }
             Kind::Skip | Kind::SkipInPoll => {
-                let missed = self.picked[self.between(case)?.start as usize];
-                let is_another = Some(missed) != case.spot.message && Some(missed) != case.other.message;
-                let missed = is_another.then_some(missed)?;
-                Some(Cause::Missed { send: send(missed)?, message: text(missed), polls: vec![seen] })
+                let missed = self.logs.message_at(self.skipped(case)?.start);
+                if missed == message || Some(missed) == case.other.message {
+                    return None;
+                }
+                Some(Cause::Missed {
+                    send: self.first_send(missed)?,
+                    message: text(missed),
+                    polls: vec![seen],
+                })
             }
             Kind::Duplicate => {
                 // Two nodes can each have the message once, at different offsets.
-                let node = self.operation(case.spot).node?;
-                let is_one_node = self.operation(case.other).node == Some(node);
-                is_one_node.then_some(Cause::Twice { send: send(message)?, message: text(message), seen })
+                let node = self.history.operation(case.witness.operation).node?;
+                if self.history.operation(case.other.operation).node != Some(node) {
+                    return None;
+                }
+                Some(Cause::Twice { send: self.first_send(message)?, message: text(message), seen })
             }
             Kind::InconsistentOffsets => {
-                let mut sends = [send(case.other.message?)?, send(message)?];
-                sends.sort_by_cached_key(|&place| self.history.operations[place].interval.completed);
-                Some(Cause::SameOffset { first: sends[0], again: sends[1] })
+                let mut sends = [self.first_send(case.other.message?)?, self.first_send(message)?];
+                sends.sort_by_key(|&send| self.history.operations[send].interval.completed);
+                let [first, again] = sends;
+                Some(Cause::SameOffset { first, again })
             }
             _ => None,
         }
     }
 
-    /// Returns the last polls of a key after a send: by the node that got the message, and by any other node.
-    fn last_polls(&self, key: Key, of: usize) -> Vec<usize> {
+    fn first_send(&self, message: Message) -> Option<usize> {
+        self.logs.facts(message).first_send.map(|send| send as usize)
+    }
+
+    /// Returns the last polls of a key after a send: at the node that got the message, and at any other node.
+    fn last_polls(&self, key: Key, send: usize) -> Vec<usize> {
         let operations = &self.history.operations;
-        let send = &operations[of];
+        let send = &operations[send];
         // A history that was written by hand can have polls without assigns.
-        let has_assigns = operations.iter().any(|of| matches!(of.action, Action::Assign { .. }));
-        let mut has_key: BTreeMap<u64, bool> = BTreeMap::new();
-        let mut last = [None; 2];
-        for (place, of) in operations.iter().enumerate().filter(|(_, of)| of.completion == Completion::Ok) {
-            let is_asked = has_key.get(&of.process).copied().unwrap_or(!has_assigns);
-            match &of.action {
-                Action::Assign { keys, .. } => drop(has_key.insert(of.process, keys.contains(&key))),
-                Action::Poll { .. } if is_asked && of.interval.invoked > send.interval.completed => {
-                    last[usize::from(of.node != send.node)] = Some(place);
+        let has_assigns =
+            operations.iter().any(|operation| matches!(operation.action, Action::Assign { .. }));
+
+        let mut has_key_by_process = BTreeMap::new();
+        let mut at_same_node = None;
+        let mut at_other_node = None;
+        for (index, operation) in operations.iter().enumerate() {
+            if operation.completion != Completion::Ok {
+                continue;
+            }
+            let has_key = has_key_by_process.entry(operation.process).or_insert(!has_assigns);
+            match &operation.action {
+                Action::Assign { keys, .. } => *has_key = keys.contains(&key),
+                Action::Poll { .. } if *has_key && operation.interval.invoked > send.interval.completed => {
+                    if operation.node == send.node {
+                        at_same_node = Some(index);
+                    } else {
+                        at_other_node = Some(index);
+                    }
                 }
                 _ => {}
             }
         }
-        last.into_iter().flatten().collect()
-    }
-
-    /// The indices between the two messages of a case.
-    fn between(&self, case: &Case) -> Option<Range<u32>> {
-        let index = |spot: Spot| self.facts(spot.message?).index;
-        Some(index(case.other)? + 1..index(case.spot)?).filter(|between| !between.is_empty())
+        at_same_node.into_iter().chain(at_other_node).collect()
     }
 }
 
-/// Formats an operation as `process 3, n1 at 1.203 s`.
-fn who(LogOperation { process, node, interval, .. }: &LogOperation) -> String {
-    match *node {
-        Some(node) => format!("process {process}, {}", Place { node, at: interval.completed }),
-        None => format!("process {process}, {}", Seconds(interval.completed)),
+fn offset_text(witness: Witness) -> String {
+    match witness.offset {
+        Some(offset) => format!("offset {offset}"),
+        None => "an unknown offset".to_owned(),
     }
+}
+
+pub(super) fn client_name(names: &Names, process: u64) -> String {
+    names.client(usize::try_from(process).unwrap_or(usize::MAX))
 }

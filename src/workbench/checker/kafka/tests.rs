@@ -1,15 +1,19 @@
 //! Histories of a few operations.
 
 mod definitions;
+mod reports;
+mod rules;
 
 use super::*;
-use crate::workbench::checker::Interval;
+use crate::workbench::checker::interval;
 
 /// Builds a history of successive operations.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Script {
     history: History,
     now: u64,
+    /// The node of the next operations.
+    node: Option<usize>,
 }
 
 impl Script {
@@ -20,15 +24,36 @@ impl Script {
 
     fn push(&mut self, process: u64, completion: Completion, action: Action) -> &mut Self {
         self.now += 1_000_000;
-        let (invoked, completed) = (Instant::from_micros(self.now), Instant::from_micros(self.now + 500_000));
-        let interval = Interval { invoked, completed };
-        self.history.push(LogOperation { process, node: None, interval, completion, action });
+        let interval = interval(self.now, self.now + 500_000);
+        self.history.push(LogOperation { process, node: self.node, interval, completion, action });
         self
     }
 
     fn send(&mut self, process: u64, key: &str, value: i64, offset: i64) -> &mut Self {
         let message = self.message(key, value);
         self.push(process, Completion::Ok, Action::Send { message, offset: Some(offset) })
+    }
+
+    /// Adds a send that failed or is indeterminate.
+    fn attempt(&mut self, process: u64, key: &str, value: i64, completion: Completion) -> &mut Self {
+        let message = self.message(key, value);
+        self.push(process, completion, Action::Send { message, offset: None })
+    }
+
+    /// Adds a poll without messages.
+    fn empty_poll(&mut self, process: u64, completion: Completion) -> &mut Self {
+        self.push(process, completion, Action::Poll { lists: Vec::new(), commit: Commit::None })
+    }
+
+    fn at_node(&mut self, node: usize) -> &mut Self {
+        self.node = Some(node);
+        self
+    }
+
+    /// Lets the next operation be invoked in the microsecond in which the last one completed.
+    fn without_pause(&mut self) -> &mut Self {
+        self.now -= 500_000;
+        self
     }
 
     fn poll(&mut self, process: u64, key: &str, pairs: &[(i64, i64)]) -> &mut Self {
@@ -63,6 +88,22 @@ impl Script {
     }
 }
 
+const NONE: [&str; 0] = [];
+
+fn script() -> Script {
+    Script::default()
+}
+
+/// Returns a script in which key `x` has the messages 0 to 3 at the offsets 0, 10, 20 and 30. Process 9 polled them all.
+fn log() -> Script {
+    let mut log = script();
+    for value in 0..4 {
+        log.send(0, "x", value, 10 * value);
+    }
+    log.poll(9, "x", &[(0, 0), (10, 1), (20, 2), (30, 3)]);
+    log
+}
+
 #[test]
 fn anomalies_are_described() {
     let mut unsent = Script::default();
@@ -77,16 +118,16 @@ fn anomalies_are_described() {
     for (script, sentence) in [
         (
             unsent,
-            "phantom: key x: message 9 was polled at offset 1 (process 1, 2.500 s), but no client sent it. Maelstrom has no \
+            "phantom: key x: message 9 was polled at offset 1 (c1, 2.500 s), but no client sent it. Maelstrom has no \
              verdict for such a test",
         ),
         (
             reused,
-            "inconsistent-offsets: key x: two messages are at offset 0: 1 (process 0, 1.500 s) and 2 (process 1, 2.500 s)",
+            "inconsistent-offsets: key x: two messages are at offset 0: 1 (c0, 1.500 s) and 2 (c1, 2.500 s)",
         ),
         (
             skips,
-            "int-poll-skip: key x: one poll (process 1, 6.500 s) returned 0 at offset 0 and then 3 at offset 30, without 1 \
+            "int-poll-skip: key x: one poll (c1, 6.500 s) returned 0 at offset 0 and then 3 at offset 30, without 1 \
              at offset 10 and 1 more",
         ),
     ] {
@@ -106,7 +147,9 @@ fn offsets_can_have_any_size() {
 #[test]
 fn a_history_without_messages_is_unknown() {
     let mut nothing = Script::default();
-    nothing.poll(1, "x", &[]);
+    assert_eq!(nothing.verdict(), Verdict::Unknown);
+
+    nothing.attempt(0, "x", 1, Completion::Info).poll(1, "x", &[]);
     assert_eq!(nothing.verdict(), Verdict::Unknown);
     assert_eq!(nothing.explain(), ["no message was sent or polled, so nothing was checked"]);
 }
@@ -115,7 +158,7 @@ fn a_history_without_messages_is_unknown() {
 fn a_process_can_rewind() {
     let mut script = Script::default();
     script.send(0, "x", 1, 0).poll(1, "x", &[(0, 1)]).rewind(1, &["x"]).poll(1, "x", &[(0, 1)]);
-    assert_eq!(script.found(), [""; 0]);
+    assert_eq!(script.found(), NONE);
     assert_eq!(script.poll(1, "x", &[(0, 1)]).found(), ["nonmonotonic-poll"]);
 }
 
@@ -133,9 +176,7 @@ fn a_committed_offset_beyond_the_end_of_the_log_is_an_anomaly() {
         let mut script = Script::default();
         script.send(0, "x", 1, 0).send(0, "x", 2, 1).assign(1, &["x"], &[]).poll(1, "x", &[(0, 1), (1, 2)]);
         assert_eq!(script.assign(2, &["x", "y"], &[(key, offset)]).found(), found, "{key} {offset}");
-        let mut unsure = script;
-        unsure.push(3, Completion::Info, Action::Poll { lists: Vec::new(), commit: Commit::None });
-        assert_eq!(unsure.found(), [""; 0], "process 3 can have polled more");
+        assert_eq!(script.empty_poll(3, Completion::Info).found(), NONE, "process 3 can have polled more");
     }
 }
 
@@ -174,7 +215,7 @@ fn unseen_messages_are_uncertain_if_all_final_polls_of_a_process_failed() {
     {
         let mut script = Script::default();
         script.send(0, "x", 1, 0).rewind(1, &["x"]).rewind(2, &["x"]).poll(1, "x", &[]);
-        script.push(2, completion, Action::Poll { lists: Vec::new(), commit: Commit::None });
+        script.empty_poll(2, completion);
         assert_eq!((script.verdict(), script.explain().len()), (verdict, sentences));
         assert_eq!(script.found(), ["unseen"]);
     }
@@ -185,7 +226,7 @@ fn a_later_process_replaces_failed_final_polls_only_if_it_has_their_keys() {
     for (key, verdict) in [("x", Verdict::Invalid), ("y", Verdict::Unknown)] {
         let mut script = Script::default();
         script.send(0, "x", 1, 0).rewind(1, &["x"]);
-        script.push(1, Completion::Info, Action::Poll { lists: Vec::new(), commit: Commit::None });
+        script.empty_poll(1, Completion::Info);
         script.rewind(2, &[key]).poll(2, key, &[]);
         script.history.operations.iter_mut().for_each(|operation| operation.node = Some(0));
         assert_eq!(script.verdict(), verdict);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::messages::{COMMIT, LIST, POLL, SEND};
 use super::polls::Polls;
-use super::value::{assign, assigned, highest, keys_of, sent};
+use super::value::{Sent, assign, assigned, highest_offsets, keys_of, sent};
 use crate::workbench::checker::kafka::Start;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{NO_ANSWER, Operation, Outcome};
@@ -24,13 +24,14 @@ impl Client for Consumer {
     fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step {
         match operation.f {
             "send" => {
-                let Some((key, _, message)) = sent(&operation.value, false) else { return no_operation() };
+                let Some(Sent { key, message, .. }) = sent(&operation.value, false) else {
+                    return unknown_operation();
+                };
                 request.call(&SEND).field("key", &*key).field("msg", &message);
             }
             "poll" => {
-                request
-                    .call(&POLL)
-                    .object("offsets", self.offsets.iter().map(|(key, offset)| (key, *offset)));
+                let offsets = self.offsets.iter().map(|(key, offset)| (key, *offset));
+                request.call(&POLL).object("offsets", offsets);
             }
             "assign" => {
                 let (keys, start) = assigned(&operation.value);
@@ -41,7 +42,7 @@ impl Client for Consumer {
                 request.call(&LIST).field("keys", keys_of(&operation.value));
             }
             "crash" => return Step::Done(Outcome::Info("the client lost its state".into())),
-            _ => return no_operation(),
+            _ => return unknown_operation(),
         }
         Step::Call
     }
@@ -53,24 +54,11 @@ impl Client for Consumer {
         request: &mut RequestBody,
     ) -> Result<Step, MalformedReply> {
         Ok(match (operation.f, self.polled.take()) {
-            ("send", _) => {
-                let Some((key, _, message)) = sent(&operation.value, false) else {
-                    return Ok(no_operation());
-                };
-                let place = Data::list([reply.data("offset"), message]);
-                Step::ok(Data::List(vec![Data::List(vec!["send".into(), Data::Text(key), place])]))
-            }
-            ("assign", _) => {
-                // Like Maelstrom's client, ignore the committed offsets, because some nodes have no messages there yet.
-                let (keys, _) = assigned(&operation.value);
-                let mut offsets = std::mem::take(&mut self.offsets);
-                let mut next = |key: &str| offsets.remove(key).unwrap_or(0);
-                self.offsets = keys.into_iter().map(|key| (key.clone(), next(&key))).collect();
-                Step::ok(assign(keys_of(&operation.value).clone(), "zero", Some(reply.data("offsets"))))
-            }
+            ("send", _) => handle_send_ok(operation, reply.data("offset")),
+            ("assign", _) => self.handle_committed_offsets(operation, reply.data("offsets")),
             // The response to the commit.
             (_, Some(polled)) => Step::ok(polled),
-            (_, None) => self.took(reply.data("msgs"), request),
+            (_, None) => self.handle_poll_ok(reply.data("msgs"), request),
         })
     }
 
@@ -78,11 +66,13 @@ impl Client for Consumer {
     fn failed(&mut self, _: &Operation, failure: &CallFailure, _: &mut RequestBody) -> Step {
         let outcome = failure.outcome();
         let Some(Data::List(mut operations)) = self.polled.take() else { return Step::Done(outcome) };
+
+        let reason = match outcome {
+            Outcome::Fail(reason) | Outcome::Info(reason) => reason,
+            _ => NO_ANSWER.into(),
+        };
         if let Some(Data::List(poll)) = operations.first_mut() {
-            poll.push(Data::Text(match outcome {
-                Outcome::Fail(reason) | Outcome::Info(reason) => reason,
-                _ => NO_ANSWER.into(),
-            }));
+            poll.push(Data::Text(reason));
         }
         Step::ok(Data::List(operations))
     }
@@ -93,13 +83,27 @@ impl Consumer {
         Self { offsets: BTreeMap::new(), polled: None, polls }
     }
 
-    /// Handles the messages of a poll: commits their offsets, if there are any.
-    fn took(&mut self, messages: Data, request: &mut RequestBody) -> Step {
+    /// Completes an `assign`.
+    fn handle_committed_offsets(&mut self, operation: &Operation, committed: Data) -> Step {
+        // Like Maelstrom's client, ignore the committed offsets, because some nodes have no messages there yet.
+        let (keys, _) = assigned(&operation.value);
+        let mut previous = std::mem::take(&mut self.offsets);
+        for key in keys {
+            let offset = previous.remove(&key).unwrap_or(0);
+            self.offsets.insert(key, offset);
+        }
+
+        Step::ok(assign(keys_of(&operation.value).clone(), "zero", Some(committed)))
+    }
+
+    /// Commits the offsets of the polled messages, if there are any.
+    fn handle_poll_ok(&mut self, messages: Data, request: &mut RequestBody) -> Step {
         let value = self.polls.result(messages);
-        let highest: Vec<_> = highest(&value).collect();
+        let highest: Vec<_> = highest_offsets(&value).collect();
         if highest.is_empty() {
             return Step::ok(value);
         }
+
         for (key, offset) in &highest {
             let next = self.offsets.entry(key.clone()).or_insert(0);
             *next = offset.saturating_add(1).max(*next);
@@ -110,6 +114,12 @@ impl Consumer {
     }
 }
 
-fn no_operation() -> Step {
+fn handle_send_ok(operation: &Operation, offset: Data) -> Step {
+    let Some(Sent { key, message, .. }) = sent(&operation.value, false) else { return unknown_operation() };
+    let send = Data::List(vec!["send".into(), Data::Text(key), Data::list([offset, message])]);
+    Step::ok(Data::List(vec![send]))
+}
+
+fn unknown_operation() -> Step {
     Step::Done(Outcome::Fail("not an operation of kafka".into()))
 }

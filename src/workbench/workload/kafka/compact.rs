@@ -10,18 +10,18 @@ use crate::workbench::history::data::Data;
 pub(super) fn compact(history: &[Invocation]) -> History {
     let mut compact = History::default();
     for invocation in history {
-        let answer = invocation.answer();
-        let value = answer.unwrap_or(&invocation.operation.value);
+        let result = invocation.answer();
+        let value = result.unwrap_or(&invocation.operation.value);
         let action = match invocation.operation.f {
             // An operation without a valid value has no effect, like a crash.
-            "send" => send_action(&mut compact, value, answer.is_some()).unwrap_or(Action::Crash),
+            "send" => send_action(&mut compact, value, result.is_some()).unwrap_or(Action::Crash),
             "poll" => poll_action(&mut compact, value),
             "assign" => assign_action(&mut compact, value),
             _ => Action::Crash,
         };
         compact.push(kafka::LogOperation {
             process: invocation.process as u64,
-            node: Some(invocation.node).filter(|node| *node != UNKNOWN_NODE),
+            node: (invocation.node != UNKNOWN_NODE).then_some(invocation.node),
             interval: invocation.interval,
             completion: invocation.outcome.completion(),
             action,
@@ -39,9 +39,9 @@ fn message(history: &mut History, key: Key, value: &Data) -> Message {
 }
 
 fn send_action(history: &mut History, value: &Data, is_acknowledged: bool) -> Option<Action> {
-    let (key, offset, what) = sent(value, is_acknowledged)?;
-    let key = history.key(&key);
-    Some(Action::Send { message: message(history, key, &what), offset })
+    let sent = sent(value, is_acknowledged)?;
+    let key = history.key(&sent.key);
+    Some(Action::Send { message: message(history, key, &sent.message), offset: sent.offset })
 }
 
 fn poll_action(history: &mut History, value: &Data) -> Action {
@@ -52,11 +52,14 @@ fn poll_action(history: &mut History, value: &Data) -> Action {
         pairs.extend(messages(list).map(|(offset, sent)| (offset, message(history, key, &sent))));
         lists.push((key, pairs));
     }
-    let is_refused = value.item(0).is_some_and(|poll| poll.item(2).is_some());
-    let commit = match lists.iter().any(|(_, list)| !list.is_empty()) {
-        true if is_refused => Commit::Failed,
-        true => Commit::Ok,
-        false => Commit::None,
+
+    let has_commit_error = value.item(0).is_some_and(|poll| poll.item(2).is_some());
+    let commit = if lists.iter().all(|(_, list)| list.is_empty()) {
+        Commit::None
+    } else if has_commit_error {
+        Commit::Failed
+    } else {
+        Commit::Ok
     };
     Action::Poll { lists, commit }
 }
@@ -64,10 +67,13 @@ fn poll_action(history: &mut History, value: &Data) -> Action {
 fn assign_action(history: &mut History, value: &Data) -> Action {
     let (keys, start) = assigned(value);
     let keys = keys.iter().map(|key| history.key(key)).collect();
+
     let mut committed = Vec::new();
     if let Some(Data::Map(offsets)) = value.get("committed") {
         for (key, offset) in offsets {
-            committed.extend(offset.as_int().map(|offset| (history.key(&key_text(key)), offset)));
+            if let Some(offset) = offset.as_int() {
+                committed.push((history.key(&key_text(key)), offset));
+            }
         }
     }
     Action::Assign { keys, start, committed }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::polls::Polls;
-use super::value::{assign, highest, sent};
+use super::value::{assign, highest_offsets, sent};
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
@@ -33,13 +33,14 @@ pub(super) struct Logs {
     polls: Polls,
     /// The operation that follows the last `assign`.
     pending: Option<Operation>,
-    known: BTreeMap<Box<str>, Ends>,
+    ends: BTreeMap<Box<str>, Ends>,
     /// The keys with an acknowledged message that no poll has returned.
-    behind: BTreeSet<Box<str>>,
+    unpolled: BTreeSet<Box<str>>,
     nodes: usize,
+    /// Mean time between two crashes in the whole test.
     crash_each: Duration,
     crash_at: Option<Instant>,
-    workers: Vec<Worker>,
+    clients: Vec<ClientState>,
 }
 
 /// The highest offsets of a key that were acknowledged and polled.
@@ -50,40 +51,40 @@ struct Ends {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Worker {
-    /// The worker's last process that assigned keys.
+struct ClientState {
+    /// The client's last process that assigned keys.
     assigned: Option<usize>,
-    last: LastSteps,
-    /// The highest offset of each key in the worker's final polls.
+    phase: FinalPhase,
+    /// The highest offset of each key in the client's final polls.
     reached: BTreeMap<Box<str>, i64>,
-    /// Whether the worker's last poll returned new messages.
-    goes_on: bool,
+    /// Whether the client's last poll returned new messages.
+    has_advanced: bool,
 }
 
-/// The progress of a worker in the final phase.
+/// The progress of a client in the final phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum LastSteps {
+enum FinalPhase {
     #[default]
-    Before,
+    NotStarted,
     Crashed,
-    /// The worker has assigned its keys and polls after a pause.
+    /// The client has assigned its keys and polls after a pause.
     Waiting,
     Polling,
 }
 
 impl Logs {
-    pub fn new(settings: &Settings) -> Self {
-        let workers = settings.workers.max(1);
+    pub(super) fn new(settings: &Settings) -> Self {
+        let clients = settings.workers.max(1);
         Self {
             keys: KeyPool::new(settings.key_count.unwrap_or(KEYS), Some(settings.max_writes_per_key)),
             polls: Polls::new(settings),
             pending: None,
-            known: BTreeMap::new(),
-            behind: BTreeSet::new(),
+            ends: BTreeMap::new(),
+            unpolled: BTreeSet::new(),
             nodes: settings.nodes.max(1),
-            crash_each: Duration::from_micros(CRASH_EACH.as_micros() / workers as u64),
+            crash_each: Duration::from_micros(CRASH_EACH.as_micros() / clients as u64),
             crash_at: None,
-            workers: vec![Worker::default(); workers],
+            clients: vec![ClientState::default(); clients],
         }
     }
 
@@ -101,7 +102,7 @@ impl Logs {
     fn assign(&self, key: i64, cx: &mut GeneratorContext<'_>) -> Operation {
         let mut keys: Vec<Box<str>> = vec![key.to_string().into()];
         if cx.rng.u32(0..3) == 0 {
-            let others: Vec<_> = self.behind.iter().filter(|other| **other != keys[0]).cloned().collect();
+            let others: Vec<_> = self.unpolled.iter().filter(|other| **other != keys[0]).cloned().collect();
             keys.extend(others);
         }
         Operation::new("assign", Data::list(keys.into_iter().map(Data::Text)))
@@ -110,39 +111,63 @@ impl Logs {
     /// A send or a poll, and a key for the assign that may come before it.
     fn send_or_poll(&mut self, cx: &mut GeneratorContext<'_>) -> (i64, Operation) {
         let (key, message) = self.keys.draw(cx.rng);
-        let send = |message: i64| {
-            let send = Data::List(vec!["send".into(), (&*key.to_string()).into(), message.into()]);
-            Operation::new("send", Data::List(vec![send]))
-        };
-        (key, message.map_or_else(|| self.polls.request(), send))
+        let Some(message) = message else { return (key, self.polls.request()) };
+        let send = Data::List(vec!["send".into(), (&*key.to_string()).into(), message.into()]);
+        (key, Operation::new("send", Data::List(vec![send])))
     }
 
-    /// The keys that a worker polls in the final phase. Each key is polled at each node that has a client.
-    fn final_keys(&self, worker: usize) -> impl Iterator<Item = (&str, &Ends)> {
-        let is_large = self.known.len() * self.workers.len() > FINAL_KEYS_MAX;
-        // Workers are assigned to nodes in turn.
-        let parts =
-            if is_large { (self.workers.len() - worker % self.nodes).div_ceil(self.nodes) } else { 1 };
-        let part = worker / self.nodes % parts;
+    /// The keys that a client polls in the final phase. Each key is polled at each node that has a client.
+    fn final_keys(&self, client: usize) -> impl Iterator<Item = (&str, &Ends)> {
+        let is_large = self.ends.len() * self.clients.len() > FINAL_KEYS_MAX;
+        // Clients are assigned to nodes in turn.
+        let clients_of_node = (self.clients.len() - client % self.nodes).div_ceil(self.nodes);
+        let parts = if is_large { clients_of_node } else { 1 };
+        let part = client / self.nodes % parts;
+
         // The part of a key must not change if a final poll shows a new key.
         let is_own = move |key: &str| key.parse().unwrap_or(0) % parts == part;
-        self.known.iter().map(|(key, ends)| (&**key, ends)).filter(move |(key, _)| is_own(key))
+        self.ends.iter().map(|(key, ends)| (&**key, ends)).filter(move |(key, _)| is_own(key))
     }
 
-    /// Whether a worker's final polls returned all known messages of its keys.
-    fn has_all(&self, worker: usize) -> bool {
-        let reached = &self.workers[worker].reached;
-        self.final_keys(worker).all(|(key, ends)| reached.get(key).copied() >= ends.sent.max(ends.polled))
+    /// Whether a client's final polls returned all known messages of its keys.
+    fn has_polled_all(&self, client: usize) -> bool {
+        let reached = &self.clients[client].reached;
+        self.final_keys(client).all(|(key, ends)| reached.get(key).copied() >= ends.sent.max(ends.polled))
     }
 
-    /// Raises the ends of a key.
-    fn note(&mut self, key: Box<str>, sent: Option<i64>, polled: Option<i64>) {
-        let ends = self.known.entry(key.clone()).or_default();
-        *ends = Ends { sent: ends.sent.max(sent), polled: ends.polled.max(polled) };
+    /// Returns the `assign` with which a client starts its final polls from the beginning.
+    fn rewind(&mut self, client: usize, process: usize) -> Operation {
+        let state = &mut self.clients[client];
+        state.phase = FinalPhase::Polling;
+        state.assigned = Some(process);
+        state.reached.clear();
+
+        let keys = Data::list(self.final_keys(client).map(|(key, _)| key.into()));
+        Operation::new("assign", assign(keys, "beginning", None))
+    }
+
+    fn record_poll(&mut self, client: usize, result: &Data) {
+        self.clients[client].has_advanced = false;
+        for (key, offset) in highest_offsets(result) {
+            let state = &mut self.clients[client];
+            let reached = state.reached.entry(key.clone()).or_insert(i64::MIN);
+            if offset > *reached {
+                *reached = offset;
+                state.has_advanced = true;
+            }
+            self.raise_ends(key, None, Some(offset));
+        }
+    }
+
+    fn raise_ends(&mut self, key: Box<str>, sent: Option<i64>, polled: Option<i64>) {
+        let ends = self.ends.entry(key.clone()).or_default();
+        ends.sent = ends.sent.max(sent);
+        ends.polled = ends.polled.max(polled);
+
         if ends.sent > ends.polled {
-            self.behind.insert(key);
+            self.unpolled.insert(key);
         } else {
-            self.behind.remove(&key);
+            self.unpolled.remove(&key);
         }
     }
 }
@@ -152,17 +177,18 @@ fn crash() -> Operation {
 }
 
 impl Generator for Logs {
-    fn next(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
+    fn next(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
         if self.is_crash_due(cx) {
             return crash();
         }
-        if self.workers[worker].assigned != Some(cx.process) {
-            self.workers[worker].assigned = Some(cx.process);
+        if self.clients[client].assigned != Some(cx.process) {
+            self.clients[client].assigned = Some(cx.process);
             return self.assign(self.keys.key(cx.rng), cx);
         }
         if let Some(pending) = self.pending.take() {
             return pending;
         }
+
         let (key, operation) = self.send_or_poll(cx);
         if cx.rng.u32(0..ASSIGN_EACH) == 0 {
             self.pending = Some(operation);
@@ -171,61 +197,46 @@ impl Generator for Logs {
         operation
     }
 
-    fn completed(&mut self, worker: usize, invocation: &Invocation) {
-        let is_refused = matches!(invocation.outcome, Outcome::Fail(_) | Outcome::Silence { .. });
-        if invocation.operation.f == "assign" && is_refused {
+    fn completed(&mut self, client: usize, invocation: &Invocation) {
+        match (invocation.operation.f, &invocation.outcome) {
             // Repeat a refused `assign` only in the final phase: a node that always refuses would get no other request.
-            let worker = &mut self.workers[worker];
-            worker.assigned = worker.assigned.filter(|_| !invocation.is_final);
-        }
-        let Some(answer) = invocation.answer() else { return };
-        match invocation.operation.f {
-            "send" => {
-                let Some((key, offset, _)) = sent(answer, true) else { return };
-                self.note(key, offset, None);
+            ("assign", Outcome::Fail(_) | Outcome::Silence { .. }) if invocation.is_final => {
+                self.clients[client].assigned = None;
             }
-            "poll" => {
-                self.workers[worker].goes_on = false;
-                for (key, offset) in highest(answer) {
-                    let of = &mut self.workers[worker];
-                    let reached = of.reached.entry(key.clone()).or_insert(i64::MIN);
-                    of.goes_on |= offset > *reached;
-                    *reached = offset.max(*reached);
-                    self.note(key, None, Some(offset));
+            ("send", Outcome::Ok(result)) => {
+                if let Some(sent) = sent(result, true) {
+                    self.raise_ends(sent.key, sent.offset, None);
                 }
             }
+            ("poll", Outcome::Ok(result)) => self.record_poll(client, result),
             _ => {}
         }
     }
 
-    /// The worker crashes, assigns its keys from the beginning, and polls until it has all messages. After a timeout it
+    /// The client crashes, assigns its keys from the beginning, and polls until it has all messages. After a timeout it
     /// starts again, unlike a client of Maelstrom.
-    fn final_step(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
-        let of = &mut self.workers[worker];
-        match of.last {
-            LastSteps::Before => {
-                of.last = LastSteps::Crashed;
+    fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
+        let state = &mut self.clients[client];
+        match state.phase {
+            FinalPhase::NotStarted => {
+                state.phase = FinalPhase::Crashed;
                 FinalStep::Do(crash())
             }
-            _ if of.last == LastSteps::Crashed || of.assigned != Some(cx.process) => {
-                of.last = LastSteps::Polling;
-                of.assigned = Some(cx.process);
-                of.reached.clear();
-                let keys = Data::list(self.final_keys(worker).map(|(key, _)| key.into()));
-                FinalStep::Do(Operation::new("assign", assign(keys, "beginning", None)))
-            }
-            LastSteps::Polling => {
-                if self.has_all(worker) {
+            FinalPhase::Crashed => FinalStep::Do(self.rewind(client, cx.process)),
+            _ if state.assigned != Some(cx.process) => FinalStep::Do(self.rewind(client, cx.process)),
+            FinalPhase::Polling => {
+                if self.has_polled_all(client) {
                     return FinalStep::Done;
                 }
-                let of = &mut self.workers[worker];
-                of.last = LastSteps::Waiting;
+
+                let state = &mut self.clients[client];
+                state.phase = FinalPhase::Waiting;
                 // Poll again at once after new messages, because a node may return few messages at a time.
-                let pause = if of.goes_on { 1 } else { cx.rng.u64(1..=FINAL_PAUSE.as_micros()) };
+                let pause = if state.has_advanced { 1 } else { cx.rng.u64(1..=FINAL_PAUSE.as_micros()) };
                 FinalStep::Wait(Duration::from_micros(pause))
             }
-            LastSteps::Crashed | LastSteps::Waiting => {
-                of.last = LastSteps::Polling;
+            FinalPhase::Waiting => {
+                state.phase = FinalPhase::Polling;
                 FinalStep::Do(self.polls.request())
             }
         }
@@ -244,17 +255,18 @@ mod tests {
 
     #[test]
     fn in_a_large_test_each_key_is_polled_once_at_each_node() {
-        let (nodes, workers) = (3, 10);
-        let mut logs = Logs::new(&Settings { nodes, workers, ..Settings::default() });
-        let keys = FINAL_KEYS_MAX / workers;
-        (0..keys).for_each(|key| logs.note(key.to_string().into(), Some(0), None));
-        assert!((0..workers).all(|worker| logs.final_keys(worker).count() == keys));
-        logs.note("not a number".into(), Some(0), None);
+        let nodes = 3;
+        let clients = 10;
+        let mut logs = Logs::new(&Settings { nodes, workers: clients, ..Settings::default() });
+        let keys = FINAL_KEYS_MAX / clients;
+        (0..keys).for_each(|key| logs.raise_ends(key.to_string().into(), Some(0), None));
+        assert!((0..clients).all(|client| logs.final_keys(client).count() == keys));
+        logs.raise_ends("not a number".into(), Some(0), None);
         for node in 0..nodes {
-            let polled = (node..workers).step_by(nodes).flat_map(|worker| logs.final_keys(worker));
+            let polled = (node..clients).step_by(nodes).flat_map(|client| logs.final_keys(client));
             let mut polled: Vec<_> = polled.map(|(key, _)| key).collect();
             polled.sort_unstable();
-            assert!(polled.into_iter().eq(logs.known.keys().map(|key| &**key)), "n{node}");
+            assert!(polled.into_iter().eq(logs.ends.keys().map(|key| &**key)), "n{node}");
         }
     }
 
@@ -262,9 +274,9 @@ mod tests {
     fn a_process_first_assigns_keys_and_then_sends_and_polls_as_often() {
         let mut logs = Logs::new(&Settings { workers: 2, ..Settings::default() });
         let mut rng = fastrand::Rng::with_seed(3);
-        let mut next = |place: usize| {
-            let now = Instant::from_micros(10_000 * place as u64);
-            logs.next(place % 2, &mut GeneratorContext { rng: &mut rng, now, process: place % 2 })
+        let mut next = |turn: usize| {
+            let now = Instant::from_micros(10_000 * turn as u64);
+            logs.next(turn % 2, &mut GeneratorContext { rng: &mut rng, now, process: turn % 2 })
         };
         let operations: Vec<Operation> = (0..20_000).map(&mut next).collect();
         assert_eq!((operations[0].f, operations[1].f), ("assign", "assign"));
@@ -276,6 +288,7 @@ mod tests {
             assert!(expected.contains(&count), "{count} {f}");
         }
         let mut sent = HashSet::new();
-        assert!(operations.iter().filter(|of| of.f == "send").all(|of| sent.insert(of.to_string())));
+        let mut sends = operations.iter().filter(|operation| operation.f == "send");
+        assert!(sends.all(|send| sent.insert(send.to_string())));
     }
 }

@@ -22,6 +22,8 @@ mod pictures;
 mod polls;
 mod value;
 
+use std::sync::Arc;
+
 use serde_json::json;
 
 use self::client::Consumer;
@@ -29,7 +31,7 @@ use self::compact::compact;
 use self::generator::Logs;
 use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
-use self::value::{assign, keys_of, misfit};
+use self::value::{assign, expected_form, keys_of};
 use super::contract::{Client, Detail, Finding, Generator, Picture, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
@@ -39,7 +41,7 @@ use crate::workbench::checker::question::{Mark, Missed, Question};
 use crate::workbench::checker::{Findings, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
 
 /// See the [module](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -90,7 +92,8 @@ impl Workload for Kafka {
         if f != "assign" || matches!(value, Data::Map(_)) {
             return value;
         }
-        let member = |of: &str| more.iter().find(|(name, _)| &**name == of).map(|(_, value)| value);
+
+        let member = |name: &str| more.iter().find(|(key, _)| &**key == name).map(|(_, value)| value);
         let from = match member("seek-to-beginning?") {
             Some(Data::Bool(true)) => "beginning",
             _ => member("from").and_then(Data::as_text).unwrap_or("zero"),
@@ -102,25 +105,34 @@ impl Workload for Kafka {
         if f != "assign" {
             return (value.clone(), Vec::new());
         }
-        let from = value.get("from").and_then(Data::as_text);
-        let more = [
-            (from == Some("beginning")).then_some(("seek-to-beginning?", Data::Bool(true))),
-            (from == Some("committed")).then(|| ("from", "committed".into())),
-            value.get("committed").map(|committed| ("committed", committed.clone())),
-        ];
-        (keys_of(value).clone(), more.into_iter().flatten().collect())
+
+        let mut more = Vec::new();
+        match value.get("from").and_then(Data::as_text) {
+            Some("beginning") => more.push(("seek-to-beginning?", Data::Bool(true))),
+            Some("committed") => more.push(("from", "committed".into())),
+            _ => {}
+        }
+        if let Some(committed) = value.get("committed") {
+            more.push(("committed", committed.clone()));
+        }
+        (keys_of(value).clone(), more)
     }
 
     fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        misfit(operation, answer)
+        expected_form(operation, answer)
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        Box::new(kafka::check(&compact(history)))
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+        Box::new(kafka::check_with_names(&compact(history), names))
     }
 }
 
-fn ask(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> {
+/// Creates the questions about the cause of an anomaly.
+fn questions(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> {
     let key = &anomaly.key;
     let name = |message: &str| format!("message {message} of key {key}");
     match &anomaly.cause {
@@ -132,12 +144,14 @@ fn ask(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> {
             let what = (name(message), Mark::of(key, message));
             vec![Question::Doubled { write: *send, what, read: *seen }]
         }
-        Some(Cause::SameOffset { first, again }) => {
+        &Some(Cause::SameOffset { first, again }) => {
             // The offset of an indeterminate send is unknown.
-            let is_given = |place: &usize| history.get(*place).is_some_and(|of| of.answer().is_some());
+            let is_acknowledged = |send: usize| history.get(send).and_then(Invocation::answer).is_some();
+            if !is_acknowledged(first) || !is_acknowledged(again) {
+                return Vec::new();
+            }
             let what = format!("offset {} of key {key}", anomaly.offset.unwrap_or_default());
-            let question = Question::GivenTwice { first: *first, again: *again, what };
-            if is_given(first) && is_given(again) { vec![question] } else { Vec::new() }
+            vec![Question::GivenTwice { first, again, what }]
         }
         None => Vec::new(),
     }
@@ -152,7 +166,7 @@ impl Finding for kafka::KafkaResults {
         self.explain()
     }
 
-    /// An operation has the same place in the checker's input as in the history.
+    /// An operation has the same index in the checker's input as in the history.
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         let first = self.anomalies.values().flat_map(|findings| findings.listed.iter().take(3));
         first.map(|anomaly| anomaly.operation).collect()
@@ -162,7 +176,7 @@ impl Finding for kafka::KafkaResults {
         // One anomaly of each kind.
         let listed = self.anomalies.values().map(|findings| &findings.listed);
         let caused = listed.filter_map(|listed| listed.iter().find(|anomaly| anomaly.cause.is_some()));
-        caused.flat_map(|anomaly| ask(anomaly, history)).collect()
+        caused.flat_map(|anomaly| questions(anomaly, history)).collect()
     }
 
     fn anomalies(&self) -> Vec<String> {
@@ -170,13 +184,19 @@ impl Finding for kafka::KafkaResults {
     }
 
     fn details(&self) -> Vec<Detail> {
-        let example = |of: &kafka::Anomaly| json!({"key": of.key, "offset": of.offset, "what": of.sentence});
-        let (mut anomalies, mut counts) = (serde_json::Map::new(), Vec::new());
+        let mut anomalies = serde_json::Map::new();
+        let mut counts = Vec::new();
         for (kind, Findings { total, listed, .. }) in &self.anomalies {
-            let examples: Vec<_> = listed.iter().map(example).collect();
+            let examples: Vec<_> = listed
+                .iter()
+                .map(
+                    |anomaly| json!({"key": anomaly.key, "offset": anomaly.offset, "what": anomaly.sentence}),
+                )
+                .collect();
             anomalies.insert(kind.name().to_owned(), json!({"count": total, "examples": examples}));
             counts.push(format!("{}: {total}", kind.name()));
         }
+
         let lag = self.worst_lag.map(|lag| {
             json!({
                 "time_us": lag.at.as_micros(),
@@ -198,6 +218,6 @@ impl Finding for kafka::KafkaResults {
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
         let history = if self.broken.is_empty() { kafka::History::default() } else { compact(history) };
-        draw(&history, self, &crate::workbench::history::Names::default())
+        draw(&history, self, &self.names)
     }
 }

@@ -24,10 +24,8 @@ impl Polls {
 
     pub(super) fn request(self) -> Operation {
         static POLL: LazyLock<[Data; 1]> = LazyLock::new(|| [Data::List(vec!["poll".into()])]);
-        Operation::new(
-            "poll",
-            if self.are_shared { Data::Constant(&*POLL) } else { Data::List(POLL.to_vec()) },
-        )
+        let value = if self.are_shared { Data::Constant(&*POLL) } else { Data::List(POLL.to_vec()) };
+        Operation::new("poll", value)
     }
 
     pub(super) fn result(self, messages: Data) -> Data {

@@ -11,6 +11,7 @@ pub(super) fn assign(keys: Data, from: &str, committed: Option<Data>) -> Data {
     Data::Map(members)
 }
 
+/// The keys in the value of an `assign`, which is a map or only the keys.
 pub(super) fn keys_of(value: &Data) -> &Data {
     value.get("keys").unwrap_or(value)
 }
@@ -25,52 +26,78 @@ pub(super) fn assigned(value: &Data) -> (Vec<Box<str>>, Start) {
     (keys_of(value).items().map(|key| key_text(&key)).collect(), start)
 }
 
-/// The key, offset and message of a `send`. Only an acknowledged `send` has an offset.
-pub(super) fn sent(value: &Data, is_acknowledged: bool) -> Option<(Box<str>, Option<i64>, Data)> {
+/// The value of a `send`.
+pub(super) struct Sent {
+    pub(super) key: Box<str>,
+    /// Only an acknowledged `send` has an offset.
+    pub(super) offset: Option<i64>,
+    pub(super) message: Data,
+}
+
+pub(super) fn sent(value: &Data, is_acknowledged: bool) -> Option<Sent> {
     let send = value.item(0)?;
-    let (key, what) = (key_text(&*send.item(1)?), send.item(2)?);
+    let key = key_text(&*send.item(1)?);
+    let argument = send.item(2)?;
+
     // Jepsen omits an unknown offset.
-    match (is_acknowledged, &*what) {
-        (true, what) if what.item_count().is_some() => {
-            Some((key, what.item(0)?.as_int(), what.item(1)?.into_owned()))
+    if !is_acknowledged || argument.item_count().is_none() {
+        return Some(Sent { key, offset: None, message: argument.into_owned() });
+    }
+    let offset = argument.item(0)?.as_int();
+    Some(Sent { key, offset, message: argument.item(1)?.into_owned() })
+}
+
+/// Describes the form that the value or the result of an operation must have. Returns `None` if it has this form.
+pub(super) fn expected_form(operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
+    let value = result.unwrap_or(&operation.value);
+    match operation.f {
+        "send" | "poll" if value.item_count().is_some_and(|count| count > 1) => {
+            Some("an operation to be one send or one poll, not a transaction of several operations")
         }
-        _ => Some((key, None, what.into_owned())),
+        "send" if !is_send(value, result.is_some()) => Some(
+            "the value of a send to be [[\"send\", key, message]], and [offset, message] once it succeeded",
+        ),
+        "poll" if result.is_some() && !is_poll_result(value) => {
+            Some("the value of a poll that succeeded to be [[\"poll\", {key: [[offset, message], …]}]]")
+        }
+        "assign" if keys_of(value).item_count().is_none() => {
+            Some("the value of an assign to be a list of keys")
+        }
+        _ => None,
     }
 }
 
-pub(super) fn misfit(operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-    let value = answer.unwrap_or(&operation.value);
-    if matches!(operation.f, "send" | "poll") && value.item_count().is_some_and(|count| count > 1) {
-        return Some("an operation to be one send or one poll, not a transaction of several operations");
+fn is_send(value: &Data, is_acknowledged: bool) -> bool {
+    let Some(send) = value.item(0) else { return false };
+    let Some(argument) = send.item(2) else { return false };
+    if !is_acknowledged {
+        return true;
     }
-    let member = |place| value.item(0).and_then(|of| Some(of.item(place)?.into_owned()));
-    let is_pair = |pair: &Data, is_offset: fn(&Data) -> bool| {
-        pair.item_count() == Some(2) && pair.item(0).is_some_and(|offset| is_offset(&offset))
-    };
-    let is_known = |offset: &Data| offset.as_int().is_some();
-    let (fits, expected) = match operation.f {
-        "send" => {
-            let is_message = |what: Data| {
-                answer.is_none()
-                    || what.item_count().is_none()
-                    || is_pair(&what, |offset| matches!(offset, Data::Null | Data::Int(_)))
-            };
-            let expected = "the value of a send to be [[\"send\", key, message]], and [offset, message] once it succeeded";
-            (member(2).is_some_and(is_message), expected)
-        }
-        "poll" if answer.is_some() => {
-            let is_list = |(_, list): &(Data, Data)| {
-                matches!(list, Data::Pairs(_))
-                    || list.item_count().is_some() && list.items().all(|pair| is_pair(&pair, is_known))
-            };
-            let expected =
-                "the value of a poll that succeeded to be [[\"poll\", {key: [[offset, message], …]}]]";
-            (matches!(member(1), Some(Data::Map(lists)) if lists.iter().all(is_list)), expected)
-        }
-        "assign" => (keys_of(value).item_count().is_some(), "the value of an assign to be a list of keys"),
-        _ => return None,
-    };
-    (!fits).then_some(expected)
+
+    match argument.item_count() {
+        None => true,
+        Some(2) => matches!(argument.item(0).as_deref(), Some(Data::Null | Data::Int(_))),
+        Some(_) => false,
+    }
+}
+
+fn is_poll_result(value: &Data) -> bool {
+    let Some(poll) = value.item(0) else { return false };
+    match poll.item(1).as_deref() {
+        Some(Data::Map(lists)) => lists.iter().all(|(_, list)| is_message_list(list)),
+        _ => false,
+    }
+}
+
+/// Whether a value is a list of `[offset, message]`.
+fn is_message_list(list: &Data) -> bool {
+    if let Data::Pairs(_) = list {
+        return true;
+    }
+    list.item_count().is_some()
+        && list
+            .items()
+            .all(|pair| pair.item_count() == Some(2) && matches!(pair.item(0).as_deref(), Some(Data::Int(_))))
 }
 
 /// The keys of a `poll` with their messages.
@@ -88,18 +115,20 @@ pub(super) fn polled(value: &Data) -> impl Iterator<Item = (&Data, &Data)> {
 
 /// The messages of a list, each with its offset.
 pub(super) fn messages(list: &Data) -> impl Iterator<Item = (i64, Data)> {
-    let (pairs, others) = match list {
+    // `Data::item` would allocate for each pair of integers.
+    let (pairs, other_count) = match list {
         Data::Pairs(integers) => (&integers[..], 0),
         others => (&[][..], others.item_count().unwrap_or_default()),
     };
-    let others = (0..others).filter_map(|place| {
-        let pair = list.item(place)?;
+    let others = (0..other_count).filter_map(|index| {
+        let pair = list.item(index)?;
         Some((pair.item(0)?.as_int()?, pair.item(1)?.into_owned()))
     });
     pairs.chunks(2).map(|pair| (pair[0], Data::Int(pair[1]))).chain(others)
 }
 
-pub(super) fn highest(value: &Data) -> impl Iterator<Item = (Box<str>, i64)> {
+/// The highest offset of each key in the result of a `poll`.
+pub(super) fn highest_offsets(value: &Data) -> impl Iterator<Item = (Box<str>, i64)> {
     polled(value)
         .filter_map(|(key, list)| Some((key_text(key), messages(list).map(|(offset, _)| offset).max()?)))
 }
@@ -109,5 +138,47 @@ pub(super) fn key_text(key: &Data) -> Box<str> {
     match key {
         Data::Text(text) => text.clone(),
         other => other.to_string().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::parser::Parser;
+
+    fn is_valid_result(f: &'static str, json: &str) -> bool {
+        let result = Data::from(Parser::new().value(json.as_bytes()).unwrap());
+        expected_form(&Operation::new(f, Data::Null), Some(&result)).is_none()
+    }
+
+    #[test]
+    fn an_operation_is_not_a_transaction() {
+        assert!(is_valid_result("poll", r#"[["poll", {}]]"#));
+        assert!(!is_valid_result("poll", r#"[["poll", {}], ["poll", {}]]"#));
+    }
+
+    #[test]
+    fn the_offset_of_a_send_is_an_integer_or_unknown() {
+        for argument in ["[0, 7]", "[null, 7]", "7"] {
+            assert!(is_valid_result("send", &format!(r#"[["send", "x", {argument}]]"#)), "{argument}");
+        }
+        for argument in [r#"["0", 7]"#, "[0, 7, 8]"] {
+            assert!(!is_valid_result("send", &format!(r#"[["send", "x", {argument}]]"#)), "{argument}");
+        }
+    }
+
+    #[test]
+    fn each_polled_message_has_an_offset() {
+        assert!(is_valid_result("poll", r#"[["poll", {"x": [[0, 7]], "y": [[0, "a"]], "z": []}]]"#));
+        for list in ["[[null, 7]]", "[7]", "7"] {
+            assert!(!is_valid_result("poll", &format!(r#"[["poll", {{"x": {list}}}]]"#)), "{list}");
+        }
+    }
+
+    #[test]
+    fn an_assign_has_a_list_of_keys() {
+        assert!(is_valid_result("assign", r#"["x"]"#));
+        assert!(is_valid_result("assign", r#"{"keys": ["x"]}"#));
+        assert!(!is_valid_result("assign", r#"{"keys": "x"}"#));
     }
 }

@@ -5,101 +5,147 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::Script;
-use crate::time::Instant;
-use crate::workbench::checker::Interval;
 use crate::workbench::checker::kafka::*;
+use crate::workbench::checker::{Interval, interval};
 
 /// Counts the cases of each kind by the definitions.
-fn naive(history: &History) -> BTreeMap<&'static str, usize> {
-    let operations = history.operations();
-    let mut seen: Vec<(Instant, usize, Message, i64)> = Vec::new();
-    for (place, of) in operations.iter().enumerate() {
-        seen.extend(of.seen().map(|(offset, message)| (of.interval.completed, place, message, offset)));
-    }
-    seen.sort();
-    // The messages of each offset, in the order of `seen`.
-    let log = |key: Key| {
-        let mut log: BTreeMap<i64, Vec<Message>> = BTreeMap::new();
-        for &(.., message, offset) in seen.iter().filter(|(.., message, _)| history.key_of(*message) == key) {
-            let at = log.entry(offset).or_default();
-            at.extend(Some(message).filter(|message| !at.contains(message)));
-        }
-        log.into_values().collect::<Vec<_>>()
-    };
-    let index = |message: Message| log(history.key_of(message)).iter().rposition(|at| at[0] == message);
-    let sends = |message: Message, completion: Completion| {
-        let is_it = |of: &&LogOperation| {
-            matches!(of.action, Action::Send { message: sent, .. } if sent == message)
-                && of.completion == completion
-        };
-        operations.iter().filter(is_it).map(|of| of.interval).collect::<Vec<_>>()
-    };
-    let reads = |message: Message| {
-        let polls = operations.iter().filter(|of| matches!(of.action, Action::Poll { .. }));
-        let polls =
-            polls.filter(|of| of.completion == Completion::Ok && of.seen().any(|(_, of)| of == message));
-        polls.map(|of| of.interval).collect::<Vec<_>>()
-    };
+struct Naive<'a> {
+    history: &'a History,
+    /// For each key and offset: the messages in the order in which they were first seen.
+    logs: BTreeMap<Key, BTreeMap<i64, Vec<Message>>>,
+    counts: BTreeMap<&'static str, usize>,
+}
 
-    let mut counts: BTreeMap<&'static str, usize> = BTreeMap::new();
-    let mut add = |kind: Kind, is_so: bool| {
-        if is_so {
-            *counts.entry(kind.name()).or_default() += 1;
+impl<'a> Naive<'a> {
+    fn count(history: &'a History) -> BTreeMap<&'static str, usize> {
+        let mut naive = Self { history, logs: logs(history), counts: BTreeMap::new() };
+        for key in (0..).take(history.keys.len()).map(Key) {
+            naive.check_key(key);
         }
-    };
-    let messages = || (0..).take(history.messages.len()).map(Message);
-    for key in (0..).take(history.keys.len()).map(Key) {
-        let log = log(key);
-        for at in &log {
-            add(Kind::InconsistentOffsets, at.len() > 1);
-        }
-        let of_key = || messages().filter(|&message| history.key_of(message) == key);
-        let first = |message| log.iter().position(|at| at.contains(&message));
-        let last = |message| log.iter().rposition(|at| at.contains(&message));
-        let bound = of_key().filter(|&message| !reads(message).is_empty()).filter_map(first).max();
-        for message in of_key() {
-            add(Kind::Duplicate, first(message) != last(message));
-            let [ok, failed, maybe] =
-                [Completion::Ok, Completion::Fail, Completion::Info].map(|of| sends(message, of));
-            let (reads, all) = (reads(message), [&ok[..], &failed, &maybe].concat());
-            let is_read = !reads.is_empty();
-            add(Kind::Unseen, !ok.is_empty() && !is_read);
-            add(Kind::LostWrite, !ok.is_empty() && !is_read && bound.is_some() && last(message) <= bound);
-            add(Kind::Phantom, is_read && all.is_empty());
-            let is_aborted = !failed.is_empty() && ok.is_empty() && maybe.is_empty();
-            add(Kind::AbortedRead, is_read && is_aborted);
-            let is_early = |read: &Interval| all.iter().all(|sent| read.completed < sent.invoked);
-            add(Kind::ReadBeforeSend, !all.is_empty() && !is_aborted && reads.iter().any(is_early));
+        naive.check_polls();
+        naive.counts
+    }
+
+    fn add(&mut self, kind: Kind, is_found: bool) {
+        if is_found {
+            *self.counts.entry(kind.name()).or_default() += 1;
         }
     }
-    let mut compare = |(skip, back): (Kind, Kind), from, to| {
-        if let (Some(from), Some(to)) = (index(from), index(to)) {
-            add(skip, to > from + 1);
-            add(back, to <= from);
+
+    /// The messages at each index of a key.
+    fn log(&self, key: Key) -> Vec<Vec<Message>> {
+        self.logs.get(&key).into_iter().flat_map(BTreeMap::values).cloned().collect()
+    }
+
+    fn index(&self, message: Message) -> Option<usize> {
+        self.log(self.history.key_of(message)).iter().rposition(|messages| messages[0] == message)
+    }
+
+    fn sends(&self, message: Message, completion: Completion) -> Vec<Interval> {
+        let operations = self.history.operations().iter();
+        operations
+            .filter(|send| matches!(send.action, Action::Send { message: sent, .. } if sent == message))
+            .filter(|send| send.completion == completion)
+            .map(|send| send.interval)
+            .collect()
+    }
+
+    fn polls(&self, message: Message) -> Vec<Interval> {
+        let operations = self.history.operations().iter();
+        operations
+            .filter(|poll| matches!(poll.action, Action::Poll { .. }) && poll.completion == Completion::Ok)
+            .filter(|poll| poll.seen().any(|(_, polled)| polled == message))
+            .map(|poll| poll.interval)
+            .collect()
+    }
+
+    fn check_key(&mut self, key: Key) {
+        let log = self.log(key);
+        for messages in &log {
+            self.add(Kind::InconsistentOffsets, messages.len() > 1);
         }
-    };
-    let mut read: BTreeMap<(u64, Key), Message> = BTreeMap::new();
-    for LogOperation { process, completion, action, .. } in operations {
-        match action {
-            Action::Poll { lists, .. } => {
-                for (key, list) in lists {
-                    for pair in list.windows(2) {
-                        compare((Kind::SkipInPoll, Kind::NonmonotonicInPoll), pair[0].1, pair[1].1);
+
+        let messages = (0..).take(self.history.messages.len()).map(Message);
+        let messages: Vec<_> = messages.filter(|&message| self.history.key_of(message) == key).collect();
+        let first = |message| log.iter().position(|messages| messages.contains(&message));
+        let last = |message| log.iter().rposition(|messages| messages.contains(&message));
+        let polled = messages.iter().copied().filter(|&message| !self.polls(message).is_empty());
+        let highest_polled = polled.filter_map(first).max();
+        for message in messages {
+            self.add(Kind::Duplicate, first(message) != last(message));
+            self.check_message(message, highest_polled.is_some() && last(message) <= highest_polled);
+        }
+    }
+
+    /// `is_reached` is whether a poll returned a message at this index or at a higher one.
+    fn check_message(&mut self, message: Message, is_reached: bool) {
+        let ok = self.sends(message, Completion::Ok);
+        let failed = self.sends(message, Completion::Fail);
+        let indeterminate = self.sends(message, Completion::Info);
+        let sends = [&ok[..], &failed, &indeterminate].concat();
+        let polls = self.polls(message);
+
+        let is_polled = !polls.is_empty();
+        let is_aborted = !failed.is_empty() && ok.is_empty() && indeterminate.is_empty();
+        let is_early = polls.iter().any(|poll| sends.iter().all(|send| poll.completed < send.invoked));
+        self.add(Kind::Unseen, !ok.is_empty() && !is_polled);
+        self.add(Kind::LostWrite, !ok.is_empty() && !is_polled && is_reached);
+        self.add(Kind::Phantom, is_polled && sends.is_empty());
+        self.add(Kind::AbortedRead, is_polled && is_aborted);
+        self.add(Kind::ReadBeforeSend, !sends.is_empty() && !is_aborted && is_early);
+    }
+
+    fn check_polls(&mut self) {
+        let mut by_process: BTreeMap<u64, BTreeMap<Key, Message>> = BTreeMap::new();
+        for operation in self.history.operations() {
+            let last_polled = by_process.entry(operation.process).or_default();
+            match &operation.action {
+                Action::Poll { lists, .. } => {
+                    for (key, list) in lists {
+                        for pair in list.windows(2) {
+                            self.compare(pair[0].1, pair[1].1, Kind::SkipInPoll, Kind::NonmonotonicInPoll);
+                        }
+                        if let (Some(&previous), Some(&(_, first))) = (last_polled.get(key), list.first()) {
+                            self.compare(previous, first, Kind::Skip, Kind::Nonmonotonic);
+                        }
+                        if let (Some(&(_, last)), Completion::Ok) = (list.last(), operation.completion) {
+                            last_polled.insert(*key, last);
+                        }
                     }
-                    if let (Some(&before), Some(first)) = (read.get(&(*process, *key)), list.first()) {
-                        compare((Kind::Skip, Kind::Nonmonotonic), before, first.1);
-                    }
-                    if let (Some(last), Completion::Ok) = (list.last(), completion) {
-                        read.insert((*process, *key), last.1);
+                    if operation.completion == Completion::Fail {
+                        last_polled.clear();
                     }
                 }
-                read.retain(|(of, _), _| of != process || *completion != Completion::Fail);
+                Action::Assign { keys, .. } => last_polled.retain(|key, _| keys.contains(key)),
+                _ => {}
             }
-            Action::Assign { keys, .. } => read.retain(|(of, key), _| of != process || keys.contains(key)),
-            _ => {}
         }
     }
-    counts
+
+    fn compare(&mut self, previous: Message, next: Message, skip: Kind, nonmonotonic: Kind) {
+        if let (Some(from), Some(to)) = (self.index(previous), self.index(next)) {
+            self.add(skip, to > from + 1);
+            self.add(nonmonotonic, to <= from);
+        }
+    }
+}
+
+fn logs(history: &History) -> BTreeMap<Key, BTreeMap<i64, Vec<Message>>> {
+    let mut seen = Vec::new();
+    for (id, operation) in history.numbered() {
+        let at = operation.interval.completed;
+        seen.extend(operation.seen().map(|(offset, message)| (at, id, message, offset)));
+    }
+    seen.sort();
+
+    let mut logs: BTreeMap<Key, BTreeMap<i64, Vec<Message>>> = BTreeMap::new();
+    for (.., message, offset) in seen {
+        let messages = logs.entry(history.key_of(message)).or_default().entry(offset).or_default();
+        if !messages.contains(&message) {
+            messages.push(message);
+        }
+    }
+    logs
 }
 
 /// Kinds without a simple definition.
@@ -123,8 +169,8 @@ proptest! {
         let mut script = Script::default();
         // Operations of one process do not overlap. Operations of different processes can overlap.
         let mut free = [0; 3];
-        for (process, kind, key, pairs, ended, lasts) in steps {
-            let completion = *[Completion::Info, Completion::Fail].get(ended).unwrap_or(&Completion::Ok);
+        for (process, kind, key, pairs, result, duration) in steps {
+            let completion = *[Completion::Info, Completion::Fail].get(result).unwrap_or(&Completion::Ok);
             let names = ["x", "y"];
             let name = names[key];
             let list = pairs.iter().map(|&(offset, value)| (offset, script.message(name, value)));
@@ -144,14 +190,43 @@ proptest! {
                 }
             };
             let invoked = free[process] + 1_000_000;
-            free[process] = invoked + lasts;
-            let [invoked, completed] = [invoked, free[process]].map(Instant::from_micros);
-            let (process, interval) = (process as u64, Interval { invoked, completed });
+            free[process] = invoked + duration;
+            let interval = interval(invoked, free[process]);
+            let process = process as u64;
             script.history.push(LogOperation { process, node: None, interval, completion, action });
         }
+
         let anomalies = check(&script.history).anomalies;
         let found = anomalies.iter().filter(|(kind, _)| !ELSEWHERE.contains(kind));
         let found: BTreeMap<_, _> = found.map(|(kind, findings)| (kind.name(), findings.total)).collect();
-        prop_assert_eq!(found, naive(&script.history));
+        prop_assert_eq!(found, Naive::count(&script.history));
+    }
+
+    #[test]
+    fn a_correct_log_has_no_anomalies(
+        steps in prop::collection::vec((0..4_u64, 0..3_usize, 1..1_000_000_000_i64, 0..8_usize), 1..60),
+    ) {
+        const KEYS: [&str; 3] = ["x", "y", "z"];
+        let mut script = Script::default();
+        let mut logs: [Vec<(i64, i64)>; 3] = Default::default();
+        let mut next_indices = BTreeMap::<(u64, usize), usize>::new();
+        for (value, (process, key, gap, batch)) in (0..).zip(steps) {
+            let log = &mut logs[key];
+            if value == 0 || batch > 4 {
+                let offset = log.last().map_or(gap, |(last, _)| last + gap);
+                log.push((offset, value));
+                script.send(process, KEYS[key], value, offset);
+            } else {
+                let next = next_indices.entry((process, key)).or_default();
+                let end = log.len().min(*next + batch);
+                script.poll(process, KEYS[key], &log[*next..end]);
+                *next = end;
+            }
+        }
+
+        for (key, log) in KEYS.iter().zip(&logs) {
+            script.rewind(9, &[key]).poll(9, key, log);
+        }
+        prop_assert_eq!((script.verdict(), script.explain()), (Verdict::Valid, vec![]));
     }
 }
