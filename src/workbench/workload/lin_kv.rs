@@ -1,6 +1,7 @@
 //! `lin-kv`: linearizable registers with reads, writes and compare-and-set.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use serde_json::json;
 
@@ -17,7 +18,7 @@ use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question}
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation, Outcome};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 
 const KEY: Field = Field::new("key", Integer, "the register", "5");
 
@@ -80,26 +81,38 @@ impl Workload for LinKv {
     }
 
     fn misfit(&self, operation: &Operation, answer: Option<&Data>) -> Option<&'static str> {
-        let Some((key, _)) = parts(operation) else {
+        let Some((key, _)) = key_and_action(operation) else {
             return Some(
                 "the value to be [key, null] of a read, [key, value] or [key, [from, to]], of integers of 64 bits",
             );
         };
-        let answer = answer.filter(|_| operation.f == "read")?;
-        let is_value = |value: &Data| matches!(value, Data::Null | Data::Int(_));
-        let fits = answer.item(0).is_some_and(|of| of.as_int() == Some(key))
-            && answer.item(1).is_some_and(|value| is_value(&value));
-        (!fits).then_some("the value of a read to be [key, value], with the requested key, and null or an integer of 64 bits")
+        if operation.f != "read" {
+            return None;
+        }
+
+        let result = answer?;
+        let has_key = result.item(0).is_some_and(|item| item.as_int() == Some(key));
+        let has_value = matches!(result.item(1).as_deref(), Some(Data::Null | Data::Int(_)));
+        if has_key && has_value {
+            return None;
+        }
+        Some(
+            "the value of a read to be [key, value], with the requested key, and null or an integer of 64 bits",
+        )
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
         let operations: Vec<_> = history.iter().filter_map(register_operation).collect();
-        Box::new(linearizable::check(&operations, STEPS))
+        Box::new(linearizable::check_with_names(&operations, STEPS_MAX, names))
     }
 }
 
 /// Maximum steps of the search for an order of a key's operations. This many steps take some seconds.
-const STEPS: u64 = 100_000_000;
+const STEPS_MAX: u64 = 100_000_000;
 
 /// Maximum processes of a key. Each process can end with an indeterminate operation, which makes the search harder.
 const PROCESSES_PER_KEY: usize = 20;
@@ -107,19 +120,20 @@ const PROCESSES_PER_KEY: usize = 20;
 /// Values are below this limit. The limit is small, so some `cas` find the value that they expect.
 const VALUES: i64 = 5;
 
-/// Generates operations on one register for each group of workers.
+/// Generates operations on one register for each group of clients.
 ///
-/// As in Maelstrom, a group has twice as many workers as there are nodes, and half of the workers only read. A third of
+/// As in Maelstrom, a group has twice as many clients as there are nodes, and half of the clients only read. A third of
 /// the other operations are writes, the rest `cas`. Half of the `cas` expect the newest known value. Until a `cas` has
 /// succeeded, every `cas` expects this value, so that even a short test has a successful `cas`.
 #[derive(Debug)]
 struct Registers {
-    /// Name of the next key.
-    next: i64,
+    next_key: i64,
+    /// The current key of each group.
     keys: Vec<Key>,
-    group: usize,
-    /// Number of workers of a group that only read. With `None`, half of all operations are reads.
+    group_size: usize,
+    /// Number of clients of a group that only read. With `None`, half of all operations are reads.
     readers: Option<usize>,
+    /// Whether a `cas` has succeeded.
     has_swapped: bool,
 }
 
@@ -139,56 +153,76 @@ impl Key {
 
 impl Registers {
     fn new(settings: &Settings) -> Self {
-        let group = (2 * settings.nodes).min(settings.workers);
-        let groups = settings.workers.div_ceil(group);
-        let keys: Vec<_> = (0..).take(groups).map(Key::new).collect();
-        let is_whole = settings.workers.is_multiple_of(2 * settings.nodes);
-        let readers = is_whole.then_some(settings.nodes);
-        Self { next: i64::try_from(groups).unwrap_or(i64::MAX), keys, group, readers, has_swapped: false }
+        let group_size = (2 * settings.nodes).min(settings.workers);
+        let groups = settings.workers.div_ceil(group_size);
+        let has_full_groups = settings.workers.is_multiple_of(2 * settings.nodes);
+        Self {
+            next_key: i64::try_from(groups).unwrap_or(i64::MAX),
+            keys: (0..).take(groups).map(Key::new).collect(),
+            group_size,
+            readers: has_full_groups.then_some(settings.nodes),
+            has_swapped: false,
+        }
     }
 
-    fn key(&mut self, worker: usize, process: usize) -> i64 {
-        let key = &mut self.keys[worker / self.group];
-        if key.processes.len() == PROCESSES_PER_KEY.max(self.group) && !key.processes.contains(&process) {
-            *key = Key::new(self.next);
-            self.next += 1;
+    /// Returns the key of a client's group. Replaces the key if this process would exceed its limit of processes.
+    fn key(&mut self, client: usize, process: usize) -> i64 {
+        let key = &mut self.keys[client / self.group_size];
+        let is_full = key.processes.len() == PROCESSES_PER_KEY.max(self.group_size);
+        if is_full && !key.processes.contains(&process) {
+            *key = Key::new(self.next_key);
+            self.next_key += 1;
         }
+
         key.processes.insert(process);
         key.name
     }
 }
 
 impl Generator for Registers {
-    fn next(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        let key = self.key(worker, cx.process);
-        let reads = match self.readers {
-            Some(readers) => worker % self.group < readers,
+    fn next(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
+        let key = self.key(client, cx.process);
+        let known = self.keys[client / self.group_size].value;
+        let is_read = match self.readers {
+            Some(readers) => client % self.group_size < readers,
             None => cx.rng.bool(),
         };
-        let known = self.keys[worker / self.group].value;
-        let (mut from, to) = (cx.rng.i64(0..VALUES), cx.rng.i64(0..VALUES));
+
+        // A read also draws these numbers: the history of a seed depends on the number of draws.
+        let mut from = cx.rng.i64(0..VALUES);
+        let to = cx.rng.i64(0..VALUES);
         if cx.rng.bool() || !self.has_swapped {
             from = known.unwrap_or(from);
         }
-        match cx.rng.u8(0..3) {
-            _ if reads => read(key),
-            number if number == 0 || known.is_none() => Operation::new("write", Data::Ints(vec![key, to])),
-            _ => Operation::new("cas", Data::List(vec![key.into(), Data::Ints(vec![from, to])])),
+        let is_write = cx.rng.u8(0..3) == 0 || known.is_none();
+
+        if is_read {
+            read(key)
+        } else if is_write {
+            Operation::new("write", Data::Ints(vec![key, to]))
+        } else {
+            Operation::new("cas", Data::List(vec![key.into(), Data::Ints(vec![from, to])]))
         }
     }
 
-    fn completed(&mut self, worker: usize, invocation: &Invocation) {
-        let key = &mut self.keys[worker / self.group];
-        let operation = register_operation(invocation).filter(|of| of.completion == Completion::Ok);
-        let Some(operation) = operation else { return };
+    fn completed(&mut self, client: usize, invocation: &Invocation) {
+        let Some(operation) = register_operation(invocation) else { return };
+        if operation.completion != Completion::Ok {
+            return;
+        }
+
         self.has_swapped |= matches!(operation.action, Action::Cas { .. });
+        let key = &mut self.keys[client / self.group_size];
         if operation.key == key.name {
-            key.value = if let Action::Read(value) = operation.action { value } else { operation.writes() };
+            key.value = match operation.action {
+                Action::Read(value) => value,
+                Action::Write(to) | Action::Cas { to, .. } => Some(to),
+            };
         }
     }
 
-    fn probe(&mut self, worker: usize, cx: &mut GeneratorContext<'_>) -> Operation {
-        read(self.key(worker, cx.process))
+    fn probe(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> Operation {
+        read(self.key(client, cx.process))
     }
 }
 
@@ -197,7 +231,7 @@ fn read(key: i64) -> Operation {
 }
 
 /// The key and the action of an operation. Its value is `[key, null]`, `[key, value]` or `[key, [from, to]]`.
-fn parts(operation: &Operation) -> Option<(i64, Action)> {
+fn key_and_action(operation: &Operation) -> Option<(i64, Action)> {
     let key = operation.value.item(0)?.as_int()?;
     let argument = operation.value.item(1)?;
     let action = match (operation.f, &*argument) {
@@ -217,7 +251,7 @@ struct RegisterClient;
 
 impl Client for RegisterClient {
     fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step {
-        let Some((key, action)) = parts(operation) else {
+        let Some((key, action)) = key_and_action(operation) else {
             return Step::Done(Outcome::Fail("not an operation of lin-kv".into()));
         };
         match action {
@@ -255,51 +289,70 @@ impl Client for RegisterClient {
 }
 
 fn register_operation(invocation: &Invocation) -> Option<RegisterOperation> {
-    let (key, mut action) = parts(&invocation.operation)?;
+    let (key, mut action) = key_and_action(&invocation.operation)?;
     if let Action::Read(value) = &mut action {
-        *value = invocation.answer().and_then(|answer| answer.item(1)?.as_int());
+        *value = invocation.answer().and_then(|result| result.item(1)?.as_int());
     }
-    let (process, completion) = (invocation.process as u64, invocation.outcome.completion());
-    Some(RegisterOperation { key, process, action, interval: invocation.interval, completion })
+    Some(RegisterOperation {
+        key,
+        process: invocation.process as u64,
+        action,
+        interval: invocation.interval,
+        completion: invocation.outcome.completion(),
+    })
 }
 
 /// Maximum keys with a picture.
-const PICTURES: usize = 8;
+const PICTURES_MAX: usize = 8;
 
 /// Creates the question about the newest write that an operation should have seen.
-fn question(anomaly: &Anomaly, history: &[Invocation]) -> Option<Question> {
-    let (Anomaly { operation, .. }, write) = (anomaly, anomaly.missed_write()?);
-    let (key, value) = (operation.key, write.writes()?);
+fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<Question> {
+    let reader = &anomaly.operation;
+    let write = anomaly.missed_write()?;
+    let value = write.writes()?;
+
+    let key = names.value(reader.key);
     let name = match write.action {
-        Action::Cas { from, to } => format!("the change of key {key} from {from} to {to}"),
-        _ => format!("the write of {value} to key {key}"),
+        Action::Cas { from, to } => {
+            format!("the change of key {key} from {} to {}", names.value(from), names.value(to))
+        }
+        _ => format!("the write of {} to key {key}", names.value(value)),
     };
-    let saw = match operation.action {
-        Action::Read(Some(value)) => Some((value.to_string(), value.to_string())),
+    let saw = match reader.action {
+        Action::Read(Some(value)) => Some((names.value(value), value.to_string())),
         Action::Read(None) => {
             let code = ErrorCode::KEY_DOES_NOT_EXIST.0.to_string();
             Some((format!("error {code}: there is nothing"), code))
         }
         _ => None,
     };
-    let is_same = |of: &&Invocation| {
-        register_operation(of).is_some_and(|of| (of.key, of.writes()) == (key, Some(value)))
-            && of.interval.invoked <= operation.interval.completed
-            && of.interval.completed >= write.interval.invoked
-    };
+    let same_writes = history.iter().filter_map(register_operation).filter(|other| {
+        other.key == reader.key
+            && other.writes() == Some(value)
+            && other.interval.invoked <= reader.interval.completed
+            && other.interval.completed >= write.interval.invoked
+    });
+
     Some(Question::Missed(Missed {
-        write: place_of(write, history)?,
+        write: index_of(write, history)?,
         name,
-        mark: Mark::of(&key, &value),
-        is_unique: history.iter().filter(is_same).count() == 1,
-        read: place_of(operation, history)?,
+        mark: Mark::of(&reader.key, &value),
+        is_unique: same_writes.count() == 1,
+        read: index_of(reader, history)?,
         saw,
     }))
 }
 
-fn place_of(operation: &RegisterOperation, history: &[Invocation]) -> Option<usize> {
-    let is_it = |of: &Invocation| (of.process as u64, of.interval) == (operation.process, operation.interval);
-    history.iter().position(is_it)
+fn index_of(operation: &RegisterOperation, history: &[Invocation]) -> Option<usize> {
+    history.iter().position(|invocation| {
+        invocation.process as u64 == operation.process && invocation.interval == operation.interval
+    })
+}
+
+/// The longest order of a key, for `results.json`.
+fn longest_order(anomaly: &Anomaly, names: &Names) -> serde_json::Value {
+    let order: Vec<_> = anomaly.order.iter().map(|operation| operation.describe(names)).collect();
+    json!({"key": anomaly.operation.key, "order": order, "stuck_at": anomaly.operation.describe(names)})
 }
 
 impl Finding for linearizable::LinearizableResults {
@@ -316,33 +369,29 @@ impl Finding for linearizable::LinearizableResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        self.anomalies.listed.iter().filter_map(|anomaly| place_of(&anomaly.operation, history)).collect()
+        self.anomalies.listed.iter().filter_map(|anomaly| index_of(&anomaly.operation, history)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
         let anomalies = self.anomalies.listed.iter().take(QUESTIONS_MAX);
-        anomalies.filter_map(|anomaly| question(anomaly, history)).collect()
+        anomalies.filter_map(|anomaly| question(anomaly, history, &self.names)).collect()
     }
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
-        let places = history.iter().enumerate();
-        let places: HashMap<_, _> =
-            places.map(|(place, of)| ((of.process as u64, of.interval), (place, of.node))).collect();
-        let place = |of: &RegisterOperation| places.get(&(of.process, of.interval)).copied();
-        let anomalies = self.anomalies.listed.iter().take(PICTURES);
-        anomalies
-            .map(|anomaly| {
-                pictures::register::draw(anomaly, &crate::workbench::history::Names::default(), place)
-            })
-            .collect()
+        let mut locations = HashMap::with_capacity(history.len());
+        for (index, invocation) in history.iter().enumerate() {
+            locations.insert((invocation.process as u64, invocation.interval), (index, invocation.node));
+        }
+        let locate =
+            |operation: &RegisterOperation| locations.get(&(operation.process, operation.interval)).copied();
+
+        let anomalies = self.anomalies.listed.iter().take(PICTURES_MAX);
+        anomalies.map(|anomaly| pictures::register::draw(anomaly, &self.names, locate)).collect()
     }
 
     fn details(&self) -> Vec<Detail> {
-        let order = |anomaly: &Anomaly| {
-            let order: Vec<_> = anomaly.order.iter().map(ToString::to_string).collect();
-            json!({"key": anomaly.operation.key, "order": order, "stuck_at": anomaly.operation.to_string()})
-        };
-        let orders: Vec<_> = self.anomalies.listed.iter().map(order).collect();
+        let orders: Vec<_> =
+            self.anomalies.listed.iter().map(|anomaly| longest_order(anomaly, &self.names)).collect();
         vec![
             Detail::new("keys", "keys", self.keys),
             Detail::new("anomalies", "not linearizable", self.anomalies.total),
@@ -358,18 +407,19 @@ mod tests {
     use super::*;
     use crate::time::Instant;
 
-    /// The keys and actions of 6,000 operations, each with its worker.
+    /// The keys and actions of 6,000 operations, each with its client.
     fn actions(settings: &Settings, process: fn(usize, usize) -> usize) -> Vec<(usize, i64, Action)> {
-        let (mut registers, mut rng) = (Registers::new(settings), fastrand::Rng::with_seed(1));
+        let mut rng = fastrand::Rng::with_seed(1);
+        let mut registers = Registers::new(settings);
         registers.has_swapped = true;
         // No `cas` uses this value.
         registers.keys.iter_mut().for_each(|key| key.value = Some(99));
         let mut next = |turn: usize| {
-            let worker = turn % settings.workers;
-            let process = process(turn, worker);
+            let client = turn % settings.workers;
+            let process = process(turn, client);
             let mut cx = GeneratorContext { rng: &mut rng, now: Instant::START, process };
-            let (key, action) = parts(&registers.next(worker, &mut cx)).unwrap();
-            (worker, key, action)
+            let (key, action) = key_and_action(&registers.next(client, &mut cx)).unwrap();
+            (client, key, action)
         };
         (0..6_000).map(&mut next).collect()
     }
@@ -379,15 +429,15 @@ mod tests {
     }
 
     #[test]
-    fn half_of_the_workers_of_a_key_only_read() {
+    fn half_of_the_clients_of_a_key_only_read() {
         let settings = Settings { nodes: 3, workers: 12, ..Settings::default() };
-        let actions = actions(&settings, |_, worker| worker);
-        for &(worker, key, action) in &actions {
-            assert_eq!(key, [0, 1][worker / 6]);
-            assert_eq!(matches!(action, Action::Read(_)), worker % 6 < 3);
+        let actions = actions(&settings, |_, client| client);
+        for &(client, key, action) in &actions {
+            assert_eq!(key, [0, 1][client / 6]);
+            assert_eq!(matches!(action, Action::Read(_)), client % 6 < 3);
         }
-        let writes = count(&actions, |of| matches!(of, Action::Write(_)));
-        let expecting = count(&actions, |of| matches!(of, Action::Cas { from: 99, .. }));
+        let writes = count(&actions, |action| matches!(action, Action::Write(_)));
+        let expecting = count(&actions, |action| matches!(action, Action::Cas { from: 99, .. }));
         assert!((900..1_100).contains(&writes), "{writes}");
         assert!((900..1_100).contains(&expecting), "{expecting} of {} cas", 3_000 - writes);
     }
@@ -395,8 +445,8 @@ mod tests {
     #[test]
     fn a_key_has_twenty_processes() {
         let settings = Settings { nodes: 1, workers: 2, ..Settings::default() };
-        // Each worker continues as another process after 100 operations.
-        let actions = actions(&settings, |turn, worker| 2 * (turn / 200) + worker);
+        // Each client continues as another process after 100 operations.
+        let actions = actions(&settings, |turn, client| 2 * (turn / 200) + client);
         let keys: Vec<i64> = actions.iter().step_by(2_000).map(|&(_, key, _)| key).collect();
         assert_eq!((keys, actions[1_999].1), (vec![0, 1, 2], 0));
     }

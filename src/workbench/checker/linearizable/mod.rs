@@ -5,14 +5,17 @@
 //! indeterminate operation can take effect at any time after its request, or never.
 
 mod operation;
+mod ring;
 mod search;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use self::operation::held;
+use self::operation::value_text;
 pub use self::operation::{Action, RegisterOperation};
 use self::search::{DeadEnd, Search, SearchEnd};
 use super::{Completion, Findings, Verdict, unchecked};
+use crate::workbench::history::Names;
 
 /// The result of a linearizability check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +31,7 @@ pub struct LinearizableResults {
     pub anomalies: Findings<Anomaly>,
     /// The keys whose search reached its limit, in order.
     pub undecided: Findings<i64>,
+    pub(crate) names: Arc<Names>,
 }
 
 /// The first operation that does not fit into any order of the earlier operations on its key.
@@ -59,16 +63,27 @@ pub enum Origin {
 }
 
 impl Origin {
-    fn of(seen: &RegisterOperation, operations: &[&RegisterOperation]) -> Self {
-        let Some(value) = seen.needs() else { return Self::Written };
-        let writes = operations.iter().filter(|of| of.writes() == Some(value) && **of != seen);
-        let mut writes: Vec<&RegisterOperation> = writes.copied().collect();
-        writes.sort_by_cached_key(|of| of.interval.invoked);
-        match (writes.first(), writes.iter().find(|of| of.completion != Completion::Fail)) {
-            (None, _) => Self::Nobody,
-            (Some(first), None) => Self::Failed(**first),
-            (_, Some(first)) if first.interval.invoked > seen.completed() => Self::Later(**first),
-            _ => Self::Written,
+    /// Finds the origin of the value that `reader` needs among the operations on its key.
+    fn find(reader: &RegisterOperation, operations: &[&RegisterOperation]) -> Self {
+        let Some(value) = reader.needs() else { return Self::Written };
+        let mut writes = operations.to_vec();
+        writes.retain(|write| write.writes() == Some(value) && *write != reader);
+        writes.sort_by_key(|write| write.interval.invoked);
+
+        let Some(&first) = writes.first() else { return Self::Nobody };
+        match writes.iter().find(|write| write.completion != Completion::Fail) {
+            None => Self::Failed(*first),
+            Some(&write) if write.interval.invoked > reader.completed() => Self::Later(*write),
+            Some(_) => Self::Written,
+        }
+    }
+
+    fn explain(&self, names: &Names) -> Option<String> {
+        match self {
+            Self::Written => None,
+            Self::Nobody => Some("no operation wrote this value".to_owned()),
+            Self::Failed(write) => Some(format!("the write of this value failed: {}", write.describe(names))),
+            Self::Later(write) => Some(format!("this value was written later: {}", write.describe(names))),
         }
     }
 }
@@ -78,23 +93,35 @@ impl Origin {
 /// `steps` limits the search for each key. A step tries one operation, or compares one stored configuration. 100 million steps
 /// take a few seconds and at most a few hundred megabytes.
 pub fn check(operations: &[RegisterOperation], steps: u64) -> LinearizableResults {
+    check_with_names(operations, steps, &Arc::default())
+}
+
+/// Like [`check`], with the names that the sentences use.
+pub(crate) fn check_with_names(
+    operations: &[RegisterOperation],
+    steps: u64,
+    names: &Arc<Names>,
+) -> LinearizableResults {
     let mut keys = BTreeMap::<i64, Vec<&RegisterOperation>>::new();
     for operation in operations {
         keys.entry(operation.key).or_default().push(operation);
     }
-    let (mut anomalies, mut undecided) = (Vec::new(), Vec::new());
+
+    let mut anomalies = Vec::new();
+    let mut undecided = Vec::new();
     for (&key, operations) in &keys {
         match Search::new(operations, steps).run() {
-            SearchEnd::Explained => {}
+            SearchEnd::Linearizable => {}
             SearchEnd::Stuck(operation, DeadEnd { order, values, .. }) => anomalies.push(Anomaly {
                 operation,
                 order,
                 values: values.into_iter().collect(),
-                origin: Origin::of(&operation, operations),
+                origin: Origin::find(&operation, operations),
             }),
-            SearchEnd::TookTooLong => undecided.push(key),
+            SearchEnd::LimitReached => undecided.push(key),
         }
     }
+
     let explained = operations.iter().filter(|operation| operation.completion == Completion::Ok).count();
     LinearizableResults {
         verdict: Verdict::of(!anomalies.is_empty(), !undecided.is_empty() || explained == 0),
@@ -102,6 +129,7 @@ pub fn check(operations: &[RegisterOperation], steps: u64) -> LinearizableResult
         explained,
         anomalies: anomalies.into_iter().collect(),
         undecided: undecided.into_iter().collect(),
+        names: Arc::clone(names),
     }
 }
 
@@ -109,8 +137,9 @@ impl LinearizableResults {
     /// Explains why the verdict is not valid.
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = unchecked(self.explained == 0, "no operation succeeded");
-        self.anomalies.explain(&mut sentences, Anomaly::explain);
-        self.undecided.explain(&mut sentences, |key| {
+        self.anomalies.explain(&mut sentences, |anomaly| anomaly.explain(&self.names));
+        self.undecided.explain(&mut sentences, |&key| {
+            let key = self.names.value(key);
             format!("the search for an order of the operations on key {key} reached its limit")
         });
         sentences
@@ -121,41 +150,45 @@ impl Anomaly {
     /// Returns the last write that replaced the value that the operation saw, and completed before the operation was invoked.
     /// If no write completed before, returns the last write that replaced the value.
     pub fn missed_write(&self) -> Option<&RegisterOperation> {
-        let saw = self.operation.needs();
-        let writes = self.order.iter().rev().filter(|of| of.writes().is_some());
-        let mut later = writes.take_while(|of| of.writes() != saw).peekable();
-        let newest = later.peek().copied();
-        let is_before = |of: &&RegisterOperation| {
-            of.completion == Completion::Ok && of.completed() < self.operation.interval.invoked
-        };
-        later.find(is_before).or(newest)
+        let seen = self.operation.needs();
+        let writes = self.order.iter().rev().filter(|operation| operation.writes().is_some());
+        let mut newer = writes.take_while(|write| write.writes() != seen).peekable();
+        let newest = newer.peek().copied();
+
+        let invoked = self.operation.interval.invoked;
+        newer.find(|write| write.completion == Completion::Ok && write.completed() < invoked).or(newest)
     }
 
-    fn explain(&self) -> String {
-        const VALUES: usize = 8;
-        const OPERATIONS: usize = 5;
+    fn explain(&self, names: &Names) -> String {
+        const VALUES_MAX: usize = 8;
+        const OPERATIONS_MAX: usize = 5;
 
-        let (operation, key) = (self.operation, self.operation.key);
-        let mut values: Vec<_> = self.values.iter().take(VALUES).map(|&value| held(value)).collect();
-        if self.values.len() > VALUES {
+        let mut values: Vec<_> =
+            self.values.iter().take(VALUES_MAX).map(|&value| value_text(value, names)).collect();
+        if self.values.len() > VALUES_MAX {
             values.push("…".to_owned());
         }
-        let values = values.join(" or ");
-        let mut parts =
-            vec![format!("not linearizable: {operation} on key {key}, which could only hold {values}")];
-        let last = self.order.iter().skip(self.order.len().saturating_sub(OPERATIONS));
-        let last: Vec<_> = last.map(ToString::to_string).collect();
+        let mut sentence = format!(
+            "not linearizable: {} on key {}, which could only hold {}",
+            self.operation.describe(names),
+            names.value(self.operation.key),
+            values.join(" or ")
+        );
+
+        let last = &self.order[self.order.len().saturating_sub(OPERATIONS_MAX)..];
         if !last.is_empty() {
-            parts.push(format!("a possible order of the earlier operations ends with: {}", last.join(", ")));
+            let last: Vec<_> = last.iter().map(|operation| operation.describe(names)).collect();
+            sentence += "; a possible order of the earlier operations ends with: ";
+            sentence += &last.join(", ");
         }
-        parts.extend(match &self.origin {
-            Origin::Written => None,
-            Origin::Nobody => Some("no operation wrote this value".to_owned()),
-            Origin::Failed(writer) => Some(format!("the write of this value failed: {writer}")),
-            Origin::Later(writer) => Some(format!("this value was written later: {writer}")),
-        });
-        let is_empty = operation.action == Action::Read(None);
-        parts.join("; ") + if is_empty { ". Maelstrom ignores reads without a value" } else { "" }
+        if let Some(origin) = self.origin.explain(names) {
+            sentence += "; ";
+            sentence += &origin;
+        }
+        if self.operation.action == Action::Read(None) {
+            sentence += ". Maelstrom ignores reads without a value";
+        }
+        sentence
     }
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
-use crate::workbench::text::format::Seconds;
+use crate::workbench::history::Names;
 
 /// An operation on one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,29 +62,44 @@ impl RegisterOperation {
 
     /// Returns the new value for a write, or for a cas that succeeds if the register has `value`.
     pub(super) fn effect(&self, value: Option<i64>) -> Option<i64> {
-        self.writes().filter(|_| self.needs().is_none() || self.needs() == value)
+        match self.action {
+            Action::Write(to) => Some(to),
+            Action::Cas { from, to } if value == Some(from) => Some(to),
+            Action::Cas { .. } | Action::Read(_) => None,
+        }
+    }
+
+    /// Formats the operation as `c7 read 2 (1.100 s to 1.203 s)`.
+    pub(crate) fn describe(&self, names: &Names) -> String {
+        let client = names.client(usize::try_from(self.process).unwrap_or(usize::MAX));
+        let action = match self.action {
+            Action::Read(value) => format!("read {}", value_text(value, names)),
+            Action::Write(value) => format!("wrote {}", names.value(value)),
+            Action::Cas { from, to } => format!("changed {} to {}", names.value(from), names.value(to)),
+        };
+
+        let invoked = names.time(self.interval.invoked);
+        match self.completion {
+            Completion::Ok => {
+                format!("{client} {action} ({invoked} to {})", names.time(self.interval.completed))
+            }
+            Completion::Fail => format!("{client} {action} ({invoked}, failed)"),
+            Completion::Info => format!("{client} {action} ({invoked}, no response)"),
+        }
     }
 }
 
 /// Formats an operation as `c7 read 2 (1.100 s to 1.203 s)`.
 impl fmt::Display for RegisterOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "c{} ", self.process)?;
-        match self.action {
-            Action::Read(value) => write!(f, "read {}", held(value)),
-            Action::Write(value) => write!(f, "wrote {value}"),
-            Action::Cas { from, to } => write!(f, "changed {from} to {to}"),
-        }?;
-        write!(f, " ({}", Seconds(self.interval.invoked))?;
-        match self.completion {
-            Completion::Ok => write!(f, " to {})", Seconds(self.interval.completed)),
-            Completion::Fail => f.write_str(", failed)"),
-            Completion::Info => f.write_str(", no response)"),
-        }
+        f.write_str(&self.describe(&Names::default()))
     }
 }
 
-/// Formats the value of a register: a number, or `no value`.
-pub(super) fn held(value: Option<i64>) -> String {
-    value.map_or_else(|| "no value".to_owned(), |value| value.to_string())
+/// Formats the value of a register, which can be `no value`.
+pub(super) fn value_text(value: Option<i64>, names: &Names) -> String {
+    match value {
+        Some(value) => names.value(value),
+        None => "no value".to_owned(),
+    }
 }

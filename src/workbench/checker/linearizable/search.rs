@@ -16,6 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::operation::{Action, RegisterOperation};
+use super::ring::Ring;
 use crate::workbench::checker::Completion;
 
 /// Number of operations in a word of a bitmap.
@@ -23,10 +24,10 @@ const WORD: usize = u64::BITS as usize;
 
 /// The result of a search.
 pub(super) enum SearchEnd {
-    Explained,
+    Linearizable,
     /// No order includes this operation, but the operations before it have an order.
     Stuck(RegisterOperation, DeadEnd),
-    TookTooLong,
+    LimitReached,
 }
 
 /// The search for an order of one key's operations.
@@ -35,18 +36,16 @@ pub(super) enum SearchEnd {
 /// responses. Then each action of indeterminate operations has a number, for its first operation that is not placed.
 pub(super) struct Search<'a> {
     /// The successful operations.
-    sure: Vec<&'a RegisterOperation>,
+    successful: Vec<&'a RegisterOperation>,
     /// The indeterminate operations by action, in the order of their requests.
-    indefinite: Vec<Vec<&'a RegisterOperation>>,
+    indeterminate: Vec<Vec<&'a RegisterOperation>>,
     /// Indeterminate operations that no other operation needs. An order is complete without them.
     unneeded: Vec<&'a RegisterOperation>,
-    /// A linked ring of the successful operations that are not placed, in the order of their requests. The ring begins and ends
-    /// at the number after the last successful operation.
-    next: Vec<usize>,
-    previous: Vec<usize>,
+    /// The successful operations that are not placed, in the order of their requests.
+    remaining: Ring,
     /// A bit for each successful operation.
     is_placed: Vec<u64>,
-    /// Number of placed operations of each action in `indefinite`.
+    /// Number of placed operations of each action in `indeterminate`.
     used: Vec<usize>,
     placed: Vec<Placed<'a>>,
     /// The value after the placed operations.
@@ -55,20 +54,25 @@ pub(super) struct Search<'a> {
     first: usize,
     /// For each configuration that was entered: the values of `used` at that time.
     entered: HashMap<Configuration, Vec<Box<[usize]>>>,
-    /// Number of remaining steps.
-    steps: u64,
+    steps_left: u64,
     furthest: DeadEnd,
 }
 
-/// The placed successful operations as a bitmap, and the value after them. The bitmap is stored as the number of full words at
-/// its start, and its other words up to the last word that is not empty.
-type Configuration = (usize, Box<[u64]>, Option<i64>);
+/// The placed successful operations, and the value after them.
+#[derive(PartialEq, Eq, Hash)]
+struct Configuration {
+    /// Number of words at the start of the bitmap in which all bits are set.
+    full_words: usize,
+    /// The other words, up to the last word that is not empty.
+    words: Box<[u64]>,
+    value: Option<i64>,
+}
 
-/// A placed operation, and the value before it.
+/// An operation in the order.
 struct Placed<'a> {
     operation: &'a RegisterOperation,
     choice: usize,
-    value: Option<i64>,
+    value_before: Option<i64>,
 }
 
 /// The state with the greatest [`Search::first`] in which no operation fitted.
@@ -78,118 +82,138 @@ pub(super) struct DeadEnd {
     pub(super) order: Vec<RegisterOperation>,
     /// The values that the register can hold in all dead ends with this `first`.
     pub(super) values: BTreeSet<Option<i64>>,
-    /// For each action in [`Search::indefinite`]: the least number of operations that such a dead end used.
+    /// For each action in [`Search::indeterminate`]: the least number of operations that such a dead end used.
     used: Vec<usize>,
 }
 
 impl<'a> Search<'a> {
     pub(super) fn new(operations: &[&'a RegisterOperation], steps: u64) -> Self {
-        let ended = |completion| operations.iter().copied().filter(move |of| of.completion == completion);
-        let mut sure: Vec<_> = ended(Completion::Ok).collect();
-        sure.sort_by_cached_key(|operation| operation.completed());
-        let mut by_request: Vec<_> = (0..sure.len()).collect();
-        by_request.sort_by_cached_key(|&choice| sure[choice].interval.invoked);
-        let end = sure.len();
-        let ring = [&[end], &by_request[..], &[end]].concat();
-        let (mut next, mut previous) = (vec![end; end + 1], vec![end; end + 1]);
-        for pair in ring.windows(2) {
-            (next[pair[0]], previous[pair[1]]) = (pair[1], pair[0]);
-        }
+        let with_result = |completion| -> Vec<_> {
+            operations.iter().copied().filter(|operation| operation.completion == completion).collect()
+        };
 
-        let (mut needed, unneeded) = needed(&sure, ended(Completion::Info).collect());
-        needed.sort_by_cached_key(|operation| operation.interval.invoked);
-        let mut sorts = BTreeMap::<Action, Vec<_>>::new();
-        for operation in needed {
-            sorts.entry(operation.action).or_default().push(operation);
-        }
-        let indefinite: Vec<_> = sorts.into_values().collect();
+        let mut successful = with_result(Completion::Ok);
+        successful.sort_by_key(|operation| operation.completed());
+        let mut by_request: Vec<_> = (0..successful.len()).collect();
+        by_request.sort_by_key(|&choice| successful[choice].interval.invoked);
+
+        let mut indeterminate = with_result(Completion::Info);
+        let unneeded = remove_unneeded(&mut indeterminate, &successful);
+        let indeterminate = by_action(indeterminate);
+
         Self {
-            next,
-            previous,
-            is_placed: vec![0; sure.len().div_ceil(WORD)],
-            used: vec![0; indefinite.len()],
-            sure,
-            indefinite,
+            remaining: Ring::new(&by_request),
+            is_placed: vec![0; successful.len().div_ceil(WORD)],
+            used: vec![0; indeterminate.len()],
+            successful,
+            indeterminate,
             unneeded,
             placed: Vec::new(),
             value: None,
             first: 0,
             entered: HashMap::new(),
-            steps,
+            steps_left: steps,
             furthest: DeadEnd { first: 0, order: Vec::new(), values: BTreeSet::new(), used: Vec::new() },
         }
     }
 
     pub(super) fn run(mut self) -> SearchEnd {
-        let (end_of_sure, end) = (self.sure.len(), self.sure.len() + self.indefinite.len());
         self.place_reads();
-        let mut choice = self.next[end_of_sure];
-        while self.first < self.sure.len() {
-            if self.steps == 0 {
-                return SearchEnd::TookTooLong;
+        let mut choice = self.remaining.first();
+        while self.first < self.successful.len() {
+            if self.steps_left == 0 {
+                return SearchEnd::LimitReached;
             }
-            self.steps -= 1;
-            if choice == end {
-                self.note_dead_end();
-                match self.take_back() {
-                    Some(following) => choice = following,
-                    None => return SearchEnd::Stuck(*self.sure[self.furthest.first], self.furthest),
-                }
+            self.steps_left -= 1;
+
+            if choice < self.choice_count() {
+                choice = self.try_choice(choice);
                 continue;
             }
-            let operation = match self.sure.get(choice) {
-                Some(operation) => Some(*operation),
-                None => self.indefinite[choice - end_of_sure].get(self.used[choice - end_of_sure]).copied(),
-            };
-            choice = match operation {
-                Some(operation) if self.may_come_next(operation) => match operation.effect(self.value) {
-                    Some(value) if choice < end_of_sure || self.needs(value) => {
-                        self.place(choice, operation, Some(value));
-                        self.place_reads();
-                        if self.enter() { self.next[end_of_sure] } else { end }
-                    }
-                    _ => self.following(choice),
-                },
-                // The next successful operations were invoked even later, so they cannot come next either.
-                _ => self.following(choice).max(end_of_sure),
-            };
+            self.record_dead_end();
+            match self.backtrack() {
+                Some(following) => choice = following,
+                None => return SearchEnd::Stuck(*self.successful[self.furthest.first], self.furthest),
+            }
         }
-        SearchEnd::Explained
+        SearchEnd::Linearizable
+    }
+
+    /// Places the operation of a choice if it fits. Returns the next choice, or the number of choices at a dead end.
+    fn try_choice(&mut self, choice: usize) -> usize {
+        let group = self.group_of(choice);
+        let operation = match group {
+            Some(group) => self.indeterminate[group].get(self.used[group]).copied(),
+            None => Some(self.successful[choice]),
+        };
+        let Some(operation) = operation.filter(|operation| self.may_come_next(operation)) else {
+            // The next successful operations were invoked even later, so they cannot come next either.
+            return self.following(choice).max(self.successful.len());
+        };
+
+        let Some(value) = operation.effect(self.value) else { return self.following(choice) };
+        if group.is_some() && !self.is_needed(value) {
+            return self.following(choice);
+        }
+
+        self.place(choice, operation, Some(value));
+        self.place_reads();
+        if self.enter() { self.remaining.first() } else { self.choice_count() }
+    }
+
+    fn choice_count(&self) -> usize {
+        self.successful.len() + self.indeterminate.len()
+    }
+
+    /// The index of a choice in `indeterminate`, or `None` for a successful operation.
+    fn group_of(&self, choice: usize) -> Option<usize> {
+        choice.checked_sub(self.successful.len())
     }
 
     /// The choice after this one. The ring ends at the number of the first indeterminate action.
     fn following(&self, choice: usize) -> usize {
-        if choice < self.sure.len() { self.next[choice] } else { choice + 1 }
+        if choice < self.successful.len() { self.remaining.next(choice) } else { choice + 1 }
     }
 
     /// Whether this operation was invoked before any other remaining operation completed.
     fn may_come_next(&self, operation: &RegisterOperation) -> bool {
-        self.sure.get(self.first).is_some_and(|first| operation.interval.invoked <= first.completed())
+        self.successful.get(self.first).is_some_and(|first| operation.interval.invoked <= first.completed())
+    }
+
+    /// The operation of a choice, if it is successful and can come next.
+    fn candidate(&self, choice: usize) -> Option<&'a RegisterOperation> {
+        self.successful.get(choice).copied().filter(|operation| self.may_come_next(operation))
+    }
+
+    fn spend_steps(&mut self, steps: usize) {
+        self.steps_left = self.steps_left.saturating_sub(steps as u64);
     }
 
     /// Whether an operation that can come next needs this value, and the register has another value.
-    fn needs(&mut self, value: i64) -> bool {
+    fn is_needed(&mut self, value: i64) -> bool {
         if self.value == Some(value) {
             return false;
         }
-        let mut choice = self.next[self.sure.len()];
-        while let Some(&operation) = self.sure.get(choice).filter(|of| self.may_come_next(of)) {
-            self.steps = self.steps.saturating_sub(1);
+
+        let mut choice = self.remaining.first();
+        while let Some(operation) = self.candidate(choice) {
+            self.spend_steps(1);
             if operation.needs() == Some(value) {
                 return true;
             }
-            choice = self.next[choice];
+            choice = self.remaining.next(choice);
         }
-        let mut sorts = self.indefinite.iter().zip(&self.used);
-        sorts.any(|(sort, &used)| sort[0].needs() == Some(value) && used < sort.len())
+
+        let mut groups = self.indeterminate.iter().zip(&self.used);
+        groups.any(|(group, &used)| group[0].needs() == Some(value) && used < group.len())
     }
 
     /// Places all reads of the current value that can come next.
     fn place_reads(&mut self) {
-        let mut choice = self.next[self.sure.len()];
-        while let Some(&operation) = self.sure.get(choice).filter(|of| self.may_come_next(of)) {
-            self.steps = self.steps.saturating_sub(1);
-            let following = self.next[choice];
+        let mut choice = self.remaining.first();
+        while let Some(operation) = self.candidate(choice) {
+            self.spend_steps(1);
+            let following = self.remaining.next(choice);
             if operation.action == Action::Read(self.value) {
                 self.place(choice, operation, self.value);
             }
@@ -198,33 +222,33 @@ impl<'a> Search<'a> {
     }
 
     fn place(&mut self, choice: usize, operation: &'a RegisterOperation, value: Option<i64>) {
-        self.placed.push(Placed { operation, choice, value: self.value });
+        self.placed.push(Placed { operation, choice, value_before: self.value });
         self.value = value;
-        if let Some(sort) = choice.checked_sub(self.sure.len()) {
-            self.used[sort] += 1;
+        if let Some(group) = self.group_of(choice) {
+            self.used[group] += 1;
             return;
         }
-        let (previous, next) = (self.previous[choice], self.next[choice]);
-        (self.next[previous], self.previous[next]) = (next, previous);
-        self.is_placed[choice / WORD] |= 1 << (choice % WORD);
-        while self.is_placed.get(self.first / WORD).is_some_and(|word| word >> (self.first % WORD) & 1 == 1) {
+
+        self.remaining.remove(choice);
+        self.is_placed[choice / WORD] |= bit(choice);
+        while self.is_placed.get(self.first / WORD).is_some_and(|word| word & bit(self.first) != 0) {
             self.first += 1;
         }
     }
 
     /// Removes the last write or cas, and the reads after it, from the order. Returns the choice that follows the removed write
     /// or cas, or `None` if no write or cas is placed.
-    fn take_back(&mut self) -> Option<usize> {
-        while let Some(Placed { operation, choice, value }) = self.placed.pop() {
-            self.value = value;
-            if let Some(sort) = choice.checked_sub(self.sure.len()) {
-                self.used[sort] -= 1;
+    fn backtrack(&mut self) -> Option<usize> {
+        while let Some(Placed { operation, choice, value_before }) = self.placed.pop() {
+            self.value = value_before;
+            if let Some(group) = self.group_of(choice) {
+                self.used[group] -= 1;
             } else {
-                let (previous, next) = (self.previous[choice], self.next[choice]);
-                (self.next[previous], self.previous[next]) = (choice, choice);
-                self.is_placed[choice / WORD] &= !(1 << (choice % WORD));
+                self.remaining.restore(choice);
+                self.is_placed[choice / WORD] &= !bit(choice);
                 self.first = self.first.min(choice);
             }
+
             if !matches!(operation.action, Action::Read(_)) {
                 return Some(self.following(choice));
             }
@@ -235,28 +259,37 @@ impl<'a> Search<'a> {
     /// Stores the configuration. Returns `false` if a stored configuration has the same successful operations and the same
     /// value, and did not use more indeterminate operations of any action.
     fn enter(&mut self) -> bool {
-        let (words, full) = (&self.is_placed[..], self.first / WORD);
-        let end = words.iter().rposition(|&word| word != 0).map_or(full, |last| last + 1);
-        let entered = self.entered.entry((full, words[full..end].into(), self.value)).or_default();
+        let full_words = self.first / WORD;
+        let end = self.is_placed.iter().rposition(|&word| word != 0).map_or(full_words, |last| last + 1);
+        let words = self.is_placed[full_words..end].into();
+        let visits = self.entered.entry(Configuration { full_words, words, value: self.value }).or_default();
 
-        let known = entered.iter().position(|those| those.iter().zip(&self.used).all(|(a, b)| a <= b));
-        self.steps = self.steps.saturating_sub(known.map_or(entered.len(), |place| place + 1) as u64);
-        if known.is_none() {
-            entered.push(self.used[..].into());
+        let covering =
+            visits.iter().position(|used| used.iter().zip(&self.used).all(|(then, now)| then <= now));
+        if let Some(index) = covering {
+            self.spend_steps(index + 1);
+            return false;
         }
-        known.is_none()
+
+        let compared = visits.len();
+        visits.push(self.used[..].into());
+        self.spend_steps(compared);
+        true
     }
 
-    fn note_dead_end(&mut self) {
+    fn record_dead_end(&mut self) {
         if self.first > self.furthest.first || self.furthest.values.is_empty() {
             let order = self.placed.iter().map(|placed| *placed.operation).collect();
             self.furthest =
                 DeadEnd { first: self.first, order, values: BTreeSet::new(), used: self.used.clone() };
         }
-        let DeadEnd { values, used, .. } = &self.furthest;
-        let has_more_left = self.used.iter().zip(used).any(|(now, least)| now < least);
-        if self.first == self.furthest.first && (has_more_left || !values.contains(&self.value)) {
-            let values = self.values();
+        if self.first != self.furthest.first {
+            return;
+        }
+
+        let has_more_left = self.used.iter().zip(&self.furthest.used).any(|(now, least)| now < least);
+        if has_more_left || !self.furthest.values.contains(&self.value) {
+            let values = self.possible_values();
             self.furthest.values.extend(values);
             for (least, now) in self.furthest.used.iter_mut().zip(&self.used) {
                 *least = (*least).min(*now);
@@ -265,35 +298,61 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the values that the register can hold here, after any of the indeterminate operations that are not placed.
-    fn values(&self) -> BTreeSet<Option<i64>> {
-        let left = self.indefinite.iter().zip(&self.used).filter_map(|(sort, &used)| sort.get(used));
-        let left = left.chain(&self.unneeded).filter(|of| of.writes().is_some() && self.may_come_next(of));
-        let left: Vec<_> = left.collect();
+    fn possible_values(&self) -> BTreeSet<Option<i64>> {
+        let unused = self.indeterminate.iter().zip(&self.used).filter_map(|(group, &used)| group.get(used));
+        let writes: Vec<_> = unused
+            .chain(&self.unneeded)
+            .filter(|operation| operation.writes().is_some() && self.may_come_next(operation))
+            .collect();
+
         let mut values = BTreeSet::from([self.value]);
         loop {
-            let fits = |of: &&&&RegisterOperation| of.needs().is_none() || values.contains(&of.needs());
-            let more: Vec<_> = left.iter().filter(fits).map(|of| of.writes()).collect();
-            let before = values.len();
-            values.extend(more);
-            if values.len() == before {
+            let count = values.len();
+            for write in &writes {
+                if write.needs().is_none() || values.contains(&write.needs()) {
+                    values.insert(write.writes());
+                }
+            }
+            if values.len() == count {
                 return values;
             }
         }
     }
 }
 
-/// Splits indeterminate operations: those that write a value that another operation can need, and the others.
-fn needed<'a>(
-    sure: &[&'a RegisterOperation],
-    mut open: Vec<&'a RegisterOperation>,
-) -> (Vec<&'a RegisterOperation>, Vec<&'a RegisterOperation>) {
+/// The bit of a successful operation in its word.
+const fn bit(choice: usize) -> u64 {
+    1 << (choice % WORD)
+}
+
+/// Removes and returns the indeterminate operations that write no value that another operation can need.
+fn remove_unneeded<'a>(
+    indeterminate: &mut Vec<&'a RegisterOperation>,
+    successful: &[&'a RegisterOperation],
+) -> Vec<&'a RegisterOperation> {
     let mut unneeded = Vec::new();
+    // A removed cas needs no value, which can make further operations unneeded.
     loop {
-        let values: BTreeSet<_> = sure.iter().chain(&open).filter_map(|of| of.needs()).collect();
-        let before = unneeded.len();
-        unneeded.extend(open.extract_if(.., |of| of.writes().is_none_or(|value| !values.contains(&value))));
-        if unneeded.len() == before {
-            return (open, unneeded);
+        let operations = successful.iter().chain(&*indeterminate);
+        let needed: BTreeSet<_> = operations.filter_map(|operation| operation.needs()).collect();
+
+        let count = unneeded.len();
+        unneeded.extend(
+            indeterminate
+                .extract_if(.., |operation| operation.writes().is_none_or(|value| !needed.contains(&value))),
+        );
+        if unneeded.len() == count {
+            return unneeded;
         }
     }
+}
+
+/// Groups operations by their action. Each group is in the order of the requests.
+fn by_action(mut operations: Vec<&RegisterOperation>) -> Vec<Vec<&RegisterOperation>> {
+    operations.sort_by_key(|operation| operation.interval.invoked);
+    let mut groups = BTreeMap::<Action, Vec<_>>::new();
+    for operation in operations {
+        groups.entry(operation.action).or_default().push(operation);
+    }
+    groups.into_values().collect()
 }

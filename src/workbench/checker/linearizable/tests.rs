@@ -22,7 +22,19 @@ const fn write(value: i64, from: u64, to: u64) -> RegisterOperation {
     operation(8, Action::Write(value), from, to)
 }
 
-const fn indefinite(operation: RegisterOperation) -> RegisterOperation {
+const fn cas(from: i64, to: i64, invoked: u64, completed: u64) -> RegisterOperation {
+    operation(9, Action::Cas { from, to }, invoked, completed)
+}
+
+const fn read_missing(from: u64, to: u64) -> RegisterOperation {
+    operation(7, Action::Read(None), from, to)
+}
+
+const fn failed(operation: RegisterOperation) -> RegisterOperation {
+    RegisterOperation { completion: Completion::Fail, ..operation }
+}
+
+const fn indeterminate(operation: RegisterOperation) -> RegisterOperation {
     RegisterOperation { completion: Completion::Info, ..operation }
 }
 
@@ -31,7 +43,117 @@ fn is_valid(operations: &[RegisterOperation]) -> bool {
 }
 
 #[test]
-fn keys_are_registers_of_their_own() {
+fn concurrent_operations_have_any_one_order() {
+    assert!(is_valid(&[write(1, 0, 10), write(2, 0, 10), read(1, 11, 12)]));
+    assert!(is_valid(&[write(1, 0, 10), write(2, 0, 10), read(2, 11, 12)]));
+    assert!(is_valid(&[write(1, 0, 10), write(2, 0, 10), read(1, 5, 6), read(2, 7, 8)]));
+    assert!(!is_valid(&[write(1, 0, 10), write(2, 0, 10), read(1, 11, 12), read(2, 13, 14)]));
+}
+
+#[test]
+fn a_read_sees_the_writes_that_completed_before_it() {
+    assert!(!is_valid(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]));
+    assert!(is_valid(&[write(1, 0, 1), write(2, 2, 4), read(1, 4, 5)]), "in the same microsecond");
+}
+
+#[test]
+fn a_value_is_not_read_before_it_is_written() {
+    assert!(!is_valid(&[read(1, 0, 1), write(1, 2, 3)]));
+    assert!(is_valid(&[read(1, 0, 2), write(1, 2, 3)]));
+}
+
+#[test]
+fn a_key_has_no_value_until_its_first_write() {
+    assert!(is_valid(&[read_missing(0, 1), write(1, 2, 3)]));
+    assert!(!is_valid(&[write(1, 2, 3), read_missing(4, 5)]));
+}
+
+#[test]
+fn a_cas_needs_the_value_that_it_replaces() {
+    assert!(is_valid(&[write(1, 0, 1), cas(1, 2, 2, 3), read(2, 4, 5)]));
+    assert!(!is_valid(&[write(1, 0, 1), cas(2, 3, 2, 3)]));
+    assert!(!is_valid(&[write(1, 0, 1), cas(1, 2, 2, 4), cas(1, 3, 2, 4)]), "one of them has to fail");
+    assert!(!is_valid(&[cas(1, 2, 0, 1)]), "the key has no value");
+}
+
+#[test]
+fn an_indeterminate_operation_takes_effect_at_any_later_time_or_never() {
+    let open = indeterminate(write(2, 2, 3));
+    assert!(is_valid(&[write(1, 0, 1), open, read(1, 4, 5)]));
+    assert!(is_valid(&[write(1, 0, 1), open, read(1, 4, 5), read(2, 6, 7), read(2, 8, 9)]));
+    assert!(!is_valid(&[write(1, 0, 1), open, read(2, 4, 5), read(1, 6, 7)]));
+    assert!(!is_valid(&[write(1, 0, 1), read(2, 0, 1), open]), "not before its request");
+}
+
+#[test]
+fn an_indeterminate_operation_takes_effect_at_most_once() {
+    let open = indeterminate(write(2, 0, 1));
+    assert!(!is_valid(&[open, read(2, 2, 3), write(1, 4, 5), read(2, 6, 7)]));
+    assert!(is_valid(&[open, open, read(2, 2, 3), write(1, 4, 5), read(2, 6, 7)]));
+}
+
+#[test]
+fn an_indeterminate_cas_needs_its_value_only_to_take_effect() {
+    let open = indeterminate(cas(4, 5, 2, 3));
+    assert!(is_valid(&[write(1, 0, 1), open, read(1, 9, 9)]));
+    assert!(!is_valid(&[write(1, 0, 1), open, read(5, 9, 9)]));
+    assert!(is_valid(&[write(4, 0, 1), open, read(5, 9, 9)]));
+    assert!(is_valid(&[write(1, 0, 1), open, indeterminate(cas(1, 4, 4, 5)), read(5, 9, 9)]));
+}
+
+#[test]
+fn a_failed_write_has_no_effect() {
+    assert!(is_valid(&[write(1, 0, 1), failed(write(2, 2, 3)), read(1, 4, 5)]));
+    assert!(!is_valid(&[write(1, 0, 1), failed(write(2, 2, 3)), read(2, 4, 5)]));
+}
+
+#[test]
+fn only_successful_reads_are_checked() {
+    assert!(is_valid(&[write(1, 0, 1), indeterminate(read(5, 2, 3)), failed(read(5, 2, 3))]));
+    assert!(!is_valid(&[write(1, 0, 1), read(5, 2, 3)]));
+}
+
+#[test]
+fn a_history_without_a_success_is_unknown() {
+    let report = check(&[failed(write(2, 2, 3))], STEPS);
+    assert_eq!(report.verdict, Verdict::Unknown);
+    assert_eq!(report.explain(), ["no operation succeeded, so nothing was checked"]);
+}
+
+#[test]
+fn sentences_have_the_names_of_the_history() {
+    let mut names = Names::of_clients([(7, 17), (9, 19)].into());
+    names.add_event(4, None);
+    let [key, old, new] = ["key", "old", "new"].map(|name| names.number(&name.into(), None));
+    let operations = [failed(cas(old, new, 0, 1)), read(new, 0, 1)]
+        .map(|operation| RegisterOperation { key, ..operation });
+
+    assert_eq!(
+        check_with_names(&operations, STEPS, &Arc::new(names)).explain(),
+        [
+            "not linearizable: c17 read new (line 4 to line 4) on key key, which could only hold no value; the write of \
+          this value failed: c19 changed old to new (line 4, failed)"
+        ]
+    );
+}
+
+#[test]
+fn a_sentence_has_at_most_eight_values() {
+    for (count, end) in [(7, "or 5 or 6. Maelstrom"), (8, "or 5 or 6 or …. Maelstrom")] {
+        let mut anomaly = check(&[write(1, 0, 1), read_missing(2, 3)], STEPS).anomalies.listed.remove(0);
+        anomaly.values = (-1..count).map(Some).collect();
+        anomaly.order.clear();
+        assert!(anomaly.explain(&Names::default()).contains(end), "{count}");
+    }
+}
+
+#[test]
+fn an_operation_is_displayed_with_default_names() {
+    assert_eq!(indeterminate(write(4, 2_000, 3_000)).to_string(), "c8 wrote 4 (0.002 s, no response)");
+}
+
+#[test]
+fn each_key_is_a_register() {
     let other = |operation| RegisterOperation { key: 4, ..operation };
     assert!(is_valid(&[write(1, 0, 1), other(write(2, 2, 3)), read(1, 4, 5), other(read(2, 4, 5))]));
     let report = check(&[write(1, 0, 1), other(read(1, 4, 5))], STEPS);
@@ -39,10 +161,10 @@ fn keys_are_registers_of_their_own() {
 }
 
 #[test]
-fn the_report_says_what_cannot_be_explained() {
+fn the_sentence_has_the_first_operation_without_an_order() {
     let operations = [
         write(1, 0, 500_000),
-        indefinite(write(4, 600_000, 5_600_000)),
+        indeterminate(write(4, 600_000, 5_600_000)),
         read(1, 700_000, 800_000),
         read(2, 1_100_000, 1_203_000),
         read(9, 2_000_000, 2_100_000),
@@ -65,11 +187,12 @@ fn the_write_of_a_value_is_named() {
     let origin = |operations: &[RegisterOperation]| check(operations, STEPS).anomalies.listed[0].origin;
     let seen = read(2, 20, 21);
     assert_eq!(origin(&[write(1, 0, 1), seen]), Origin::Nobody);
-    let refused = RegisterOperation { completion: Completion::Fail, ..write(2, 2, 3) };
+    let refused = failed(write(2, 2, 3));
     assert_eq!(origin(&[write(1, 0, 1), refused, seen]), Origin::Failed(refused));
     let later = write(2, 30, 31);
     assert_eq!(origin(&[write(1, 0, 1), seen, later]), Origin::Later(later));
     assert_eq!(origin(&[write(2, 0, 1), write(1, 2, 3), seen]), Origin::Written);
+    assert_eq!(origin(&[cas(2, 2, 0, 1)]), Origin::Nobody, "a cas does not see its own write");
 }
 
 #[test]
@@ -77,11 +200,15 @@ fn the_missed_write_is_the_newest_one() {
     let missed = |operations: &[RegisterOperation]| {
         check(operations, STEPS).anomalies.listed[0].missed_write().copied()
     };
-    let (one, two) = (write(1, 0, 1), write(2, 2, 3));
+    let one = write(1, 0, 1);
+    let two = write(2, 2, 3);
     assert_eq!(missed(&[one, two, read(1, 4, 5)]), Some(two));
-    let lasts = write(3, 4, 20);
-    assert_eq!(missed(&[one, two, lasts, read(1, 6, 7)]), Some(two));
-    assert_eq!(missed(&[one, two, lasts, read(3, 6, 7), read(2, 8, 9)]), Some(lasts));
+    let slow = write(3, 4, 20);
+    assert_eq!(missed(&[one, two, slow, read(1, 6, 7)]), Some(two));
+    assert_eq!(missed(&[one, two, slow, read(3, 6, 7), read(2, 8, 9)]), Some(slow));
+
+    let concurrent = write(3, 4, 6);
+    assert_eq!(missed(&[one, two, concurrent, read(1, 6, 7)]), Some(two));
 }
 
 #[test]
@@ -93,14 +220,17 @@ fn a_search_that_takes_too_long_is_unknown() {
 }
 
 #[test]
-fn times_that_make_no_sense_do_no_harm() {
+fn a_response_before_its_request_counts_at_the_time_of_the_request() {
     assert!(is_valid(&[write(1, 5, 2), read(1, 9, 0)]));
 }
 
 /// The values after all possible orders of the operations.
 fn orders(operations: &[RegisterOperation]) -> BTreeSet<Option<i64>> {
-    let happened = operations.iter().filter(|of| of.completion != Completion::Fail);
-    let happened: Vec<_> = happened.map(|of| (of.interval, of.completion, of.action)).collect();
+    let happened: Vec<_> = operations
+        .iter()
+        .filter(|operation| operation.completion != Completion::Fail)
+        .map(|operation| (operation.interval, operation.completion, operation.action))
+        .collect();
     ends(&happened, &None, &|action, value| match action {
         Action::Write(to) => vec![Some(to)],
         Action::Cas { from, to } if *value == Some(from) => vec![Some(to)],
@@ -135,10 +265,12 @@ proptest! {
 
     #[test]
     fn agrees_with_trying_all_orders(history in history()) {
-        let verdict = match history.iter().any(|of| of.completion == Completion::Ok) {
-            _ if orders(&history).is_empty() => Verdict::Invalid,
-            false => Verdict::Unknown,
-            true => Verdict::Valid,
+        let verdict = if orders(&history).is_empty() {
+            Verdict::Invalid
+        } else if history.iter().any(|operation| operation.completion == Completion::Ok) {
+            Verdict::Valid
+        } else {
+            Verdict::Unknown
         };
         prop_assert_eq!(check(&history, STEPS).verdict, verdict);
     }
@@ -150,37 +282,49 @@ proptest! {
         times in Just((0..14).collect::<Vec<_>>()).prop_shuffle(),
     ) {
         let history: Vec<_> = actions.iter().zip(times.chunks(2)).map(|(&(action, completion), times)| {
-            let (from, to) = (times[0].min(times[1]), times[0].max(times[1]));
+            let from = times[0].min(times[1]);
+            let to = times[0].max(times[1]);
             RegisterOperation { completion, ..operation(0, action, from, to) }
         }).collect();
         let report = check(&history, STEPS);
         let Some(anomaly) = report.anomalies.listed.first() else { return Ok(()) };
 
-        // The operations that were invoked before the response of the anomaly, with their results at that time.
-        let answered = anomaly.operation.interval.completed;
-        let until = |is_seen: &dyn Fn(Instant) -> bool| -> Vec<_> {
-            let asked = history.iter().filter(|of| of.interval.invoked < answered);
-            let unseen =
-                |of: &&RegisterOperation| of.completion == Completion::Ok && !is_seen(of.interval.completed);
-            asked
-                .filter(|of| !(unseen(of) && matches!(of.action, Action::Read(_))))
-                .map(|of| if unseen(&of) { indefinite(*of) } else { *of })
-                .collect()
-        };
-        prop_assert!(orders(&until(&|completed| completed <= answered)).is_empty());
-        let before = until(&|completed| completed < answered);
+        let end = anomaly.operation.interval.completed;
+        prop_assert!(orders(&prefix(&history, end, |completed| completed <= end)).is_empty());
+
+        let before = prefix(&history, end, |completed| completed < end);
         prop_assert_eq!(Vec::from_iter(orders(&before)), &anomaly.values[..]);
-        prop_assert!(before.iter().all(|of| of.completion != Completion::Ok || anomaly.order.contains(of)));
+        let mut successful = before.iter().filter(|operation| operation.completion == Completion::Ok);
+        prop_assert!(successful.all(|operation| anomaly.order.contains(operation)));
     }
+}
+
+/// Returns the operations that were invoked before `end`. A success whose response is not known yet is indeterminate.
+fn prefix(
+    history: &[RegisterOperation],
+    end: Instant,
+    is_known: impl Fn(Instant) -> bool,
+) -> Vec<RegisterOperation> {
+    let mut prefix = Vec::new();
+    for &operation in history.iter().filter(|operation| operation.interval.invoked < end) {
+        if operation.completion != Completion::Ok || is_known(operation.interval.completed) {
+            prefix.push(operation);
+        } else if !matches!(operation.action, Action::Read(_)) {
+            prefix.push(indeterminate(operation));
+        }
+    }
+    prefix
 }
 
 /// Returns 500 operations of ten clients on a correct register. 200 of them have no response. All values are below `values`. If
 /// `has_stale_read`, a stale read follows.
 fn with_open_operations(seed: u64, values: i64, has_stale_read: bool) -> Vec<RegisterOperation> {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let (mut value, mut history) = (None, Vec::new());
+    let mut value = None;
+    let mut history = Vec::new();
     for moment in 1..=500 {
-        let (from, to) = (rng.i64(..values), rng.i64(..values));
+        let from = rng.i64(..values);
+        let to = rng.i64(..values);
         let is_open = moment % 5 < 2;
         let action = match rng.u8(..3) {
             0 if !is_open => Action::Read(value),
@@ -188,13 +332,17 @@ fn with_open_operations(seed: u64, values: i64, has_stale_read: bool) -> Vec<Reg
             1 if value.is_some() => Action::Cas { from: value.unwrap(), to },
             _ => Action::Write(to),
         };
-        let (at, early, late) = (100 * moment, rng.u64(..500), rng.u64(..500));
+
+        let at = 100 * moment;
+        let early = rng.u64(..500);
+        let late = rng.u64(..500);
         let done = operation(moment % 10, action, at.saturating_sub(early), at + late);
         if !is_open || rng.bool() {
             value = done.effect(value).or(value);
         }
-        history.push(if is_open { indefinite(done) } else { done });
+        history.push(if is_open { indeterminate(done) } else { done });
     }
+
     if has_stale_read {
         history.extend([write(values, 60_000, 60_001), write(values + 1, 60_002, 60_003)]);
         history.push(read(values, 60_004, 60_005));
