@@ -26,45 +26,57 @@ pub(super) fn forms(line: u64, text: &[u8]) -> Result<Vec<Data>, ReadError> {
         ReadError::malformed(line, "an operation in UTF-8", found)
     })?;
     let mut reader = Reader { rest: text };
-    let mut forms = Vec::new();
-    let read = loop {
-        match reader.form(0) {
-            Ok(Some(form)) => forms.push(form),
-            Ok(None) if reader.rest.is_empty() => break Ok(forms),
-            Ok(None) => break Err("a value"),
-            Err(expected) => break Err(expected),
-        }
-    };
-    read.map_err(|expected| {
-        let (before, found) = text.split_at(text.len() - reader.rest.len());
+    reader.forms().map_err(|error| {
+        let (before, rest) = text.split_at(text.len() - reader.rest.len());
         let line = line + before.matches('\n').count() as u64;
-        let end = found.char_indices().skip(1).find(|(_, c)| c.is_whitespace() || ",)]}".contains(*c));
-        let found = &found[..end.map_or(found.len(), |(end, _)| end)];
-        let found = match found {
-            _ if expected == SHALLOW => "one more".to_owned(),
-            "" => "nothing".to_owned(),
-            found => format!("`{found}`"),
-        };
-        ReadError::malformed(line, expected, found)
+        match error {
+            SyntaxError::Expected(expected) => ReadError::malformed(line, expected, quote_first_word(rest)),
+            SyntaxError::TooDeep => {
+                ReadError::malformed(line, format!("at most {MAX_DEPTH} levels of nesting"), "one more")
+            }
+        }
     })
 }
 
-/// The error for values that are nested deeper than [`MAX_DEPTH`].
-const SHALLOW: &str = "at most 1024 levels of nesting";
+/// Describes the text at which the reader stopped.
+fn quote_first_word(text: &str) -> String {
+    if text.is_empty() {
+        return "nothing".to_owned();
+    }
+    let end = text.char_indices().skip(1).find(|(_, c)| c.is_whitespace() || ",)]}".contains(*c));
+    format!("`{}`", &text[..end.map_or(text.len(), |(end, _)| end)])
+}
+
+/// An error at the position of the reader.
+#[derive(Clone, Copy)]
+enum SyntaxError {
+    /// The text does not continue with the syntax that this describes.
+    Expected(&'static str),
+    /// Values are nested deeper than [`MAX_DEPTH`].
+    TooDeep,
+}
+
+const UNCLOSED_STRING: SyntaxError = SyntaxError::Expected("the quote that closes this string");
 
 struct Reader<'a> {
     rest: &'a str,
 }
 
-/// A value, or a description of the value that is expected at this place.
-type Read<T> = Result<T, &'static str>;
-
 impl<'a> Reader<'a> {
-    /// Returns the next value, or `None` before a closing bracket and at the end. `depth` is the number of values around it.
-    fn form(&mut self, depth: usize) -> Read<Option<Data>> {
-        if depth > MAX_DEPTH {
-            return Err(SHALLOW);
+    fn forms(&mut self) -> Result<Vec<Data>, SyntaxError> {
+        let mut forms = Vec::new();
+        while let Some(form) = self.form(0)? {
+            forms.push(form);
         }
+        if self.rest.is_empty() { Ok(forms) } else { Err(SyntaxError::Expected("a value")) }
+    }
+
+    /// Returns the next value, or `None` before a closing bracket and at the end. `depth` is the number of values around it.
+    fn form(&mut self, depth: usize) -> Result<Option<Data>, SyntaxError> {
+        if depth > MAX_DEPTH {
+            return Err(SyntaxError::TooDeep);
+        }
+
         loop {
             self.rest = self.rest.trim_start_matches(|c: char| c == ',' || c.is_whitespace());
             let mut next = self.rest.chars();
@@ -83,14 +95,7 @@ impl<'a> Reader<'a> {
                 (Some('('), _) => Data::list(self.items(1, ')', depth)?),
                 (Some('['), _) => Data::list(self.items(1, ']', depth)?),
                 (Some('#'), Some('{')) => Data::list(self.items(2, '}', depth)?),
-                (Some('{'), _) => {
-                    let items = self.items(1, '}', depth)?;
-                    if !items.len().is_multiple_of(2) {
-                        return Err("a value for each key of the map before this");
-                    }
-                    let mut items = items.into_iter();
-                    Data::Map(iter::from_fn(|| items.next().zip(items.next())).collect())
-                }
+                (Some('{'), _) => self.map(depth)?,
                 // The values `##NaN` and `##Inf`.
                 (Some('#'), Some('#')) => self.word(0).into(),
                 (Some('#'), Some('"')) => {
@@ -112,17 +117,29 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the value that must follow a tag, `#_` or `^`.
-    fn value(&mut self, depth: usize) -> Read<Data> {
-        self.form(depth + 1)?.ok_or("a value")
+    fn value(&mut self, depth: usize) -> Result<Data, SyntaxError> {
+        self.form(depth + 1)?.ok_or(SyntaxError::Expected("a value"))
     }
 
-    fn items(&mut self, opening: usize, closing: char, depth: usize) -> Read<Vec<Data>> {
+    fn map(&mut self, depth: usize) -> Result<Data, SyntaxError> {
+        let items = self.items(1, '}', depth)?;
+        if !items.len().is_multiple_of(2) {
+            return Err(SyntaxError::Expected("a value for each key of the map before this"));
+        }
+        let mut items = items.into_iter();
+        Ok(Data::Map(iter::from_fn(|| items.next().zip(items.next())).collect()))
+    }
+
+    /// Reads the values between an opening bracket of `opening` bytes and the closing bracket.
+    fn items(&mut self, opening: usize, closing: char, depth: usize) -> Result<Vec<Data>, SyntaxError> {
         self.skip(opening);
         let mut items = Vec::new();
         while let Some(item) = self.form(depth + 1)? {
             items.push(item);
         }
-        self.rest = self.rest.strip_prefix(closing).ok_or("the bracket that closes this list or map")?;
+
+        let unclosed = SyntaxError::Expected("the bracket that closes this list or map");
+        self.rest = self.rest.strip_prefix(closing).ok_or(unclosed)?;
         Ok(items)
     }
 
@@ -139,7 +156,7 @@ impl<'a> Reader<'a> {
         word
     }
 
-    fn number_or_symbol(&mut self) -> Read<Data> {
+    fn number_or_symbol(&mut self) -> Result<Data, SyntaxError> {
         let start = self.rest;
         let word = self.word(0);
         let is_number = word.trim_start_matches(['+', '-']).starts_with(|c: char| c.is_ascii_digit());
@@ -150,59 +167,54 @@ impl<'a> Reader<'a> {
             word if !is_number => Some(word.into()),
             word => number(word),
         };
-        data.ok_or_else(|| {
-            self.rest = start;
-            "a number"
-        })
+        data.ok_or_else(|| self.error_at(start, "a number"))
     }
 
-    fn character(&mut self) -> Read<Data> {
-        const NAMES: [(&str, &str); 6] = [
-            ("newline", "\n"),
-            ("return", "\r"),
-            ("space", " "),
-            ("tab", "\t"),
-            ("formfeed", "\u{C}"),
-            ("backspace", "\u{8}"),
-        ];
+    /// Moves back to the start of an invalid value, so that the error shows the value.
+    const fn error_at(&mut self, start: &'a str, expected: &'static str) -> SyntaxError {
+        self.rest = start;
+        SyntaxError::Expected(expected)
+    }
+
+    fn character(&mut self) -> Result<Data, SyntaxError> {
         let start = self.rest;
         self.skip(1);
-        let first = self.rest.chars().next().ok_or("a character")?;
+        let first = self.rest.chars().next().ok_or(SyntaxError::Expected("a character"))?;
         let end = self.rest.find(|c: char| !c.is_alphanumeric()).unwrap_or(self.rest.len());
         let (name, rest) = self.rest.split_at(end.max(first.len_utf8()));
         self.rest = rest;
+
         if name.len() == first.len_utf8() {
             return Ok(name.into());
         }
-        if let Some((_, character)) = NAMES.iter().find(|(of, _)| *of == name) {
-            return Ok((*character).into());
-        }
-        let unit = match name.split_at(first.len_utf8()) {
-            ("u", digits) if digits.len() == 4 => u16::from_str_radix(digits, 16).ok(),
-            ("o", digits) => u16::from_str_radix(digits, 8).ok(),
-            _ => None,
-        };
-        unit.map(|unit| text(format!("\"\\u{unit:04x}\""))).ok_or_else(|| {
-            self.rest = start;
-            "a character such as \\a, \\newline or \\u00e9"
-        })
+        named_character(name)
+            .ok_or_else(|| self.error_at(start, "a character such as \\a, \\newline or \\u00e9"))
     }
 
-    fn string(&mut self) -> Read<Data> {
-        const END: &str = "the quote that closes this string";
+    fn string(&mut self) -> Result<Data, SyntaxError> {
         self.skip(1);
-        let end = self.rest.find(['"', '\\']).ok_or(END)?;
-        if self.rest[end..].starts_with('"') {
-            let text = &self.rest[..end];
-            self.skip(end + 1);
-            return Ok(text.into());
+        let end = self.rest.find(['"', '\\']).ok_or(UNCLOSED_STRING)?;
+        if !self.rest[end..].starts_with('"') {
+            return self.string_with_escapes();
         }
+
+        let text = &self.rest[..end];
+        self.skip(end + 1);
+        Ok(text.into())
+    }
+
+    /// Reads the rest of a string. Converts it to JSON first, so that a JSON parser joins the surrogate pairs.
+    fn string_with_escapes(&mut self) -> Result<Data, SyntaxError> {
         let mut json = "\"".to_owned();
         loop {
-            let end = self.rest.find(|c: char| c == '"' || c == '\\' || c.is_ascii_control()).ok_or(END)?;
+            let end = self
+                .rest
+                .find(|c: char| c == '"' || c == '\\' || c.is_ascii_control())
+                .ok_or(UNCLOSED_STRING)?;
             json += &self.rest[..end];
             self.skip(end);
-            let (unit, length) = match self.rest.as_bytes() {
+
+            match self.rest.as_bytes() {
                 [b'"', ..] => {
                     self.skip(1);
                     return Ok(text(json + "\""));
@@ -210,48 +222,152 @@ impl<'a> Reader<'a> {
                 [b'\\', b'n' | b'r' | b't' | b'b' | b'f' | b'"' | b'\\' | b'/', ..] => {
                     json += &self.rest[..2];
                     self.skip(2);
-                    continue;
                 }
-                [b'\\', b'\'', ..] => (Some(u16::from(b'\'')), 2),
-                [b'\\', b'u', ..] => {
-                    (self.rest.get(2..6).and_then(|digits| u16::from_str_radix(digits, 16).ok()), 6)
+                _ => {
+                    let unit =
+                        self.code_unit().ok_or(SyntaxError::Expected("an escape such as \\n or \\u00e9"))?;
+                    json.extend(format!("\\u{unit:04x}").chars());
                 }
-                [b'\\', octal @ ..] => {
-                    let digits = octal.iter().take(3).take_while(|byte| matches!(byte, b'0'..b'8')).count();
-                    (u16::from_str_radix(&self.rest[1..=digits], 8).ok(), 1 + digits)
-                }
-                control => (control.first().copied().map(u16::from), 1),
-            };
-            let unit = unit.ok_or("an escape such as \\n or \\u00e9")?;
-            json.extend(format!("\\u{unit:04x}").chars());
-            self.skip(length);
+            }
         }
     }
+
+    /// Reads a control character, or an escape that stands for a code unit of UTF-16.
+    fn code_unit(&mut self) -> Option<u16> {
+        let (unit, length) = match self.rest.as_bytes() {
+            [b'\\', b'\'', ..] => (u16::from(b'\''), 2),
+            [b'\\', b'u', ..] => (u16::from_str_radix(self.rest.get(2..6)?, 16).ok()?, 6),
+            [b'\\', octal @ ..] => {
+                let digits = octal.iter().take(3).take_while(|byte| matches!(byte, b'0'..=b'7')).count();
+                (u16::from_str_radix(&self.rest[1..=digits], 8).ok()?, 1 + digits)
+            }
+            control => (u16::from(*control.first()?), 1),
+        };
+        self.skip(length);
+        Some(unit)
+    }
+}
+
+/// Converts the name of a character, such as `newline`, `u00e9` or `o351`.
+fn named_character(name: &str) -> Option<Data> {
+    let unit = match name {
+        "newline" => return Some("\n".into()),
+        "return" => return Some("\r".into()),
+        "space" => return Some(" ".into()),
+        "tab" => return Some("\t".into()),
+        "formfeed" => return Some("\u{C}".into()),
+        "backspace" => return Some("\u{8}".into()),
+        _ => match name.split_at_checked(1)? {
+            ("u", digits) if digits.len() == 4 => u16::from_str_radix(digits, 16).ok()?,
+            ("o", digits) => u16::from_str_radix(digits, 8).ok()?,
+            _ => return None,
+        },
+    };
+    Some(text(format!("\"\\u{unit:04x}\"")))
 }
 
 /// Converts a JSON string to text. A string with half of a surrogate pair stays JSON.
 fn text(json: String) -> Data {
-    serde_json::from_str::<String>(&json)
-        .map_or_else(|_| Data::Raw(json.into()), |text| Data::Text(text.into()))
+    match serde_json::from_str::<String>(&json) {
+        Ok(text) => Data::Text(text.into()),
+        Err(_) => Data::Raw(json.into()),
+    }
 }
 
 /// Reads an integer of any size, a float or a ratio.
 fn number(word: &str) -> Option<Data> {
-    let digits = word.strip_suffix('N').unwrap_or(word);
-    let digits = digits.strip_prefix('+').unwrap_or(digits);
-    let plain = digits.strip_prefix('-').unwrap_or(digits);
-    if plain.bytes().all(|byte| byte.is_ascii_digit()) {
-        let is_canonical = plain == "0" || !plain.starts_with('0');
-        let integer = || digits.parse().map_or_else(|_| Data::Raw(digits.into()), Data::Int);
-        return is_canonical.then(integer);
+    let signed = word.strip_suffix('N').unwrap_or(word);
+    let signed = signed.strip_prefix('+').unwrap_or(signed);
+    let unsigned = signed.strip_prefix('-').unwrap_or(signed);
+
+    if unsigned.bytes().all(|byte| byte.is_ascii_digit()) {
+        if unsigned.starts_with('0') && unsigned != "0" {
+            return None;
+        }
+        return Some(signed.parse().map_or_else(|_| Data::Raw(signed.into()), Data::Int));
     }
-    if let Some(hexadecimal) = plain.strip_prefix("0x") {
+    if let Some(hexadecimal) = unsigned.strip_prefix("0x") {
         return i64::from_str_radix(hexadecimal, 16).ok().map(Data::Int);
     }
-    if let Some((numerator, denominator)) = plain.split_once('/') {
-        let is_integer = |text: &str| text.parse::<u64>().is_ok();
-        return (is_integer(numerator) && is_integer(denominator)).then(|| digits.into());
+    if let Some((numerator, denominator)) = unsigned.split_once('/') {
+        let is_ratio = numerator.parse::<u64>().is_ok() && denominator.parse::<u64>().is_ok();
+        return is_ratio.then(|| signed.into());
     }
-    let float = digits.strip_suffix('M').unwrap_or(digits).parse::<f64>().ok()?;
+
+    let float = signed.strip_suffix('M').unwrap_or(signed).parse::<f64>().ok()?;
     float.is_finite().then(|| Data::Raw(format!("{float:?}").into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the values of a text as a JSON array, or the error.
+    fn read(edn: &str) -> String {
+        match forms(1, edn.as_bytes()) {
+            Ok(forms) => Data::List(forms).to_string(),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn keywords_and_symbols_are_strings() {
+        assert_eq!(read(":ok a/b - nil true false ##NaN"), r###"["ok","a/b","-",null,true,false,"##NaN"]"###);
+    }
+
+    #[test]
+    fn lists_vectors_and_sets_are_lists() {
+        assert_eq!(read("(1 2) [1, 2] #{1 2}"), "[[1,2],[1,2],[1,2]]");
+        assert_eq!(read("[1 2)"), "line 1: expected the bracket that closes this list or map, found `)`");
+        assert_eq!(read("1]"), "line 1: expected a value, found `]`");
+    }
+
+    #[test]
+    fn a_map_has_a_value_for_each_key() {
+        assert_eq!(read("{:a 1 2 3}"), r#"[{"a":1,"2":3}]"#);
+        assert_eq!(
+            read("{:a 1 2}"),
+            "line 1: expected a value for each key of the map before this, found nothing"
+        );
+    }
+
+    #[test]
+    fn comments_tags_metadata_and_discarded_values_are_ignored() {
+        assert_eq!(read("; 1\n#inst 2 ^:meta 3 #_4 5"), "[2,3,5]");
+        assert_eq!(read("; 1\n#inst"), "line 2: expected a value, found nothing");
+    }
+
+    #[test]
+    fn numbers_have_the_notations_of_clojure() {
+        assert_eq!(
+            read("0 +7 -7N 0x1f 1/2 1.50M 18446744073709551616"),
+            r#"[0,7,-7,31,"1/2",1.5,18446744073709551616]"#
+        );
+        for number in ["07", "7z", "1/x", "1e999"] {
+            assert_eq!(read(number), format!("line 1: expected a number, found `{number}`"));
+        }
+    }
+
+    #[test]
+    fn strings_have_the_escapes_of_clojure() {
+        assert_eq!(
+            read(r#""\"\n\'\u00e9\101" "\ud83d\ude00" "\ud83d" #"a+""#),
+            r#"["\"\n'éA","😀","\ud83d","a+"]"#
+        );
+        assert_eq!(read(r#""\8""#), r#"line 1: expected an escape such as \n or \u00e9, found `\8"`"#);
+        assert_eq!(read(r#""a"#), "line 1: expected the quote that closes this string, found `a`");
+    }
+
+    #[test]
+    fn a_character_is_a_string() {
+        assert_eq!(read(r"\a \{ \space \newline \u00e9 \o101"), r#"["a","{"," ","\n","é","A"]"#);
+        assert!(read(r"\u0e9").starts_with("line 1: expected a character such as"));
+    }
+
+    #[test]
+    fn nesting_has_a_limit() {
+        let tagged = |depth| read(&("#tag ".repeat(depth) + "1"));
+        assert_eq!(tagged(MAX_DEPTH), "[1]");
+        assert_eq!(tagged(MAX_DEPTH + 1), "line 1: expected at most 1024 levels of nesting, found one more");
+    }
 }

@@ -1,5 +1,6 @@
 //! Errors of history files.
 
+use std::fmt::Display;
 use std::io;
 
 use thiserror::Error;
@@ -33,11 +34,21 @@ pub enum ReadError {
     },
 }
 
-/// The error of a record: what is expected, and what was found.
-pub(super) type Misfit = (String, String);
+/// An error in an event, without its line.
+#[derive(Debug)]
+pub(super) struct InvalidEvent {
+    expected: String,
+    found: String,
+}
 
-pub(super) fn misfit<T>(expected: impl Into<String>, found: &(impl ToString + ?Sized)) -> Result<T, Misfit> {
-    Err((expected.into(), found.to_string()))
+impl InvalidEvent {
+    pub(super) fn new(expected: impl Into<String>, found: impl Display) -> Self {
+        Self { expected: expected.into(), found: found.to_string() }
+    }
+
+    pub(super) fn at_line(self, line: u64) -> ReadError {
+        ReadError::Malformed { line, expected: self.expected, found: self.found }
+    }
 }
 
 impl ReadError {

@@ -90,18 +90,20 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
     let mut parser = Parser::new();
     let mut records = Records::new(text_file::decoded(file)?, limits.record_bytes);
     let mut pairing = Pairing::new(workload);
+
     while let Some((line, text)) = records.next()? {
-        let members = match text {
-            [b'{', ..] if is_json(text) => json_members(&mut parser, line, text)?,
-            [b'{', ..] => edn::members(line, text)?,
-            _ => match log_members(line, text)? {
-                Some(members) => members,
-                None => continue,
-            },
+        let members = if !text.starts_with(b"{") {
+            let Some(members) = log_members(line, text)? else { continue };
+            members
+        } else if is_json(text) {
+            json_members(&mut parser, line, text)?
+        } else {
+            edn::members(line, text)?
         };
-        let added = Event::of(line, members).and_then(|event| pairing.add(event));
-        added.map_err(|(expected, found)| ReadError::Malformed { line, expected, found })?;
-        if pairing.memory > limits.memory_bytes {
+
+        let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
+        pairing.add(event).map_err(|error| error.at_line(line))?;
+        if pairing.memory_bytes > limits.memory_bytes {
             return Err(ReadError::TooLarge { line, what: "the history", limit: limits.memory_bytes });
         }
     }
@@ -125,20 +127,24 @@ fn json_members(parser: &mut Parser, line: u64, text: &[u8]) -> Result<Members, 
 
 /// Returns the members of a log line such as `INFO  jepsen.util - 3 :invoke :write 5`, or `None` for any other line.
 fn log_members(line: u64, text: &[u8]) -> Result<Option<Members>, ReadError> {
-    let start = text.windows(3).position(|part| part == b" - ").map(|place| place + 3);
-    let forms = edn::forms(line, &text[start.unwrap_or(0)..]);
-    let is_event = |forms: &Vec<Data>| {
-        let kind = forms.get(1).and_then(Data::as_text);
-        forms.len() >= 3 && kind.is_some_and(|kind| ["invoke", "ok", "fail", "info"].contains(&kind))
-    };
-    match forms {
+    let prefix_end = text.windows(3).position(|part| part == b" - ").map(|index| index + 3);
+    match edn::forms(line, &text[prefix_end.unwrap_or(0)..]) {
         Ok(forms) if is_event(&forms) => {
             let names = ["process", "type", "f", "value", "error"].map(Into::into);
             Ok(Some(names.into_iter().zip(forms).collect()))
         }
-        _ if start.is_some() => Ok(None),
-        forms => {
-            forms.and(Err(ReadError::malformed(line, "a process, a type, f and a value", "something else")))
-        }
+        // A log also has other messages.
+        _ if prefix_end.is_some() => Ok(None),
+        Ok(_) => Err(ReadError::malformed(line, "a process, a type, f and a value", "something else")),
+        Err(error) => Err(error),
     }
 }
+
+/// Whether the values of a log line begin with a process, a type and `f`.
+fn is_event(forms: &[Data]) -> bool {
+    let [_, kind, _, ..] = forms else { return false };
+    matches!(kind.as_text(), Some("invoke" | "ok" | "fail" | "info"))
+}
+
+#[cfg(test)]
+mod tests;

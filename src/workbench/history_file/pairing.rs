@@ -5,16 +5,15 @@ use std::mem;
 
 use foldhash::fast::RandomState;
 
-use super::clock::{clock, sort_events};
-use super::error::{Misfit, ReadError, misfit};
-use super::event::{Event, Process, error_kind};
-use super::shape;
+use super::clock::{Clock, sort_events};
+use super::error::{InvalidEvent, ReadError};
+use super::event::{Event, Process, Reason};
+use super::shape::{self, Keyed};
 use super::time::Notation;
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
-use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, Invocation, NO_ANSWER, Outcome};
+use crate::workbench::history::{CUT, Invocation, Names, Outcome};
 use crate::workbench::workload::Workload;
 
 /// The histories of a file: one, or one for each key if the file has several sets or counters.
@@ -33,22 +32,19 @@ pub(super) struct Pairing<'a> {
     /// The workload's names of operations.
     kinds: Vec<&'static str>,
     /// Approximate size of the history in bytes.
-    pub memory: usize,
+    pub(super) memory_bytes: usize,
     names: Names,
     history: Vec<Invocation>,
-    /// The place in the file and the key of each operation of the history.
-    records: Vec<Entry>,
-    /// The time of each event in billionths of the file's unit, or 0 if the file has no times.
-    times: Vec<i128>,
+    /// An entry for each operation of the history.
+    entries: Vec<Entry>,
+    clock: Clock,
     processes: HashMap<usize, State, RandomState>,
     /// Operations that have no completion yet, in a file without processes.
     open: Vec<usize>,
-    /// The line of the first event, whether it has a process, and the notation of its time.
-    first: Option<(u64, bool, Option<Notation>)>,
-    has_decimals: bool,
+    first: Option<Layout>,
 }
 
-/// The place of an operation in the file. `invoked` and `completed` are numbers of events, from 0.
+/// The line, the key and the events of an operation. `invoked` and `completed` are numbers of events, from 0.
 struct Entry {
     line: u64,
     key: Option<i64>,
@@ -56,133 +52,167 @@ struct Entry {
     completed: Option<usize>,
 }
 
+/// The properties in which all events of a file must agree, and the line of an event that has them.
+#[derive(Clone, Copy)]
+struct Layout {
+    line: u64,
+    has_process: bool,
+    time: TimeKind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TimeKind {
+    Missing,
+    Number,
+    Date,
+}
+
 /// The state of a process, with the line of its last event.
 enum State {
-    /// The process has an open operation, at this place in the history.
-    Busy { invocation: usize, line: u64 },
+    /// The process has an open operation, at this index of the history.
+    Busy { index: usize, line: u64 },
     /// The last operation of the process ended as `ok` or `fail`.
-    Free { line: u64 },
+    Idle { line: u64 },
     /// The last operation of the process ended as `info`, so the process has no further operations.
-    Gone { line: u64 },
+    Crashed { line: u64 },
     /// The file has no invocations of the process.
-    EndsOnly,
+    CompletionsOnly,
 }
 
 impl<'a> Pairing<'a> {
-    pub fn new(workload: &'a dyn Workload) -> Self {
+    pub(super) fn new(workload: &'a dyn Workload) -> Self {
         Self {
             workload,
             kinds: workload.operations(),
-            memory: 0,
+            memory_bytes: 0,
             names: Names::default(),
             history: Vec::new(),
-            records: Vec::new(),
-            times: Vec::new(),
+            entries: Vec::new(),
+            clock: Clock::default(),
             processes: HashMap::default(),
             open: Vec::new(),
             first: None,
-            has_decimals: false,
         }
     }
 
-    pub fn add(&mut self, mut event: Event) -> Result<(), Misfit> {
+    pub(super) fn add(&mut self, mut event: Event) -> Result<(), InvalidEvent> {
         if event.process == Process::Nemesis {
-            // Without the final reads, a correct node can seem to have lost values.
-            if event.f.as_deref() == Some(CUT) && self.workload.final_phase().is_some() {
-                let expected = format!("the final operations of a {} test", self.workload.name());
-                return misfit(expected, "the end of a file that reached its limit");
-            }
-            return Ok(());
+            return self.check_not_cut(&event);
         }
-        self.check_alike(&event)?;
-        let Some(f) = shape::kind(&self.kinds, event.f.as_deref()) else {
-            let found = event.f.map_or_else(|| "none".to_owned(), |f| format!("{f:?}"));
-            return misfit(format!("f to be {}", self.kinds.join(" or ")), &found);
-        };
+        self.check_layout(&event)?;
+        let f = self.kind(&event)?;
+
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = shape::with_key(self.workload, value, &event.more, &self.names);
-        self.memory += memory(&event.value) + event.error.as_ref().map_or(0, |error| error.len());
-        self.names.events.push((event.line, event.index));
-        self.times.push(event.time.map_or(0, |time| time.billionths));
-        let process = match &event.process {
-            Process::Number(process) => Some(*process),
-            Process::Named(name) => {
-                usize::try_from(shape::number(&Data::Text(name.clone()), &mut self.names)).ok()
-            }
-            Process::Unknown | Process::Nemesis => None,
-        };
-        match event.end {
+        self.memory_bytes += allocated_bytes(&event.value);
+        if let Some(Reason::Error { text, .. }) = &event.error {
+            self.memory_bytes += text.len();
+        }
+
+        self.names.add_event(event.line, event.index);
+        if let Some(time) = event.time {
+            self.clock.push(time);
+        }
+
+        let process = self.process_number(&event.process);
+        match event.completion {
             None => self.invoke(process, f, event),
             Some(completion) => self.complete(process, f, completion, event),
         }
     }
 
-    /// Checks that the event is like the first one: with or without a process, and with a number, a date or no time.
-    fn check_alike(&mut self, event: &Event) -> Result<(), Misfit> {
-        let notation = event.time.map(|time| time.notation);
-        self.has_decimals |= notation == Some(Notation::Decimal);
-        let has_process = event.process != Process::Unknown;
-        let (line, with_process, first) = *self.first.get_or_insert((event.line, has_process, notation));
-        let kind = |notation: Option<Notation>| match notation {
-            None => "none",
-            Some(Notation::Date) => "a date",
-            Some(_) => "a number",
-        };
-        let (expected, found) = match (with_process, has_process) {
-            _ if kind(first) != kind(notation) => (format!("time to be {}", kind(first)), kind(notation)),
-            (true, false) => ("a process".to_owned(), "none"),
-            (false, true) => ("no process".to_owned(), "one"),
-            _ => return Ok(()),
-        };
-        misfit(format!("{expected}, as on line {line}"), found)
+    /// Refuses a file that lacks its final phase. Without the final reads, a correct node can seem to have lost values.
+    fn check_not_cut(&self, event: &Event) -> Result<(), InvalidEvent> {
+        if event.f.as_deref() == Some(CUT) && self.workload.final_phase().is_some() {
+            let expected = format!("the final operations of a {} test", self.workload.name());
+            return Err(InvalidEvent::new(expected, "the end of a file that reached its limit"));
+        }
+        Ok(())
     }
 
-    fn invoke(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), Misfit> {
-        let (invocation, line) = (self.history.len(), event.line);
-        let before = if let Some(process) = process {
-            self.processes.insert(process, State::Busy { invocation, line })
+    /// Checks that the event is like the first one: with or without a process, and with a number, a date or no time.
+    fn check_layout(&mut self, event: &Event) -> Result<(), InvalidEvent> {
+        let layout = Layout::new(event);
+        let first = *self.first.get_or_insert(layout);
+
+        let (expected, found) = if layout.time != first.time {
+            (format!("time to be {}", first.time.name()), layout.time.name())
+        } else if layout.has_process == first.has_process {
+            return Ok(());
+        } else if first.has_process {
+            ("a process".to_owned(), "none")
         } else {
-            self.open.push(invocation);
-            None
+            ("no process".to_owned(), "one")
         };
-        let name = self.name(process);
-        let expected = match before {
-            None | Some(State::Free { .. }) => return self.push(process, f, event, true).map(drop),
-            Some(State::Busy { line, .. }) => {
-                format!("the end of the operation that process {name} invoked on line {line}")
+        Err(InvalidEvent::new(format!("{expected}, as on line {}", first.line), found))
+    }
+
+    /// Returns the workload's name for the operation of an event.
+    fn kind(&self, event: &Event) -> Result<&'static str, InvalidEvent> {
+        shape::kind(&self.kinds, event.f.as_deref()).ok_or_else(|| {
+            let found = event.f.as_ref().map_or_else(|| "none".to_owned(), |f| format!("{f:?}"));
+            InvalidEvent::new(format!("f to be {}", self.kinds.join(" or ")), found)
+        })
+    }
+
+    fn process_number(&mut self, process: &Process) -> Option<usize> {
+        match process {
+            Process::Number(number) => Some(*number),
+            Process::Named(name) => {
+                usize::try_from(shape::number(&Data::Text(name.clone()), &mut self.names)).ok()
             }
-            Some(State::Gone { line }) => {
-                format!(
-                    "no further operation of process {name}, whose last operation ended as info on line {line}"
-                )
-            }
-            Some(State::EndsOnly) => {
-                format!("only completions of process {name}: its first record has no invocation")
-            }
-        };
-        misfit(expected, &format!("the invocation of another {f}"))
+            Process::Unknown | Process::Nemesis => None,
+        }
     }
 
     /// The name of a process in the file.
-    fn name(&self, process: Option<usize>) -> String {
-        self.names.value(process.unwrap_or_default().try_into().unwrap_or(i64::MAX))
+    fn process_name(&self, process: usize) -> String {
+        self.names.value(process.try_into().unwrap_or(i64::MAX))
     }
 
-    /// Adds an operation, and returns its place in the history.
-    fn push(
-        &mut self,
-        process: Option<usize>,
-        f: &'static str,
-        event: Event,
-        is_invocation: bool,
-    ) -> Result<usize, Misfit> {
-        self.memory += mem::size_of::<Invocation>() + mem::size_of::<Entry>();
-        let invoked = is_invocation.then_some(self.times.len() - 1);
+    /// The number of the event that is being added.
+    const fn current_event(&self) -> usize {
+        self.names.events.len() - 1
+    }
+
+    fn invoke(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
+        match process {
+            Some(process) => self.begin_in_process(process, f, event.line)?,
+            None => self.open.push(self.history.len()),
+        }
+        self.push(process, f, event)
+    }
+
+    /// Checks that a process can invoke an operation, and makes the next operation of the history its open operation.
+    fn begin_in_process(&mut self, process: usize, f: &str, line: u64) -> Result<(), InvalidEvent> {
+        let previous = self.processes.insert(process, State::Busy { index: self.history.len(), line });
+
+        let name = || self.process_name(process);
+        let expected = match previous {
+            None | Some(State::Idle { .. }) => return Ok(()),
+            Some(State::Busy { line, .. }) => {
+                format!("the end of the operation that process {} invoked on line {line}", name())
+            }
+            Some(State::Crashed { line }) => format!(
+                "no further operation of process {}, whose last operation ended as info on line {line}",
+                name()
+            ),
+            Some(State::CompletionsOnly) => {
+                format!("only completions of process {}: its first record has no invocation", name())
+            }
+        };
+        Err(InvalidEvent::new(expected, format!("the invocation of another {f}")))
+    }
+
+    /// Adds an open operation for its first event.
+    fn push(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
+        self.memory_bytes += mem::size_of::<Invocation>() + mem::size_of::<Entry>();
         let (key, operation) = shape::operation(self.workload, f, event.value, &mut self.names)?;
-        self.records.push(Entry { line: event.line, key, invoked, completed: None });
-        let place = self.history.len();
+
+        let invoked = if event.completion.is_none() { Some(self.current_event()) } else { None };
+        self.entries.push(Entry { line: event.line, key, invoked, completed: None });
         self.history.push(Invocation {
-            process: process.unwrap_or(place),
+            process: process.unwrap_or(self.history.len()),
             node: event.node.unwrap_or(UNKNOWN_NODE),
             operation,
             interval: Interval { invoked: Instant::START, completed: Instant::END },
@@ -191,7 +221,7 @@ impl<'a> Pairing<'a> {
             is_final: event.is_final,
             is_probe: event.is_probe,
         });
-        Ok(place)
+        Ok(())
     }
 
     fn complete(
@@ -200,164 +230,224 @@ impl<'a> Pairing<'a> {
         f: &'static str,
         completion: Completion,
         mut event: Event,
-    ) -> Result<(), Misfit> {
-        let invoked = match process {
-            Some(process) => self.invoked(process, f, completion, event.line)?,
-            None => self.matching(f, &event.value, completion)?,
+    ) -> Result<(), InvalidEvent> {
+        let open = match process {
+            Some(process) => self.end_in_process(process, f, completion, event.line)?,
+            None => self.end_by_value(f, &event.value, completion)?,
         };
-        let (place, error) = (self.times.len() - 1, event.error.take());
-        let (invocation, value) = if let Some(invocation) = invoked {
-            (invocation, event.value)
+        let reason = event.error.take();
+        let (index, value) = if let Some(index) = open {
+            (index, event.value)
         } else {
             let value = event.value.clone();
-            (self.push(process, f, event, false)?, value)
+            self.push(process, f, event)?;
+            (self.history.len() - 1, value)
         };
-        let record = &mut self.records[invocation];
-        if record.invoked.is_some_and(|invoked| self.times[place] < self.times[invoked]) {
-            return misfit("time not to be before the time of the invocation", "an earlier time");
+
+        let completed = self.current_event();
+        let entry = &mut self.entries[index];
+        if entry.invoked.is_some_and(|invoked| self.clock.is_earlier(completed, invoked)) {
+            return Err(InvalidEvent::new(
+                "time not to be before the time of the invocation",
+                "an earlier time",
+            ));
         }
-        record.completed = Some(place);
-        if completion != Completion::Ok {
-            self.history[invocation].error = error.as_deref().and_then(error_kind);
+        entry.completed = Some(completed);
+
+        let invocation = &mut self.history[index];
+        if completion == Completion::Ok {
+            let (key, result) =
+                shape::result(self.workload, &invocation.operation, entry.key, value, &mut self.names)?;
+            entry.key = key;
+            invocation.outcome = Outcome::Ok(result);
+        } else {
+            set_error(invocation, completion, reason);
         }
-        let is_silence = error.as_deref() == Some(NO_ANSWER);
-        let reason = error.unwrap_or_else(|| "no reason is given".into());
-        let outcome = match completion {
-            Completion::Ok => {
-                let operation = &self.history[invocation].operation;
-                let answer = shape::answer(self.workload, operation, record.key, value, &mut self.names)?;
-                record.key = answer.0;
-                Outcome::Ok(answer.1)
-            }
-            end if is_silence => Outcome::Silence { is_indefinite: end == Completion::Info },
-            Completion::Fail => Outcome::Fail(reason),
-            Completion::Info => Outcome::Info(reason),
-        };
-        self.history[invocation].outcome = outcome;
         Ok(())
     }
 
-    /// Returns the operation of this completion, or `None` if the file has no invocations of the process.
-    fn invoked(
+    /// Ends the open operation of a process and returns its index, or `None` if the file has no invocations of the process.
+    fn end_in_process(
         &mut self,
         process: usize,
         f: &'static str,
         completion: Completion,
         line: u64,
-    ) -> Result<Option<usize>, Misfit> {
-        let after = match completion {
-            Completion::Info => State::Gone { line },
-            _ => State::Free { line },
+    ) -> Result<Option<usize>, InvalidEvent> {
+        let state = match completion {
+            Completion::Info => State::Crashed { line },
+            Completion::Ok | Completion::Fail => State::Idle { line },
         };
-        let name = self.name(Some(process));
-        match self.processes.insert(process, after) {
-            Some(State::Busy { invocation, line }) => match self.history[invocation].operation.f {
-                other if other == f => Ok(Some(invocation)),
-                other => misfit(
-                    format!("the end of {other}, which process {name} invoked on line {line}"),
-                    &format!("that of {f}"),
-                ),
-            },
-            None | Some(State::EndsOnly) => {
-                self.processes.insert(process, State::EndsOnly);
+        match self.processes.insert(process, state) {
+            None | Some(State::CompletionsOnly) => {
+                self.processes.insert(process, State::CompletionsOnly);
                 Ok(None)
             }
-            Some(State::Free { line } | State::Gone { line }) => misfit(
-                format!("an invocation, since the last operation of process {name} ended on line {line}"),
-                &format!("the end of {f}"),
-            ),
+            Some(State::Busy { index, line }) => {
+                let invoked = self.history[index].operation.f;
+                if invoked == f {
+                    return Ok(Some(index));
+                }
+                let name = self.process_name(process);
+                let expected = format!("the end of {invoked}, which process {name} invoked on line {line}");
+                Err(InvalidEvent::new(expected, format!("that of {f}")))
+            }
+            Some(State::Idle { line } | State::Crashed { line }) => {
+                let name = self.process_name(process);
+                let expected =
+                    format!("an invocation, since the last operation of process {name} ended on line {line}");
+                Err(InvalidEvent::new(expected, format!("the end of {f}")))
+            }
         }
     }
 
-    /// Returns the only open operation that can have this result, in a file without processes.
-    fn matching(
+    /// Ends the only open operation that can have this result, in a file without processes. Returns its index, or `None` if
+    /// the file has no invocations.
+    fn end_by_value(
         &mut self,
         f: &'static str,
         value: &Data,
         completion: Completion,
-    ) -> Result<Option<usize>, Misfit> {
-        let Self { workload, history, records, names, open, .. } = self;
-        let mut can_end = |place: &usize| {
-            let asked = &history[*place].operation;
-            if asked.f != f {
-                return false;
+    ) -> Result<Option<usize>, InvalidEvent> {
+        let mut candidates = self.open.clone();
+        candidates.retain(|&index| self.can_complete(index, f, value, completion));
+
+        match candidates[..] {
+            [index] => {
+                self.open.retain(|&other| other != index);
+                Ok(Some(index))
             }
-            if completion != Completion::Ok {
-                return shape::operation(*workload, f, value.clone(), names)
-                    .is_ok_and(|(_, of)| of == *asked);
-            }
-            let answer = shape::answer(*workload, asked, records[*place].key, value.clone(), names);
-            answer.is_ok_and(|(_, answer)| answers(&asked.value, &answer))
-        };
-        let ended: Vec<usize> = open.iter().copied().filter(|place| can_end(place)).collect();
-        match ended[..] {
-            [place] => {
-                open.retain(|other| *other != place);
-                Ok(Some(place))
-            }
-            [] if records.iter().all(|record| record.invoked.is_none()) => Ok(None),
-            [] => misfit("the invocation of this operation before its end", "none"),
-            _ => misfit(
+            [] if self.entries.iter().all(|entry| entry.invoked.is_none()) => Ok(None),
+            [] => Err(InvalidEvent::new("the invocation of this operation before its end", "none")),
+            _ => Err(InvalidEvent::new(
                 "process, to find the operation that ended",
-                &format!("{} open operations that it can complete", ended.len()),
-            ),
+                format!("{} open operations that it can complete", candidates.len()),
+            )),
+        }
+    }
+
+    /// Whether the operation at this index can have a completion with this kind and value.
+    fn can_complete(&mut self, index: usize, f: &'static str, value: &Data, completion: Completion) -> bool {
+        let request = &self.history[index].operation;
+        if request.f != f {
+            return false;
+        }
+
+        if completion == Completion::Ok {
+            let key = self.entries[index].key;
+            shape::result(self.workload, request, key, value.clone(), &mut self.names)
+                .is_ok_and(|(_, result)| can_have_result(&request.value, &result))
+        } else {
+            shape::operation(self.workload, f, value.clone(), &mut self.names)
+                .is_ok_and(|(_, operation)| operation == *request)
         }
     }
 
     /// Returns the histories. The operations are in the order of their invocations.
-    pub fn finish(mut self) -> Result<Recorded, ReadError> {
-        let notation = self.first.and_then(|first| first.2);
-        let instants = match clock(&self.times, self.has_decimals, notation) {
-            Some(instants) => {
-                self.names.events = Vec::new();
-                instants
-            }
-            None => sort_events(&mut self.names.events),
+    pub(super) fn finish(mut self) -> Result<Recorded, ReadError> {
+        let instants = if let Some(instants) = self.clock.instants() {
+            // Texts have times, not lines.
+            self.names.events = Vec::new();
+            instants
+        } else {
+            sort_events(&mut self.names.events)
         };
-        let first_key = self.records.iter().find_map(|of| of.key);
-        let mut histories: Vec<(Option<i64>, Vec<Invocation>)> = Vec::new();
-        for (mut invocation, of) in self.history.into_iter().zip(&self.records) {
-            let invoked = of.invoked.map_or(Instant::START, |place| instants[place]);
-            let completed = of.completed.map_or(Instant::END, |place| instants[place].max(invoked));
+        for (invocation, entry) in self.history.iter_mut().zip(&self.entries) {
+            let invoked = entry.invoked.map_or(Instant::START, |event| instants[event]);
+            let completed = entry.completed.map_or(Instant::END, |event| instants[event].max(invoked));
             invocation.interval = Interval { invoked, completed };
-            // A failed read does not need a key.
-            let needs_key = invocation.operation.f != "read" || invocation.answer().is_some();
-            if of.key.is_none() && first_key.is_some() && needs_key {
-                let expected = "every value to be [key, value], as others of the file";
-                return Err(ReadError::malformed(of.line, expected, invocation.operation.to_string()));
-            }
-            let key = of.key.or(first_key);
-            match histories.iter_mut().find(|(other, _)| *other == key) {
-                Some((_, history)) => history.push(invocation),
-                None => histories.push((key, vec![invocation])),
-            }
         }
-        // If several files were joined into one, the operations are not in order.
+
+        let mut histories = split_by_key(self.history, &self.entries)?;
+        // If several files were joined into one, the operations are not in order. An operation is large: sort only the keys.
         for (_, history) in &mut histories {
-            history.sort_by_cached_key(|of| of.interval.invoked);
-        }
-        match &mut histories[..] {
-            [] => histories.push((None, Vec::new())),
-            [(key, _)] => *key = None,
-            _ => {}
+            history.sort_by_cached_key(|invocation| invocation.interval.invoked);
         }
         Ok(Recorded { histories, names: self.names })
     }
 }
 
+impl Layout {
+    fn new(event: &Event) -> Self {
+        let time = match event.time.map(|time| time.notation) {
+            None => TimeKind::Missing,
+            Some(Notation::Integer | Notation::Decimal) => TimeKind::Number,
+            Some(Notation::Date) => TimeKind::Date,
+        };
+        Self { line: event.line, has_process: event.process != Process::Unknown, time }
+    }
+}
+
+impl TimeKind {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Missing => "none",
+            Self::Number => "a number",
+            Self::Date => "a date",
+        }
+    }
+}
+
+/// Sets the result of an operation that ended as `fail` or `info`.
+fn set_error(invocation: &mut Invocation, completion: Completion, reason: Option<Reason>) {
+    let is_indefinite = completion == Completion::Info;
+    let text = match reason {
+        Some(Reason::Timeout) => {
+            invocation.outcome = Outcome::Silence { is_indefinite };
+            return;
+        }
+        Some(Reason::Error { text, kind }) => {
+            invocation.error = kind;
+            text
+        }
+        None => "no reason is given".into(),
+    };
+    invocation.outcome = if is_indefinite { Outcome::Info(text) } else { Outcome::Fail(text) };
+}
+
+/// Returns the history of each key. With fewer than two keys, returns one history without a key.
+fn split_by_key(
+    operations: Vec<Invocation>,
+    entries: &[Entry],
+) -> Result<Vec<Keyed<Vec<Invocation>>>, ReadError> {
+    let first_key = entries.iter().find_map(|entry| entry.key);
+    let mut histories = vec![(first_key, Vec::new())];
+    for (invocation, entry) in operations.into_iter().zip(entries) {
+        // A failed read does not need a key.
+        let needs_key = invocation.operation.f != "read" || invocation.answer().is_some();
+        if entry.key.is_none() && first_key.is_some() && needs_key {
+            let expected = "every value to be [key, value], as others of the file";
+            return Err(ReadError::malformed(entry.line, expected, invocation.operation.to_string()));
+        }
+
+        let key = entry.key.or(first_key);
+        match histories.iter_mut().find(|(other, _)| *other == key) {
+            Some((_, history)) => history.push(invocation),
+            None => histories.push((key, vec![invocation])),
+        }
+    }
+
+    if let [(key, _)] = &mut histories[..] {
+        *key = None;
+    }
+    Ok(histories)
+}
+
 /// Whether a request can have this result. The reads in a request have no value yet.
-fn answers(asked: &Data, answer: &Data) -> bool {
-    let is_list = asked.item_count().is_some() && asked.item_count() == answer.item_count();
-    *asked == Data::Null
-        || asked == answer
-        || (is_list && asked.items().zip(answer.items()).all(|(asked, answer)| answers(&asked, &answer)))
+fn can_have_result(request: &Data, result: &Data) -> bool {
+    if *request == Data::Null || request == result {
+        return true;
+    }
+    request.item_count().is_some()
+        && request.item_count() == result.item_count()
+        && request.items().zip(result.items()).all(|(request, result)| can_have_result(&request, &result))
 }
 
 /// Approximate number of bytes that a value allocates.
-fn memory(value: &Data) -> usize {
+fn allocated_bytes(value: &Data) -> usize {
     /// The overhead of an allocation in bytes.
     const ALLOCATION: usize = 16;
-    let item = |value: &Data| mem::size_of::<Data>() + memory(value);
+    let item = |value: &Data| mem::size_of::<Data>() + allocated_bytes(value);
     match value {
         Data::Null | Data::Bool(_) | Data::Int(_) | Data::Beginning(..) | Data::Constant(_) => 0,
         Data::Text(text) | Data::Raw(text) => ALLOCATION + text.len(),

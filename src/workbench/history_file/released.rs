@@ -19,6 +19,7 @@ impl Names {
             let json = Json::from(name).to_string();
             json[1..json.len() - 1].replace('&', "\\u0026").replace('<', "\\u003c")
         };
+
         let mut parts = html.split("<script");
         let mut page = self.named(parts.next().unwrap_or_default(), in_markup);
         for part in parts {
@@ -28,6 +29,7 @@ impl Names {
             page += "</script>";
             page += &self.named(rest, in_markup);
         }
+
         if self.events.is_empty() {
             return page;
         }
@@ -41,6 +43,7 @@ impl Names {
             let Some(value) = self.replaced(number) else {
                 return Some((self.event(number, after)?, ".000 s".len()));
             };
+
             // If a client has a name, the name replaces `c` and the number.
             let start = before.strip_suffix('c').filter(|start| !start.ends_with(char::is_alphanumeric));
             let length = start.map_or(before.len(), str::len);
@@ -52,8 +55,8 @@ impl Names {
     /// Returns the line of the event at this time. `rest` is the text after the seconds, such as `.107 s`.
     fn event(&self, seconds: i64, rest: &str) -> Option<String> {
         let millis: i64 = rest.strip_prefix('.')?.get(..3)?.parse().ok()?;
-        let place = usize::try_from(seconds.checked_mul(1_000)? + millis).ok()?;
-        let (line, index) = self.events.get(place).filter(|_| rest[4..].starts_with(" s"))?;
+        let event = usize::try_from(seconds.checked_mul(1_000)? + millis).ok()?;
+        let (line, index) = self.events.get(event).filter(|_| rest[4..].starts_with(" s"))?;
         Some(match index {
             Some(index) => format!("line {line} (index {index})"),
             None => format!("line {line}"),
@@ -79,11 +82,13 @@ fn replace_numbers(
     text: &str,
     mut replace: impl FnMut(&mut String, &str, &str) -> Option<(String, usize)>,
 ) -> String {
-    let (mut out, mut rest) = (String::with_capacity(text.len()), text);
+    let mut out = String::with_capacity(text.len());
+    let mut rest = text;
     while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
         let length = rest[start..].find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len() - start);
         let (digits, after) = rest[start..].split_at(length);
         out += &rest[..start];
+
         let (number, more) = replace(&mut out, digits, after).unwrap_or_else(|| (digits.to_owned(), 0));
         out += &number;
         rest = &after[more..];

@@ -2,11 +2,10 @@
 
 use std::borrow::Cow;
 
-use super::error::{Misfit, misfit};
+use super::error::InvalidEvent;
 use super::event::integer;
-use crate::workbench::history::Names;
-use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
+use crate::workbench::history::{Names, Operation};
 use crate::workbench::workload::Workload;
 
 /// A value, with the key of its set or counter if a file has several sets or counters.
@@ -14,7 +13,7 @@ pub(super) type Keyed<T> = (Option<i64>, T);
 
 /// Returns the workload's name for a kind of operation.
 pub(super) fn kind(names: &[&'static str], f: Option<&str>) -> Option<&'static str> {
-    const OTHERS: [(&str, &str); 7] = [
+    const ALIASES: [(&str, &str); 7] = [
         ("get", "read"),
         ("r", "read"),
         ("put", "write"),
@@ -29,8 +28,10 @@ pub(super) fn kind(names: &[&'static str], f: Option<&str>) -> Option<&'static s
         (_, ["txn"]) => Some("txn"),
         (None, [only]) => Some(only),
         (None, _) => None,
-        (Some(f), _) => find(f)
-            .or_else(|| OTHERS.iter().filter(|(other, _)| *other == f).find_map(|(_, name)| find(name))),
+        (Some(f), _) => find(f).or_else(|| {
+            let (_, name) = ALIASES.iter().find(|(alias, _)| *alias == f)?;
+            find(name)
+        }),
     }
 }
 
@@ -42,14 +43,15 @@ pub(super) fn with_key(
     more: &[(Box<str>, Data)],
     names: &Names,
 ) -> Data {
-    let key = more.iter().find(|(name, key)| &**name == "key" && *key != Data::Null);
-    match (key, Form::of(workload)) {
-        (Some((_, key)), Form::Registers | Form::Object { .. }) => {
-            let is_missing = value == "".into() && !names.has(&value);
-            Data::list([key.clone(), if is_missing { Data::Null } else { value }])
-        }
-        _ => value,
+    let Some((_, key)) = more.iter().find(|(name, key)| &**name == "key" && *key != Data::Null) else {
+        return value;
+    };
+    if !matches!(Form::of(workload), Form::Registers | Form::Object { .. }) {
+        return value;
     }
+
+    let is_missing = value.as_text() == Some("") && !names.has(&value);
+    Data::list([key.clone(), if is_missing { Data::Null } else { value }])
 }
 
 /// Converts the value of an invocation to an operation of the workload.
@@ -58,41 +60,47 @@ pub(super) fn operation(
     f: &'static str,
     value: Data,
     names: &mut Names,
-) -> Result<Keyed<Operation>, Misfit> {
-    if let (Form::Object { .. }, Some((key, Data::Null))) = (Form::of(workload), pair(&value)) {
+) -> Result<Keyed<Operation>, InvalidEvent> {
+    if let Form::Object { .. } = Form::of(workload)
+        && let Some((key, Data::Null)) = pair(&value)
+    {
         return Ok((Some(number(&key, names)), Operation { f, value: Data::Null }));
     }
+
     let operation = Operation { f, value };
     let Some(expected) = workload.misfit(&operation, None) else { return Ok((None, operation)) };
-    let mut others = others(workload, None, &operation.value, names).into_iter();
-    let other = others.find_map(|(key, value)| {
-        let operation = Operation { f, value };
-        workload.misfit(&operation, None).is_none().then_some((key, operation))
-    });
-    other.map_or_else(|| misfit(expected, &operation.value), Ok)
+    for (key, value) in interpretations(workload, None, &operation.value, names) {
+        let converted = Operation { f, value };
+        if workload.misfit(&converted, None).is_none() {
+            return Ok((key, converted));
+        }
+    }
+    Err(InvalidEvent::new(expected, operation.value))
 }
 
 /// Converts the result of a successful operation. `key` is the key of its set or counter.
-pub(super) fn answer(
+pub(super) fn result(
     workload: &dyn Workload,
     operation: &Operation,
     key: Option<i64>,
     value: Data,
     names: &mut Names,
-) -> Result<Keyed<Data>, Misfit> {
+) -> Result<Keyed<Data>, InvalidEvent> {
     if key.is_some() && operation.f != "read" {
         return Ok((key, operation.value.clone()));
     }
+
     let expected = match workload.misfit(operation, Some(&value)) {
         None if key.is_none() => return Ok((None, value)),
         None => "the value of a read to be [key, value], like the value of its invocation",
         Some(expected) => expected,
     };
-    let mut others = others(workload, Some(operation), &value, names).into_iter();
-    let fits = |(of, other): &Keyed<Data>| {
-        (key.is_none() || *of == key) && workload.misfit(operation, Some(other)).is_none()
-    };
-    others.find(fits).map_or_else(|| misfit(expected, &value), Ok)
+    for (result_key, converted) in interpretations(workload, Some(operation), &value, names) {
+        if (key.is_none() || result_key == key) && workload.misfit(operation, Some(&converted)).is_none() {
+            return Ok((result_key, converted));
+        }
+    }
+    Err(InvalidEvent::new(expected, value))
 }
 
 /// The forms of values that a workload accepts in files.
@@ -124,26 +132,40 @@ impl Form {
 }
 
 /// Converts a value from another form to the workload's own form. Returns all possible interpretations.
-fn others(
+///
+/// `request` is the operation if the value is its result.
+fn interpretations(
     workload: &dyn Workload,
-    asked: Option<&Operation>,
+    request: Option<&Operation>,
     value: &Data,
     names: &mut Names,
 ) -> Vec<Keyed<Data>> {
     match Form::of(workload) {
         Form::Registers => {
-            let key = asked.and_then(|of| of.value.item(0)).unwrap_or(Cow::Owned(Data::Int(0)));
+            let key = request.and_then(|request| request.value.item(0)).map_or(Data::Int(0), Cow::into_owned);
             let value = numbers(value, names);
-            vec![(None, value.clone()), (None, Data::list([key.into_owned(), value]))]
+            vec![(None, value.clone()), (None, Data::list([key, value]))]
         }
-        Form::Transactions => transaction(value, names).map(|of| (None, of)).into_iter().collect(),
+        Form::Transactions => match transaction(value, names) {
+            Some(transaction) => vec![(None, transaction)],
+            None => Vec::new(),
+        },
         Form::Object { has_elements } => {
-            let keyed = pair(value)
-                .filter(|(_, of)| asked.is_none_or(|_| of.item_count().is_some() || !has_elements));
-            let keyed = keyed.map(|(key, of)| (Some(number(&key, names)), of));
-            let forms = keyed.into_iter().chain([(None, value.clone())]);
-            let mut own = |of: &Data| if has_elements { numbers(of, names) } else { integers(of) };
-            forms.map(|(key, of)| (key, own(&of))).collect()
+            let convert = |value: &Data, names: &mut Names| {
+                if has_elements { numbers(value, names) } else { integers(value) }
+            };
+            // A set with two elements is not `[key, value]`.
+            let needs_list = has_elements && request.is_some();
+
+            let mut interpretations = Vec::new();
+            if let Some((key, inner)) = pair(value)
+                && (!needs_list || inner.item_count().is_some())
+            {
+                let key = number(&key, names);
+                interpretations.push((Some(key), convert(&inner, names)));
+            }
+            interpretations.push((None, convert(value, names)));
+            interpretations
         }
         Form::Bank => vec![(None, integers(value))],
         Form::Own => Vec::new(),
@@ -151,10 +173,15 @@ fn others(
 }
 
 /// The two items of `[key, value]`.
-fn pair(value: &Data) -> Option<(Data, Data)> {
-    let (key, of) = (value.item(0)?, value.item(1)?);
-    let is_pair = value.item_count() == Some(2) && key.item_count().is_none() && *key != Data::Null;
-    is_pair.then(|| (key.into_owned(), of.into_owned()))
+fn pair(list: &Data) -> Option<(Data, Data)> {
+    if list.item_count() != Some(2) {
+        return None;
+    }
+    let key = list.item(0)?;
+    if key.item_count().is_some() || *key == Data::Null {
+        return None;
+    }
+    Some((key.into_owned(), list.item(1)?.into_owned()))
 }
 
 /// Returns the value with a number for each name.
@@ -173,25 +200,32 @@ fn integers(value: &Data) -> Data {
         Data::Map(members) => {
             Data::Map(members.iter().map(|(key, value)| (key.clone(), integers(value))).collect())
         }
-        value => super::event::integer(value).map_or_else(|| value.clone(), Data::Int),
+        value => integer(value).map_or_else(|| value.clone(), Data::Int),
     }
 }
 
-/// Converts micro-operations. Accepts other forms, such as `[:read key]`.
 fn transaction(value: &Data, names: &mut Names) -> Option<Data> {
     value.item_count()?;
-    let micro_operation = |of: Cow<'_, Data>| {
-        let f = of.item(0)?;
-        let f = match f.as_text()?.trim_start_matches(':') {
-            "read" | "get" => "r",
-            "write" | "put" => "w",
-            other => other,
-        };
-        let key = Data::Int(number(&*of.item(1).filter(|key| **key != Data::Null)?, names));
-        let value = numbers(&of.item(2).unwrap_or_default(), names);
-        (of.item_count() <= Some(3)).then(|| Data::List(vec![f.into(), key, value]))
+    let micro_operations: Option<Vec<_>> = value.items().map(|item| micro_operation(&item, names)).collect();
+    micro_operations.map(Data::list)
+}
+
+/// Converts a micro-operation. Accepts other forms, such as `[:read key]`.
+fn micro_operation(list: &Data, names: &mut Names) -> Option<Data> {
+    let f = list.item(0)?;
+    let f = match f.as_text()?.trim_start_matches(':') {
+        "read" | "get" => "r",
+        "write" | "put" => "w",
+        other => other,
     };
-    value.items().map(micro_operation).collect::<Option<Vec<_>>>().map(Data::list)
+    let key = list.item(1)?;
+    if *key == Data::Null || list.item_count() > Some(3) {
+        return None;
+    }
+
+    let key = number(&key, names);
+    let value = numbers(&list.item(2).unwrap_or_default(), names);
+    Some(Data::List(vec![f.into(), key.into(), value]))
 }
 
 /// Returns the value if it is an integer, or the number that replaces it.

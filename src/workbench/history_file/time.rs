@@ -8,8 +8,8 @@ use crate::workbench::history::data::Data;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Time {
     /// The time in billionths of its unit. For a date, nanoseconds since 1970.
-    pub billionths: i128,
-    pub notation: Notation,
+    pub(super) billionths: i128,
+    pub(super) notation: Notation,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) enum Notation {
 
 impl Time {
     /// Reads a time. Returns `None` if the value is not a time.
-    pub fn of(value: &Data) -> Option<Self> {
+    pub(super) fn parse(value: &Data) -> Option<Self> {
         let (billionths, notation) = match value {
             Data::Int(integer) => (i128::from(*integer) * BILLION, Notation::Integer),
             Data::Text(text) | Data::Raw(text) => match decimal(text.trim()) {
@@ -47,31 +47,46 @@ pub(super) fn decimal(text: &str) -> Option<i128> {
     if !is_digits(whole.strip_prefix(['-', '+']).unwrap_or(whole)) || !is_digits(fraction) {
         return None;
     }
+
     let digits: i128 = [whole, fraction].concat().parse().ok()?;
-    let places = 9 + exponent.parse::<i64>().ok()? - i64::try_from(fraction.len()).ok()?;
-    let power = 10_i128.checked_pow(u32::try_from(places.unsigned_abs()).ok()?);
-    if places < 0 { Some(power.map_or(0, |power| digits / power)) } else { digits.checked_mul(power?) }
+    let shift = 9 + exponent.parse::<i64>().ok()? - i64::try_from(fraction.len()).ok()?;
+    let power = 10_i128.checked_pow(u32::try_from(shift.unsigned_abs()).ok()?);
+    match power {
+        Some(power) if shift >= 0 => digits.checked_mul(power),
+        Some(power) => Some(digits / power),
+        None if shift >= 0 => None,
+        None => Some(0),
+    }
 }
 
 /// Reads a date such as `2026-01-31T12:00:00.5+01:00` as nanoseconds since 1970. A date without a zone is in UTC.
 fn date(text: &str) -> Option<i128> {
-    let time = text.find([' ', 'T', 't'])?;
-    let zone = text[time + 1..].find(['Z', 'z', '+', '-', ' ']).map_or(text.len(), |place| time + 1 + place);
-    let (date, zone) = (text[..zone].replace(',', ".").to_uppercase(), text[zone..].trim());
-    let offset = match zone {
-        "" | "Z" | "z" | "UTC" | "GMT" => 0,
-        zone => {
-            let digits = zone.replace(':', "");
-            let number: i128 = digits.parse().ok().filter(|_| zone.starts_with(['+', '-']))?;
-            match digits.len() {
-                3 => 60 * number,
-                5 => number / 100 * 60 + number % 100,
-                _ => return None,
-            }
-        }
-    };
-    let since = humantime::parse_rfc3339_weak(&date).ok()?.duration_since(UNIX_EPOCH).ok()?;
-    Some(i128::try_from(since.as_nanos()).ok()? - offset * 60 * BILLION)
+    let time_start = text.find([' ', 'T', 't'])? + 1;
+    let zone_start =
+        text[time_start..].find(['Z', 'z', '+', '-', ' ']).map_or(text.len(), |index| time_start + index);
+    let (local, zone) = text.split_at(zone_start);
+
+    let local = humantime::parse_rfc3339_weak(&local.replace(',', ".").to_uppercase()).ok()?;
+    let nanos = i128::try_from(local.duration_since(UNIX_EPOCH).ok()?.as_nanos()).ok()?;
+    Some(nanos - zone_minutes(zone.trim())? * 60 * BILLION)
+}
+
+/// Reads the offset of a time zone from UTC: `Z`, `+01`, `+0130` or `+01:30`.
+fn zone_minutes(zone: &str) -> Option<i128> {
+    if matches!(zone, "" | "Z" | "z" | "UTC" | "GMT") {
+        return Some(0);
+    }
+    if !zone.starts_with(['+', '-']) {
+        return None;
+    }
+
+    let digits = zone.replace(':', "");
+    let number: i128 = digits.parse().ok()?;
+    match digits.len() {
+        3 => Some(60 * number),
+        5 => Some(number / 100 * 60 + number % 100),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -80,7 +95,7 @@ mod tests {
 
     #[test]
     fn one_moment_has_one_time_in_every_notation() {
-        let read = |text: &str| Time::of(&text.into()).map(|time| time.billionths);
+        let read = |text: &str| Time::parse(&text.into()).map(|time| time.billionths);
         for text in ["1500", "1500.0", "1.5e3", "15E2", " +1500 ", "0.0015e6"] {
             assert_eq!(read(text), Some(1500 * BILLION), "{text}");
         }

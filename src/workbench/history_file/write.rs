@@ -15,42 +15,49 @@ use crate::workbench::workload::Workload;
 pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
     let mut line = Vec::new();
     for (index, event) in history::events(history).enumerate() {
-        let Event { at, kind, invocation, value, error } = event;
-        let has_micro_operations = ["txn", "send", "poll"].contains(&invocation.operation.f);
-        let micro_operations = if has_micro_operations { &MICRO_OPERATIONS[..] } else { &[] };
-        let (value, more) = workload.export(invocation.operation.f, value);
         line.clear();
-        write!(
-            line,
-            "{{:index {index}, :time {}, :type :{kind}, :process {}, :f :{}, :value ",
-            1_000 * at.as_micros(),
-            invocation.process,
-            invocation.operation.f
-        )?;
-        write_value(&value, 0, micro_operations, &mut line);
-        for (name, value) in more {
-            write!(line, ", :{name} ")?;
-            write_value(&value, 0, &[], &mut line);
-        }
-        if let Some(error) = error {
-            line.extend_from_slice(b", :error ");
-            if error == history::NO_ANSWER {
-                line.extend_from_slice(b":net-timeout");
-            } else {
-                write_text(error, &mut line);
-            }
-        }
-        if invocation.node != UNKNOWN_NODE {
-            write!(line, ", :node \"n{}\"", invocation.node)?;
-        }
-        for (is_so, name) in [(invocation.is_final, "final?"), (invocation.is_probe, "probe?")] {
-            if is_so {
-                write!(line, ", :{name} true")?;
-            }
-        }
-        line.extend_from_slice(b"}\n");
+        write_event(index, &event, workload, &mut line)?;
         out.write_all(&line)?;
     }
+    Ok(())
+}
+
+fn write_event(
+    index: usize,
+    event: &Event<'_>,
+    workload: &dyn Workload,
+    line: &mut Vec<u8>,
+) -> io::Result<()> {
+    let Event { kind, invocation, .. } = event;
+    let time = 1_000 * event.at.as_micros();
+    let process = invocation.process;
+    let f = invocation.operation.f;
+    write!(line, "{{:index {index}, :time {time}, :type :{kind}, :process {process}, :f :{f}, :value ")?;
+
+    let micro_operations = if matches!(f, "txn" | "send" | "poll") { &MICRO_OPERATIONS[..] } else { &[] };
+    let (value, more) = workload.export(f, event.value);
+    write_value(&value, 0, micro_operations, line);
+    for (name, value) in more {
+        write!(line, ", :{name} ")?;
+        write_value(&value, 0, &[], line);
+    }
+
+    if event.is_timeout() {
+        line.extend_from_slice(b", :error :net-timeout");
+    } else if let Some(error) = event.error {
+        line.extend_from_slice(b", :error ");
+        write_text(error, line);
+    }
+    if invocation.node != UNKNOWN_NODE {
+        write!(line, ", :node \"n{}\"", invocation.node)?;
+    }
+    if invocation.is_final {
+        line.extend_from_slice(b", :final? true");
+    }
+    if invocation.is_probe {
+        line.extend_from_slice(b", :probe? true");
+    }
+    line.extend_from_slice(b"}\n");
     Ok(())
 }
 
@@ -64,8 +71,10 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
         Data::Text(text) => write_text(text, out),
         Data::Map(members) => {
             out.push(b'{');
-            for (place, (key, value)) in members.iter().enumerate() {
-                out.extend_from_slice(if place > 0 { b", " } else { b"" });
+            for (index, (key, value)) in members.iter().enumerate() {
+                if index > 0 {
+                    out.extend_from_slice(b", ");
+                }
                 write_value(key, depth + 2, micro_operations, out);
                 out.push(b' ');
                 write_value(value, depth + 2, micro_operations, out);
@@ -76,14 +85,18 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
         Data::Ints(_) | Data::Beginning(..) | Data::Pairs(_) => {
             let start = out.len();
             value.write_json(out);
-            out[start..].iter_mut().for_each(|byte| *byte = if *byte == b',' { b' ' } else { *byte });
+            for byte in &mut out[start..] {
+                *byte = if *byte == b',' { b' ' } else { *byte };
+            }
         }
         list if list.item_count().is_some() => {
             out.push(b'[');
-            for (place, item) in list.items().enumerate() {
-                out.extend_from_slice(if place > 0 { b" " } else { b"" });
+            for (index, item) in list.items().enumerate() {
+                if index > 0 {
+                    out.push(b' ');
+                }
                 match item.as_text() {
-                    Some(word) if depth == 1 && place == 0 && micro_operations.contains(&word) => {
+                    Some(word) if depth == 1 && index == 0 && micro_operations.contains(&word) => {
                         out.push(b':');
                         out.extend_from_slice(word.as_bytes());
                     }
@@ -100,17 +113,13 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
 fn write_text(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
     for byte in text.bytes() {
-        let escaped = match byte {
-            b'"' | b'\\' => byte,
-            b'\n' => b'n',
-            b'\r' => b'r',
-            b'\t' => b't',
-            other => {
-                out.push(other);
-                continue;
-            }
-        };
-        out.extend_from_slice(&[b'\\', escaped]);
+        match byte {
+            b'"' | b'\\' => out.extend_from_slice(&[b'\\', byte]),
+            b'\n' => out.extend_from_slice(b"\\n"),
+            b'\r' => out.extend_from_slice(b"\\r"),
+            b'\t' => out.extend_from_slice(b"\\t"),
+            other => out.push(other),
+        }
     }
     out.push(b'"');
 }

@@ -1,0 +1,239 @@
+//! An example of each rule for events, their pairing and their values.
+
+use super::*;
+use crate::wire::error::ErrorCode;
+use crate::workbench::history::{ErrorKind, Outcome};
+use crate::workbench::workload::counter::PnCounter;
+use crate::workbench::workload::g_set::GSet;
+use crate::workbench::workload::lin_kv::LinKv;
+use crate::workbench::workload::list_append::ListAppend;
+
+fn recorded(workload: &dyn Workload, lines: &[&str]) -> Result<Recorded, String> {
+    read_all(lines.join("\n").as_bytes(), workload, Limits::default()).map_err(|error| error.to_string())
+}
+
+/// Returns the operations with their results as `read [3,null] -> [3,1]`, or the error.
+fn operations(workload: &dyn Workload, lines: &[&str]) -> Vec<String> {
+    let Recorded { histories, names } = match recorded(workload, lines) {
+        Ok(recorded) => recorded,
+        Err(error) => return vec![error],
+    };
+    let describe = |invocation: Invocation| match invocation.answer() {
+        Some(result) => format!("{} -> {result}", invocation.operation),
+        None => format!("{} -> {:?}", invocation.operation, invocation.outcome.completion()),
+    };
+    histories.iter().flat_map(|(_, history)| names.history(history)).map(describe).collect()
+}
+
+fn error(lines: &[&str]) -> Option<String> {
+    recorded(&LinKv, lines).err()
+}
+
+/// Reads a write that ended as `info` with this error.
+fn with_error(error: &str) -> Invocation {
+    let line = format!("0 :info :write [3 1] {error}");
+    read(line.as_bytes(), &LinKv, Limits::default()).unwrap().remove(0)
+}
+
+#[test]
+fn edn_json_and_log_lines_have_the_same_events() {
+    for line in [
+        "{:process 0, :type :ok, :f :write, :value [3 1]}",
+        r#"{"process": "0", "type": " OK ", "f": "put", "value": [3, 1]}"#,
+        "0\t:ok\t:write\t[3 1]",
+        "INFO  jepsen.util - 0 :ok :w [3 1]",
+    ] {
+        assert_eq!(operations(&LinKv, &[line]), ["write [3,1] -> [3,1]"], "{line}");
+    }
+}
+
+#[test]
+fn only_a_line_with_a_prefix_can_be_another_message() {
+    assert_eq!(error(&["INFO jepsen - starting :now"]), None);
+    assert_eq!(
+        error(&["starting :now"]).unwrap(),
+        "line 1: expected a process, a type, f and a value, found something else"
+    );
+}
+
+#[test]
+fn another_version_is_refused() {
+    let with_version = |version| error(&[&format!("{{:type :invoke :f :read :version {version}}}")]);
+    assert_eq!(with_version(1), None);
+    assert_eq!(with_version(2).unwrap(), "line 1: expected version 1 of history.jsonl, found 2");
+}
+
+#[test]
+fn a_process_is_a_name_or_a_number_from_zero() {
+    assert_eq!(error(&["0 :invoke :read nil", "reader :invoke :read nil"]), None);
+    assert_eq!(
+        error(&["-1 :invoke :read nil"]).unwrap(),
+        "line 1: expected process to be a number from 0 on, or a name, found -1"
+    );
+}
+
+#[test]
+fn the_nemesis_is_skipped() {
+    assert_eq!(error(&[":nemesis :info :kill nil"]), None);
+    assert_eq!(
+        error(&[":killer :info :kill nil"]).unwrap(),
+        r#"line 1: expected f to be read or write or cas, found "kill""#
+    );
+}
+
+#[test]
+fn a_cut_file_is_refused_if_the_workload_has_a_final_phase() {
+    let cut = [":nemesis :info :history-is-cut nil"];
+    assert!(recorded(&GSet, &cut).is_err());
+    assert!(recorded(&LinKv, &cut).is_ok());
+}
+
+#[test]
+fn a_timeout_has_the_word_of_jepsen_or_the_text_of_this_crate() {
+    for error in [":net-timeout", "\"no answer in time\""] {
+        assert_eq!(with_error(error).outcome, Outcome::Silence { is_indefinite: true });
+    }
+    assert_eq!(with_error("[:net-timeout \"later\"]").outcome, Outcome::Info("net-timeout: later".into()));
+}
+
+#[test]
+fn only_a_timeout_is_written_as_net_timeout() {
+    for error in [":net-timeout", r#""a \"net-timeout\"\n""#] {
+        let mut edn = Vec::new();
+        write_edn(&[with_error(error)], &LinKv, &mut edn).unwrap();
+        assert!(edn.ends_with(format!(":value [3 1], :error {error}}}\n").as_bytes()), "{error}");
+    }
+}
+
+#[test]
+fn an_error_has_a_kind_only_in_its_exact_form() {
+    assert_eq!(with_error(":empty").error, Some(ErrorKind::QueueEmpty));
+    assert_eq!(with_error(":not-empty").error, None);
+    assert_eq!(with_error("\"error 11: busy\"").error, Some(ErrorKind::Code(ErrorCode(11))));
+    assert_eq!(with_error("\"an error 11: busy\"").error, None);
+}
+
+#[test]
+fn all_events_have_the_same_kind_of_time() {
+    let with_time =
+        |time| error(&["{:type :invoke :f :read :time 1}", &format!("{{:type :ok :f :read :time {time}}}")]);
+    assert_eq!(with_time("1.5"), None);
+    assert_eq!(with_time("nil").unwrap(), "line 2: expected time to be a number, as on line 1, found none");
+    assert!(with_time("\"2026-01-31T12:00:00Z\"").unwrap().ends_with("found a date"));
+}
+
+#[test]
+fn a_completion_is_not_before_its_invocation() {
+    let at =
+        |time| error(&["{:type :invoke :f :read :time 5}", &format!("{{:type :ok :f :read :time {time}}}")]);
+    assert_eq!(at(5), None);
+    assert!(at(4).unwrap().ends_with("found an earlier time"));
+}
+
+#[test]
+fn all_events_have_a_process_or_none_has() {
+    let with_process =
+        |process| error(&["{:type :invoke :f :read}", &format!("{{:type :ok :f :read :process {process}}}")]);
+    assert_eq!(with_process("nil"), None);
+    assert_eq!(with_process("0").unwrap(), "line 2: expected no process, as on line 1, found one");
+}
+
+#[test]
+fn a_process_has_one_operation_at_a_time() {
+    assert!(error(&["0 :invoke :read nil", "0 :invoke :read nil"]).is_some());
+    assert_eq!(error(&["0 :invoke :read nil", "1 :invoke :read nil"]), None);
+}
+
+#[test]
+fn a_process_has_no_operation_after_an_info() {
+    assert!(error(&["0 :invoke :read nil", "0 :info :read nil", "0 :invoke :read nil"]).is_some());
+    assert_eq!(error(&["0 :invoke :read nil", "0 :fail :read nil", "0 :invoke :read nil"]), None);
+}
+
+#[test]
+fn a_completion_has_the_kind_of_its_invocation() {
+    assert!(error(&["0 :invoke :read nil", "0 :ok :write 1"]).is_some());
+    assert_eq!(error(&["0 :invoke :read nil", "0 :ok :get 1"]), None);
+}
+
+#[test]
+fn a_process_has_all_invocations_or_none() {
+    assert!(error(&["0 :invoke :read nil", "0 :ok :read 1", "0 :ok :read 1"]).is_some());
+    assert!(error(&["0 :ok :read 1", "0 :invoke :read nil"]).is_some());
+    assert_eq!(error(&["0 :ok :write 1", "0 :ok :write 2"]), None);
+}
+
+#[test]
+fn without_processes_a_completion_belongs_to_the_only_matching_invocation() {
+    let completed_by = |completion| {
+        let first = "{:type :invoke :f :read :value [1 nil]}";
+        operations(&LinKv, &[first, "{:type :invoke :f :read :value [2 nil]}", completion])
+    };
+    assert_eq!(
+        completed_by("{:type :ok :f :read :value [2 7]}"),
+        ["read [1,null] -> Info", "read [2,null] -> [2,7]"]
+    );
+    assert_eq!(
+        completed_by("{:type :fail :f :read :value [1 nil]}"),
+        ["read [1,null] -> Fail", "read [2,null] -> Info"]
+    );
+    assert!(completed_by("{:type :ok :f :read :value [3 7]}")[0].ends_with("before its end, found none"));
+    assert!(
+        completed_by("{:type :ok :f :read :value 7}")[0].ends_with("2 open operations that it can complete")
+    );
+}
+
+#[test]
+fn a_register_without_a_key_has_the_key_zero() {
+    assert_eq!(operations(&LinKv, &["0 :invoke :read nil", "0 :ok :read 7"]), ["read [0,null] -> [0,7]"]);
+    assert_eq!(operations(&LinKv, &["0 :ok :cas [1 2]"]), ["cas [0,[1,2]] -> [1,2]"]);
+    assert_eq!(operations(&LinKv, &["0 :ok :write [1 2]"]), ["write [1,2] -> [1,2]"]);
+}
+
+#[test]
+fn an_empty_string_beside_a_key_is_no_value() {
+    let lines = ["{:type :invoke :f :get :key :k}", r#"{:type :ok :f :get :key :k :value ""}"#];
+    assert_eq!(operations(&LinKv, &lines), [r#"read ["k",null] -> ["k",null]"#]);
+}
+
+#[test]
+fn micro_operations_can_have_long_names_and_no_value() {
+    assert_eq!(
+        operations(&ListAppend, &["0 :invoke :any [[:read :x]]"]),
+        [r#"txn [["r","x",null]] -> Info"#]
+    );
+    assert!(recorded(&ListAppend, &["0 :invoke :txn [[:read nil]]"]).is_err());
+    assert!(recorded(&ListAppend, &["0 :invoke :txn [[:read 1 nil nil]]"]).is_err());
+}
+
+#[test]
+fn each_key_of_a_set_has_its_own_history() {
+    let keys = |lines: &[&str]| -> Vec<_> {
+        recorded(&GSet, lines).unwrap().histories.iter().map(|(key, _)| *key).collect()
+    };
+    assert_eq!(keys(&["0 :ok :add [1 7]", "0 :ok :add [2 7]"]), [Some(1), Some(2)]);
+    assert_eq!(keys(&["0 :ok :add [1 7]", "0 :ok :add [1 8]"]), [None]);
+    assert_eq!(keys(&[]), [None]);
+}
+
+#[test]
+fn beside_keyed_values_only_a_failed_read_can_lack_its_key() {
+    assert!(recorded(&GSet, &["0 :ok :add [1 7]", "0 :fail :read nil"]).is_ok());
+    assert!(recorded(&GSet, &["0 :ok :add [1 7]", "0 :fail :add 7"]).is_err());
+}
+
+#[test]
+fn a_set_of_two_elements_is_not_a_key_with_a_value() {
+    let result = |line| operations(&GSet, &["0 :invoke :read nil", line]);
+    assert_eq!(result("0 :ok :read [:a :b]"), [r#"read -> ["a","b"]"#]);
+    assert_eq!(result("0 :ok :read [:a [:b]]"), [r#"read -> ["b"]"#]);
+}
+
+#[test]
+fn an_integer_can_have_quotes_or_a_zero_fraction() {
+    assert_eq!(
+        operations(&PnCounter, &["0 :ok :add \"2\"", "0 :ok :add 3.0"]),
+        ["add 2 -> \"2\"", "add 3 -> 3.0"]
+    );
+    assert!(recorded(&PnCounter, &["0 :ok :add 3.5"]).is_err());
+}
