@@ -9,12 +9,12 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use super::arch::{Call, TIME};
-use super::clock::POLL_SPINS;
-use super::memory::{read, read_time, read_words, write};
-use super::node::Node;
-use super::procfs::{file_name, is_nonblocking, signals};
-use super::thread::{Action, Attempt, State, TimerKind, Wait};
+use crate::workbench::tracer::arch::{Call, TIME};
+use crate::workbench::tracer::clock::POLL_SPINS;
+use crate::workbench::tracer::memory::{read, read_time, read_words, write};
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::procfs::{file_name, is_nonblocking, signals};
+use crate::workbench::tracer::thread::{Action, Attempt, State, TimerKind, Wait};
 
 /// Maximum bytes that one write puts into a pipe completely or not at all.
 const PIPE_BUF: u64 = 4096;
