@@ -5,9 +5,19 @@ use std::io;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use nix::unistd::Pid;
+use seccompiler::TargetArch;
 
-/// `AUDIT_ARCH_X86_64`: what the kernel calls this processor in a seccomp filter.
-pub(super) const AUDIT_ARCH: u32 = 0xC000_003E;
+use super::memory;
+
+/// This processor in a seccomp filter.
+pub(super) const TARGET: TargetArch = TargetArch::x86_64;
+
+/// A call that not all processors have.
+pub(super) const SYS_TIME: i64 = libc::SYS_time;
+
+/// Calls that the kernel has since 6.7.
+pub(super) const SYS_FUTEX_WAKE: i64 = 454;
+pub(super) const SYS_FUTEX_WAIT: i64 = 455;
 
 /// Bytes of the instruction `syscall`.
 const SYSCALL_BYTES: u64 = 2;
@@ -17,6 +27,9 @@ const ERESTARTSYS: i64 = -512;
 
 /// The result of an interrupted call that the kernel repeats only if the signal has no handler.
 const ERESTARTNOHAND: i64 = -514;
+
+/// The lowest of the results of interrupted calls.
+const ERESTART_RESTARTBLOCK: i64 = -516;
 
 /// The registers of a thread at a system call.
 #[derive(Clone, Copy, Debug)]
@@ -33,30 +46,29 @@ impl Call {
         Ok(ptrace::setregs(tid, self.0)?)
     }
 
+    /// Sets the registers of a stopped thread, and lets it run.
+    pub(super) fn resume(self, tid: Pid) -> io::Result<()> {
+        self.write(tid)?;
+        Ok(ptrace::cont(tid, None)?)
+    }
+
     pub(super) const fn number(&self) -> i64 {
         self.0.orig_rax.cast_signed()
     }
 
-    pub(super) const fn arg(&self, place: usize) -> u64 {
+    pub(super) const fn args(&self) -> [u64; 6] {
         let Self(regs) = self;
-        [regs.rdi, regs.rsi, regs.rdx, regs.r10, regs.r8, regs.r9][place]
+        [regs.rdi, regs.rsi, regs.rdx, regs.r10, regs.r8, regs.r9]
     }
 
-    /// An argument that is an `int`.
-    #[allow(clippy::cast_possible_truncation, reason = "the upper half of the register is undefined")]
-    pub(super) const fn int(&self, place: usize) -> i32 {
-        self.arg(place) as i32
-    }
-
-    /// An argument that is an `unsigned int`.
-    pub(super) const fn word(&self, place: usize) -> u32 {
-        self.int(place).cast_unsigned()
-    }
-
-    pub(super) const fn with_arg(mut self, place: usize, value: u64) -> Self {
+    /// Replaces the first arguments, and keeps the others.
+    pub(super) fn with_args(mut self, args: &[u64]) -> Self {
         let Self(regs) = &mut self;
-        *[&mut regs.rdi, &mut regs.rsi, &mut regs.rdx, &mut regs.r10, &mut regs.r8, &mut regs.r9][place] =
-            value;
+        let registers =
+            [&mut regs.rdi, &mut regs.rsi, &mut regs.rdx, &mut regs.r10, &mut regs.r8, &mut regs.r9];
+        for (register, &arg) in registers.into_iter().zip(args) {
+            *register = arg;
+        }
         self
     }
 
@@ -71,6 +83,12 @@ impl Call {
     /// The address of 64 bytes that the thread does not use during the call: on its stack, below the red zone.
     pub(super) const fn scratch(&self) -> u64 {
         (self.0.rsp - 256) & !15
+    }
+
+    /// Writes a `timespec` or `timeval` of 0 to the [scratch](Self::scratch) memory. Returns its address.
+    pub(super) fn zero_timeout(&self, tid: Pid) -> u64 {
+        memory::write_timespec(tid, self.scratch(), 0);
+        self.scratch()
     }
 
     /// Moves the thread to another instruction.
@@ -113,35 +131,49 @@ impl Call {
 
     /// Whether the call was interrupted before it had any effect.
     pub(super) const fn is_interrupted(&self) -> bool {
-        matches!(self.result(), -516..=ERESTARTSYS) && self.number() >= 0
+        matches!(self.result(), ERESTART_RESTARTBLOCK..=ERESTARTSYS) && self.number() >= 0
     }
 
     /// Changes the registers, so that the thread makes system call `number` instead of its own.
     pub(super) fn instead(mut self, number: i64, args: &[u64]) -> Self {
         self.0.orig_rax = number.cast_unsigned();
-        args.iter().enumerate().fold(self, |call, (place, &arg)| call.with_arg(place, arg))
+        self.with_args(args)
     }
 }
 
-/// Returns the registers after an instruction that reads the processor's clock. The instruction reads `ticks`. Returns
-/// `None` if the thread is at another instruction.
+/// Reads an argument that is an `int`. The upper half of its register is undefined.
+pub(super) const fn int(arg: u64) -> i32 {
+    arg as i32
+}
+
+/// Reads an argument that is an `unsigned int`.
+pub(super) const fn uint(arg: u64) -> u32 {
+    arg as u32
+}
+
+/// Converts an `int` to an argument.
+pub(super) const fn to_arg(value: i32) -> u64 {
+    value.cast_unsigned() as u64
+}
+
+/// Returns the registers after an instruction that reads `ticks` from the processor's clock.
+///
+/// Returns `None` if the thread is at another instruction.
 pub(super) fn after_rdtsc(tid: Pid, ticks: u64) -> Option<Call> {
+    const RDTSC: &[u8] = &[0x0F, 0x31];
+    const RDTSCP: &[u8] = &[0x0F, 0x01, 0xF9];
+
     let Call(mut regs) = Call::read(tid).ok()?;
     let mut code = [0; 3];
-    super::memory::read(tid, regs.rip, &mut code);
-    let length = match code {
-        [0x0F, 0x31, _] => 2,
-        // RDTSCP, which also reads the number of the processor.
-        [0x0F, 0x01, 0xF9] => 3,
-        _ => return None,
-    };
-    (regs.rax, regs.rdx) = (ticks & 0xFFFF_FFFF, ticks >> 32);
-    if length == 3 {
+    memory::read(tid, regs.rip, &mut code);
+    let instruction = [RDTSC, RDTSCP].into_iter().find(|instruction| code.starts_with(instruction))?;
+
+    regs.rax = ticks & 0xFFFF_FFFF;
+    regs.rdx = ticks >> 32;
+    if instruction == RDTSCP {
+        // The number of the processor.
         regs.rcx = 0;
     }
-    regs.rip += length;
+    regs.rip += instruction.len() as u64;
     Some(Call(regs))
 }
-
-/// The number of a call that the `libc` crate has only for this processor.
-pub(super) const TIME: i64 = libc::SYS_time;

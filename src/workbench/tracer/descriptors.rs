@@ -17,8 +17,8 @@ const PER_NODE: u64 = 16;
 pub(super) struct Descriptors {
     /// The inode of the node's stdin, in decimal.
     stdin_inode: String,
-    /// The process and descriptor that read stdin last, and their file in `/proc/*/fdinfo`.
-    reader: Option<(Pid, i32, File)>,
+    /// The descriptor that read stdin last.
+    reader: Option<Reader>,
     /// The process whose descriptor was copied last.
     pidfd: Option<(Pid, OwnedFd)>,
     /// Whether the limit of open files allows `reader` and `pidfd`.
@@ -27,28 +27,41 @@ pub(super) struct Descriptors {
     pub(super) may_copy: bool,
 }
 
+struct Reader {
+    process: Pid,
+    fd: i32,
+    /// The descriptor's file in `/proc/*/fdinfo`.
+    info: File,
+}
+
 impl Descriptors {
-    /// `place` is the number of the node.
-    pub(super) fn new(stdin_inode: u64, place: u64) -> Self {
-        let has_room = getrlimit(Resource::Nofile).current.is_none_or(|limit| place < limit / PER_NODE);
+    pub(super) fn new(stdin_inode: u64, node_number: u64) -> Self {
+        let has_room = getrlimit(Resource::Nofile).current.is_none_or(|limit| node_number < limit / PER_NODE);
         Self { stdin_inode: stdin_inode.to_string(), reader: None, pidfd: None, has_room, may_copy: has_room }
     }
 
     /// Notes that a process reads the node's stdin by this descriptor.
     pub(super) fn note_stdin(&mut self, process: Pid, fd: i32) {
         if self.has_room {
-            self.reader =
-                File::open(format!("/proc/{process}/fdinfo/{fd}")).ok().map(|file| (process, fd, file));
+            let info = File::open(format!("/proc/{process}/fdinfo/{fd}"));
+            self.reader = info.ok().map(|info| Reader { process, fd, info });
         }
     }
 
     /// Whether the noted descriptor is non-blocking. `None` for other descriptors, and if it is not the node's stdin.
     pub(super) fn is_stdin_nonblocking(&self, process: Pid, fd: i32) -> Option<bool> {
-        let (.., file) = self.reader.as_ref().filter(|reader| (reader.0, reader.1) == (process, fd))?;
+        let reader = self.reader.as_ref()?;
+        if reader.process != process || reader.fd != fd {
+            return None;
+        }
+
         let mut info = [0; 128];
-        let length = file.read_at(&mut info, 0).ok()?;
+        let length = reader.info.read_at(&mut info, 0).ok()?;
         let info = str::from_utf8(&info[..length]).ok()?;
-        (field(info, "ino:")? == self.stdin_inode).then(|| is_nonblocking_in(info))
+        if field(info, "ino:")? != self.stdin_inode {
+            return None;
+        }
+        Some(is_nonblocking_in(info))
     }
 
     /// Whether an epoll instance of a process has events. This check consumes no event.
@@ -56,14 +69,19 @@ impl Descriptors {
         if !self.may_copy {
             return None;
         }
-        if self.pidfd.as_ref().is_none_or(|(of, _)| *of != process) {
+
+        if self.pidfd.as_ref().is_none_or(|(owner, _)| *owner != process) {
             let id = rustix::process::Pid::from_raw(process.as_raw())?;
             self.pidfd = Some((process, pidfd_open(id, PidfdFlags::empty()).ok()?));
         }
+        let (_, pidfd) = self.pidfd.as_ref()?;
+
         // Docker refuses this call by default.
-        let copy = pidfd_getfd(&self.pidfd.as_ref()?.1, epoll, PidfdGetfdFlags::empty());
-        self.may_copy = copy.is_ok();
-        let ready = poll(&mut [PollFd::new(&copy.ok()?, PollFlags::IN)], Some(&Timespec::default()));
-        Some(ready.ok()? > 0)
+        let Ok(copy) = pidfd_getfd(pidfd, epoll, PidfdGetfdFlags::empty()) else {
+            self.may_copy = false;
+            return None;
+        };
+        let ready = poll(&mut [PollFd::new(&copy, PollFlags::IN)], Some(&Timespec::default())).ok()?;
+        Some(ready > 0)
     }
 }

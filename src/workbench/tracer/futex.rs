@@ -3,119 +3,157 @@
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::arch::Call;
-use super::memory::{read_time, read_u32, write};
-use super::monitor;
+use super::arch::{Call, int, uint};
 use super::node::Node;
-use super::thread::{Action, State, Wait};
+use super::thread::{Action, NEVER, State, Wait};
+use super::{memory, monitor};
+
+/// The bit set that matches every waiter.
+pub(super) const ALL_BITS: u32 = u32::MAX;
+
+/// Returns the command of a call of `futex`, without flags.
+pub(super) const fn futex_command(call: &Call) -> i32 {
+    let [_addr, operation, ..] = call.args();
+    int(operation) & libc::FUTEX_CMD_MASK
+}
 
 impl Node {
-    pub(super) fn futex(&mut self, at: usize, call: &Call) -> Action {
-        const WOULD_BLOCK: Action = Action::Return(-libc::EAGAIN as i64);
-        let (tid, process) = (self.threads[at].tid, self.threads[at].process);
-        let (addr, count) = (call.arg(0), call.word(2));
-        let (is_real, is_private) =
-            (call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0, call.int(1) & libc::FUTEX_PRIVATE_FLAG != 0);
-        match call.int(1) & libc::FUTEX_CMD_MASK {
-            command @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
-                if read_u32(tid, addr) != call.word(2) {
-                    return WOULD_BLOCK;
-                }
-                let is_absolute = command == libc::FUTEX_WAIT_BITSET;
-                let bits = if is_absolute { call.word(5) } else { u32::MAX };
-                let until = match call.arg(3) {
-                    0 => u64::MAX,
-                    timeout => self.deadline(read_time(tid, timeout, 1), is_absolute, is_real),
-                };
-                let process = is_private.then_some(process);
-                Action::Hold(Wait::Futex { process, addr, bits }, until, -i64::from(libc::ETIMEDOUT))
-            }
-            command @ (libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET) => {
-                let bits = if command == libc::FUTEX_WAKE { u32::MAX } else { call.word(5) };
-                Action::Return(self.wake(process, addr, count, bits))
-            }
-            command @ (libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE) => {
-                if command == libc::FUTEX_CMP_REQUEUE && read_u32(tid, addr) != call.word(5) {
-                    return WOULD_BLOCK;
-                }
-                let woken = self.wake(process, addr, count, u32::MAX);
-                let moved = self.waiters(process, addr, call.word(3), u32::MAX);
-                for &waiter in &moved {
-                    if let State::Held(Wait::Futex { addr, .. }) = &mut self.threads[waiter].state {
-                        *addr = call.arg(4);
-                    }
-                }
-                Action::Return(woken + moved.len().cast_signed() as i64)
-            }
-            libc::FUTEX_WAKE_OP => {
-                let (other, operation) = (call.arg(4), call.word(5));
-                let old = read_u32(tid, other);
-                write(tid, other, &changed(operation, old).to_ne_bytes());
-                let woken = self.wake(process, addr, count, u32::MAX);
-                let others = if holds(operation, old) { call.word(3) } else { 0 };
-                Action::Return(woken + self.wake(process, other, others, u32::MAX))
-            }
+    pub(super) fn futex(&mut self, index: usize, call: &Call) -> Action {
+        let tid = self.threads[index].tid;
+        let process = self.threads[index].process;
+        match futex_command(call) {
+            libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => self.futex_wait(tid, process, call),
+            libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => self.futex_wake(process, call),
+            libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => self.futex_requeue(tid, process, call),
+            libc::FUTEX_WAKE_OP => self.futex_wake_op(tid, process, call),
             // Locks with priority inheritance: the kernel keeps their owners.
             _ => Action::Make,
         }
     }
 
-    /// At most `count` threads that wait for a futex, in the order of their starts.
-    fn waiters(&self, process: Pid, addr: u64, count: u32, bits: u32) -> Vec<usize> {
-        let is_meant = |wait| match wait {
-            Wait::Futex { process: of, addr: at, bits: wanted } => {
-                at == addr && of.is_none_or(|of| of == process) && wanted & bits != 0
-            }
-            _ => false,
+    fn futex_wait(&self, tid: Pid, process: Pid, call: &Call) -> Action {
+        let [addr, operation, expected, timeout, _, bits] = call.args();
+        if memory::read_u32(tid, addr) != uint(expected) {
+            return Action::error(libc::EAGAIN);
+        }
+
+        let has_bits = futex_command(call) == libc::FUTEX_WAIT_BITSET;
+        // The timeout of `FUTEX_WAIT_BITSET` is absolute.
+        let deadline = if timeout == 0 {
+            NEVER
+        } else if has_bits {
+            let is_realtime = int(operation) & libc::FUTEX_CLOCK_REALTIME != 0;
+            Self::deadline_at(memory::read_timespec(tid, timeout), is_realtime)
+        } else {
+            self.deadline_after(memory::read_timespec(tid, timeout))
         };
-        let waits = |&at: &usize| matches!(self.threads[at].state, State::Held(wait) if is_meant(wait));
-        (0..self.threads.len()).filter(waits).take(count as usize).collect()
+
+        let is_private = int(operation) & libc::FUTEX_PRIVATE_FLAG != 0;
+        let bits = if has_bits { uint(bits) } else { ALL_BITS };
+        let wait = Wait::Futex { private_to: is_private.then_some(process), addr, bits };
+        Action::Hold { wait, deadline, result: -i64::from(libc::ETIMEDOUT) }
+    }
+
+    fn futex_wake(&mut self, process: Pid, call: &Call) -> Action {
+        let [addr, _, count, _, _, bits] = call.args();
+        let bits = if futex_command(call) == libc::FUTEX_WAKE_BITSET { uint(bits) } else { ALL_BITS };
+        Action::Return(self.wake(process, addr, uint(count), bits))
+    }
+
+    fn futex_requeue(&mut self, tid: Pid, process: Pid, call: &Call) -> Action {
+        let [addr, _, wake_count, move_count, target, expected] = call.args();
+        if futex_command(call) == libc::FUTEX_CMP_REQUEUE && memory::read_u32(tid, addr) != uint(expected) {
+            return Action::error(libc::EAGAIN);
+        }
+
+        let woken = self.wake(process, addr, uint(wake_count), ALL_BITS);
+        let moved = self.waiters(process, addr, uint(move_count), ALL_BITS);
+        for &index in &moved {
+            if let State::Held(Wait::Futex { addr, .. }) = &mut self.threads[index].state {
+                *addr = target;
+            }
+        }
+        Action::Return(woken + moved.len() as i64)
+    }
+
+    fn futex_wake_op(&mut self, tid: Pid, process: Pid, call: &Call) -> Action {
+        let [addr, _, count, second_count, second_addr, operation] = call.args();
+        let operation = WakeOperation(uint(operation));
+        let old = memory::read_u32(tid, second_addr);
+        memory::write(tid, second_addr, &operation.new_value(old).to_ne_bytes());
+
+        let mut woken = self.wake(process, addr, uint(count), ALL_BITS);
+        if operation.wakes_second(old) {
+            woken += self.wake(process, second_addr, uint(second_count), ALL_BITS);
+        }
+        Action::Return(woken)
+    }
+
+    /// Returns the indices of at most `count` threads that wait for a futex, in the order of their starts.
+    fn waiters(&self, process: Pid, addr: u64, count: u32, bits: u32) -> Vec<usize> {
+        let threads = self.threads.iter().enumerate();
+        let waiters = threads.filter(|(_, thread)| thread.waits_for_futex(process, addr, bits));
+        waiters.map(|(index, _)| index).take(count as usize).collect()
     }
 
     /// Wakes threads that wait for a futex. Returns their number.
     pub(super) fn wake(&mut self, process: Pid, addr: u64, count: u32, bits: u32) -> i64 {
         let woken = self.waiters(process, addr, count, bits);
-        for &at in &woken {
-            let thread = &mut self.threads[at];
-            thread.result = 0;
+        for &index in &woken {
+            let thread = &mut self.threads[index];
             if thread.is_monitor {
-                (thread.state, thread.deadline) = (State::Held(Wait::Sleep), self.clock + monitor::DELAY);
+                thread.hold(Wait::Sleep, self.clock + monitor::DELAY, 0);
             } else {
+                thread.result = 0;
                 self.turn.has_woken = true;
-                self.end_wait(at);
+                self.end_wait(index);
             }
         }
-        woken.len().cast_signed() as i64
+        woken.len() as i64
     }
 }
 
-/// Converts a signed argument of 12 bits.
-const fn signed(bits: u32) -> i32 {
+/// The last argument of `FUTEX_WAKE_OP`.
+///
+/// From the highest bit, it has an operator (4 bits), a comparison (4), the operand (12), and the value to compare
+/// with (12).
+#[derive(Clone, Copy)]
+struct WakeOperation(u32);
+
+impl WakeOperation {
+    /// The value that the call writes to the second futex.
+    const fn new_value(self, old: u32) -> u32 {
+        let operator = (self.0 >> 28).cast_signed();
+        let mut operand = signed_12_bits(self.0 >> 12).cast_unsigned();
+        if operator & libc::FUTEX_OP_OPARG_SHIFT != 0 {
+            operand = 1 << (operand & 31);
+        }
+
+        match operator & !libc::FUTEX_OP_OPARG_SHIFT {
+            libc::FUTEX_OP_SET => operand,
+            libc::FUTEX_OP_ADD => old.wrapping_add(operand),
+            libc::FUTEX_OP_OR => old | operand,
+            libc::FUTEX_OP_ANDN => old & !operand,
+            _ => old ^ operand,
+        }
+    }
+
+    /// Whether the call also wakes the threads that wait for the second futex.
+    const fn wakes_second(self, old: u32) -> bool {
+        let old = old.cast_signed();
+        let value = signed_12_bits(self.0);
+        match (self.0 >> 24 & 0xF).cast_signed() {
+            libc::FUTEX_OP_CMP_EQ => old == value,
+            libc::FUTEX_OP_CMP_NE => old != value,
+            libc::FUTEX_OP_CMP_LT => old < value,
+            libc::FUTEX_OP_CMP_LE => old <= value,
+            libc::FUTEX_OP_CMP_GT => old > value,
+            _ => old >= value,
+        }
+    }
+}
+
+/// Reads the lowest 12 bits as a signed number.
+const fn signed_12_bits(bits: u32) -> i32 {
     (bits << 20).cast_signed() >> 20
-}
-
-/// The value that `FUTEX_WAKE_OP` writes to the second futex.
-const fn changed(operation: u32, old: u32) -> u32 {
-    let arg = signed(operation >> 12 & 0xFFF).cast_unsigned();
-    let arg = if operation >> 28 & 8 == 0 { arg } else { 1 << (arg & 31) };
-    match operation >> 28 & 7 {
-        0 => arg,
-        1 => old.wrapping_add(arg),
-        2 => old | arg,
-        3 => old & !arg,
-        _ => old ^ arg,
-    }
-}
-
-/// Whether `FUTEX_WAKE_OP` also wakes the threads that wait for the second futex.
-const fn holds(operation: u32, old: u32) -> bool {
-    let (old, arg) = (old.cast_signed(), signed(operation & 0xFFF));
-    match operation >> 24 & 15 {
-        0 => old == arg,
-        1 => old != arg,
-        2 => old < arg,
-        3 => old <= arg,
-        4 => old > arg,
-        _ => old >= arg,
-    }
 }

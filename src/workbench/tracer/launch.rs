@@ -12,80 +12,45 @@ use nix::sys::ptrace::{self, Options};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::arch::{AUDIT_ARCH, Call, TIME, after_rdtsc};
+use super::arch::{Call, after_rdtsc, to_arg};
+use super::filter::filter;
 use super::memory;
 use super::stop::{Stop, wait};
-
-/// System calls that always stop the thread.
-const TRACED: [i64; 49] = [
-    libc::SYS_clock_gettime,
-    libc::SYS_gettimeofday,
-    TIME,
-    libc::SYS_clock_nanosleep,
-    libc::SYS_nanosleep,
-    libc::SYS_futex,
-    libc::SYS_epoll_wait,
-    libc::SYS_epoll_pwait,
-    libc::SYS_epoll_pwait2,
-    libc::SYS_poll,
-    libc::SYS_ppoll,
-    libc::SYS_select,
-    libc::SYS_pselect6,
-    libc::SYS_read,
-    libc::SYS_readv,
-    libc::SYS_recvfrom,
-    libc::SYS_recvmsg,
-    libc::SYS_accept,
-    libc::SYS_accept4,
-    libc::SYS_connect,
-    libc::SYS_sched_yield,
-    libc::SYS_sched_getaffinity,
-    libc::SYS_getrandom,
-    libc::SYS_getpid,
-    libc::SYS_wait4,
-    libc::SYS_waitid,
-    libc::SYS_kill,
-    libc::SYS_tkill,
-    libc::SYS_tgkill,
-    libc::SYS_rt_sigqueueinfo,
-    libc::SYS_rt_tgsigqueueinfo,
-    libc::SYS_pidfd_send_signal,
-    libc::SYS_rt_sigtimedwait,
-    libc::SYS_rt_sigsuspend,
-    libc::SYS_signalfd,
-    libc::SYS_signalfd4,
-    libc::SYS_pause,
-    libc::SYS_alarm,
-    libc::SYS_setitimer,
-    libc::SYS_timer_create,
-    libc::SYS_timer_settime,
-    libc::SYS_timer_delete,
-    libc::SYS_timerfd_settime,
-    libc::SYS_exit,
-    libc::SYS_exit_group,
-    libc::SYS_io_uring_setup,
-    libc::SYS_futex_waitv,
-    // futex_wake and futex_wait, which the kernel has since 6.7.
-    454,
-    455,
-];
-
-/// Calls after which another descriptor may be readable. They stop the thread if their own descriptor is above 2.
-const OUTPUT: [i64; 7] = [
-    libc::SYS_write,
-    libc::SYS_writev,
-    libc::SYS_sendto,
-    libc::SYS_sendmsg,
-    libc::SYS_close,
-    libc::SYS_shutdown,
-    libc::SYS_splice,
-];
 
 /// Waits for a line, then becomes the program. Without a tracer there is no line, and the shell ends.
 const SHELL: &str = r#"read -r _ && exec "$@""#;
 
+const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
+    .union(Options::PTRACE_O_TRACECLONE)
+    .union(Options::PTRACE_O_TRACEFORK)
+    .union(Options::PTRACE_O_TRACEVFORK)
+    .union(Options::PTRACE_O_TRACEVFORKDONE)
+    .union(Options::PTRACE_O_TRACEEXEC)
+    .union(Options::PTRACE_O_TRACESYSGOOD)
+    .union(Options::PTRACE_O_EXITKILL);
+
+/// Bytes below the shell's stack pointer that the seccomp filter may use.
+const FILTER_BYTES_MAX: u64 = 4096;
+
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
 pub(super) fn launch(command: &Command) -> io::Result<(Child, Pid)> {
+    let mut child = shell_for(command).spawn()?;
+    let tid = Pid::from_raw(child.id().cast_signed());
+    if let Err(error) = set_up(tid) {
+        let _ = child.kill();
+        let _ = child.wait();
+        return Err(error);
+    }
+
+    if let Some(stdin) = &mut child.stdin {
+        stdin.write_all(b"\n")?;
+    }
+    run_to_exec(tid)?;
+    Ok((child, tid))
+}
+
+/// Returns the shell that becomes the program of a command.
+fn shell_for(command: &Command) -> Command {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", SHELL, "sh"]).arg(command.get_program()).args(command.get_args());
     for (name, value) in command.get_envs() {
@@ -94,97 +59,108 @@ pub(super) fn launch(command: &Command) -> io::Result<(Child, Pid)> {
             None => shell.env_remove(name),
         };
     }
+
     shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // Use a separate process group, so that a Ctrl-C in the terminal reaches only the test.
-    let mut child = shell.process_group(0).spawn()?;
-    let tid = Pid::from_raw(child.id().cast_signed());
-    set_up(tid).inspect_err(|_| {
-        let _ = child.kill();
-        let _ = child.wait();
-    })?;
-    if let Some(stdin) = &mut child.stdin {
-        stdin.write_all(b"\n")?;
-    }
-    loop {
-        ptrace::cont(tid, None)?;
-        match wait(Some(tid))? {
-            (_, Stop::Exec) => return Ok((child, tid)),
-            (_, Stop::Ended(status)) => {
-                return Err(io::Error::other(format!("it was not started ({status})")));
-            }
-            // The loader reads the processor's clock, which causes this signal.
-            (_, Stop::Signal(libc::SIGSEGV)) => {
-                after_rdtsc(tid, 0).map_or(Ok(()), |after| after.write(tid))?;
-            }
-            _ => {}
-        }
-    }
+    shell.process_group(0);
+    shell
 }
 
 /// Attaches to the shell, and sets the properties that the program inherits.
 fn set_up(tid: Pid) -> io::Result<()> {
-    const OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
-        .union(Options::PTRACE_O_TRACECLONE)
-        .union(Options::PTRACE_O_TRACEFORK)
-        .union(Options::PTRACE_O_TRACEVFORK)
-        .union(Options::PTRACE_O_TRACEVFORKDONE)
-        .union(Options::PTRACE_O_TRACEEXEC)
-        .union(Options::PTRACE_O_TRACESYSGOOD)
-        .union(Options::PTRACE_O_EXITKILL);
-    ptrace::seize(tid, OPTIONS)?;
+    ptrace::seize(tid, TRACE_OPTIONS)?;
     ptrace::interrupt(tid)?;
-    // Run to the entry of any system call, because `run_call` needs its instruction.
-    let entry = loop {
+    let entry = run_to_call(tid)?;
+
+    // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
+    let _ = run_call(tid, entry, libc::SYS_personality, &[to_arg(libc::ADDR_NO_RANDOMIZE)]);
+    run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
+    run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
+    install_filter(tid, entry)?;
+
+    entry.again().write(tid)
+}
+
+/// Runs the shell to the entry of any system call, because [`run_call`] needs its instruction.
+fn run_to_call(tid: Pid) -> io::Result<Call> {
+    loop {
         match wait(Some(tid))? {
             (_, Stop::CallEdge) => {
                 let call = Call::read(tid)?;
-                if call.result() == -i64::from(libc::ENOSYS) {
-                    break call;
+                let is_entry = call.result() == -i64::from(libc::ENOSYS);
+                if is_entry {
+                    return Ok(call);
                 }
             }
             (_, Stop::Ended(status)) => return Err(io::Error::other(format!("/bin/sh ended ({status})"))),
             _ => {}
         }
         ptrace::syscall(tid, None)?;
-    };
-    let run = |number, args: &[u64]| run_call(tid, entry, number, args);
-    // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
-    let _ = run(libc::SYS_personality, &[libc::ADDR_NO_RANDOMIZE.cast_unsigned().into()]);
-    run(
-        libc::SYS_prctl,
-        &[libc::PR_SET_TSC.cast_unsigned().into(), libc::PR_TSC_SIGSEGV.cast_unsigned().into()],
-    )?;
-    run(libc::SYS_prctl, &[libc::PR_SET_NO_NEW_PRIVS.cast_unsigned().into(), 1, 0, 0, 0])?;
-    let filter = filter();
-    let addr = (entry.stack() - 4096) & !15;
-    memory::write(tid, addr, filter.as_flattened());
-    let head = [(filter.len() as u64).to_ne_bytes(), addr.to_ne_bytes()];
-    memory::write(tid, addr - 16, head.as_flattened());
-    run(libc::SYS_seccomp, &[libc::SECCOMP_SET_MODE_FILTER.into(), 0, addr - 16])?;
-    entry.again().write(tid)
+    }
 }
 
-/// Runs a system call in a stopped thread. `at` has the thread's registers at one of the thread's own calls. The caller
-/// has to restore the thread's registers afterwards.
-pub(super) fn run_call(tid: Pid, at: Call, number: i64, args: &[u64]) -> io::Result<i64> {
-    at.instead(number, args).again().write(tid)?;
-    let (mut is_entered, mut signals) = (false, Vec::new());
+fn install_filter(tid: Pid, entry: Call) -> io::Result<()> {
+    let filter = filter();
+    let instructions = (entry.stack() - FILTER_BYTES_MAX) & !15;
+    memory::write(tid, instructions, filter.as_flattened());
+
+    // A `struct sock_fprog`.
+    let program = instructions - 16;
+    memory::write_words(tid, program, [filter.len() as u64, instructions]);
+
+    run_call(tid, entry, libc::SYS_seccomp, &[libc::SECCOMP_SET_MODE_FILTER.into(), 0, program])?;
+    Ok(())
+}
+
+/// Runs the shell until it has loaded the program.
+fn run_to_exec(tid: Pid) -> io::Result<()> {
+    loop {
+        ptrace::cont(tid, None)?;
+        match wait(Some(tid))? {
+            (_, Stop::Exec) => return Ok(()),
+            (_, Stop::Ended(status)) => {
+                return Err(io::Error::other(format!("it was not started ({status})")));
+            }
+            // The loader reads the processor's clock, which causes this signal.
+            (_, Stop::Signal(libc::SIGSEGV)) => {
+                if let Some(after) = after_rdtsc(tid, 0) {
+                    after.write(tid)?;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Runs a system call in a stopped thread.
+///
+/// `registers` are those of one of the thread's own calls. The caller has to restore the thread's registers afterwards.
+pub(super) fn run_call(tid: Pid, registers: Call, number: i64, args: &[u64]) -> io::Result<i64> {
+    registers.instead(number, args).again().write(tid)?;
+
+    let mut is_entered = false;
+    let mut deferred_signals = Vec::new();
     let result = loop {
         ptrace::syscall(tid, None)?;
         match wait(Some(tid))? {
             (_, Stop::CallEdge) => {
                 let call = Call::read(tid)?;
                 // The first edge may be the exit of the call at which the thread stopped.
-                if call.number() == number && std::mem::replace(&mut is_entered, true) {
+                if call.number() != number {
+                    continue;
+                }
+                if is_entered {
                     break call.result();
                 }
+                is_entered = true;
             }
-            (_, Stop::Signal(signal)) => signals.extend(Signal::try_from(signal)),
+            (_, Stop::Signal(signal)) => deferred_signals.extend(Signal::try_from(signal)),
             (_, Stop::Ended(_)) => return Err(io::ErrorKind::NotFound.into()),
             _ => {}
         }
     };
-    for signal in signals {
+
+    for signal in deferred_signals {
         let _ = kill(tid, signal);
     }
     match i32::try_from(result) {
@@ -193,40 +169,13 @@ pub(super) fn run_call(tid: Pid, at: Call, number: i64, args: &[u64]) -> io::Res
     }
 }
 
-/// The seccomp filter: instructions of 8 bytes, see `linux/filter.h`.
-fn filter() -> Vec<[u8; 8]> {
-    const LOAD: u16 = 0x20;
-    const JUMP_IF_EQUAL: u16 = 0x15;
-    const JUMP_IF_GREATER: u16 = 0x25;
-    const RETURN: u16 = 0x06;
-    /// Offsets in `struct seccomp_data`.
-    const NUMBER: u32 = 0;
-    const ARCH: u32 = 4;
-    const FIRST_ARG: u32 = 16;
-    let instruction = |code: u16, then: usize, otherwise: usize, value: u32| {
-        let [low, high] = code.to_ne_bytes();
-        let jump = |count| u8::try_from(count).expect("the filter has fewer than 256 instructions");
-        let [a, b, c, d] = value.to_ne_bytes();
-        [low, high, jump(then), jump(otherwise), a, b, c, d]
-    };
-    let calls = || TRACED.iter().map(|call| (call, 3)).chain(OUTPUT.iter().map(|call| (call, 1)));
-    let mut filter = vec![
-        instruction(LOAD, 0, 0, ARCH),
-        instruction(JUMP_IF_EQUAL, 0, calls().count() + 6, AUDIT_ARCH),
-        instruction(LOAD, 0, 0, NUMBER),
-    ];
-    // These instructions follow the list: allow; load the descriptor; compare it; trace; allow; end a 32-bit program.
-    for (place, (&call, target)) in calls().enumerate() {
-        let number = u32::try_from(call).expect("numbers of calls are small");
-        filter.push(instruction(JUMP_IF_EQUAL, calls().count() - place - 1 + target, 0, number));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_filter_fits_below_the_stack_pointer() {
+        const RED_ZONE: u64 = 128;
+        assert!(filter().as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
     }
-    filter.extend([
-        instruction(RETURN, 0, 0, libc::SECCOMP_RET_ALLOW),
-        instruction(LOAD, 0, 0, FIRST_ARG),
-        instruction(JUMP_IF_GREATER, 0, 1, 2),
-        instruction(RETURN, 0, 0, libc::SECCOMP_RET_TRACE),
-        instruction(RETURN, 0, 0, libc::SECCOMP_RET_ALLOW),
-        instruction(RETURN, 0, 0, libc::SECCOMP_RET_KILL_PROCESS),
-    ]);
-    filter
 }

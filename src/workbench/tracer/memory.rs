@@ -2,10 +2,17 @@
 
 use std::io::{IoSlice, IoSliceMut};
 
+use nix::libc;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
-const SECOND: u64 = 1_000_000_000;
+/// Units of time, in nanoseconds.
+pub(super) const MICROSECOND: u64 = 1_000;
+pub(super) const MILLISECOND: u64 = 1_000_000;
+pub(super) const SECOND: u64 = 1_000_000_000;
+
+/// Bytes of a `timespec` or `timeval`.
+pub(super) const TIME_BYTES: u64 = 16;
 
 /// Fills `to` with memory, up to the first byte that is not readable. Returns the number of bytes.
 pub(super) fn read(tid: Pid, addr: u64, to: &mut [u8]) -> usize {
@@ -32,14 +39,33 @@ pub(super) fn read_words<const COUNT: usize>(tid: Pid, addr: u64) -> [u64; COUNT
     bytes.map(u64::from_ne_bytes)
 }
 
-/// Reads a `timespec`, or a `timeval` with a unit of 1,000 ns. Returns nanoseconds.
-pub(super) fn read_time(tid: Pid, addr: u64, unit: u64) -> u64 {
-    let [seconds, rest] = read_words(tid, addr);
-    seconds.saturating_mul(SECOND).saturating_add(rest.saturating_mul(unit))
+/// Writes `COUNT` numbers of 64 bits.
+pub(super) fn write_words<const COUNT: usize>(tid: Pid, addr: u64, words: [u64; COUNT]) {
+    write(tid, addr, words.map(u64::to_ne_bytes).as_flattened());
 }
 
-/// Writes a `timespec`, or a `timeval` with a unit of 1,000 ns.
-pub(super) fn write_time(tid: Pid, addr: u64, nanos: u64, unit: u64) {
-    let bytes = [(nanos / SECOND).to_ne_bytes(), (nanos % SECOND / unit).to_ne_bytes()];
-    write(tid, addr, bytes.as_flattened());
+/// Reads a `timespec`. Returns nanoseconds.
+pub(super) fn read_timespec(tid: Pid, addr: u64) -> u64 {
+    let [seconds, nanos] = read_words(tid, addr);
+    seconds.saturating_mul(SECOND).saturating_add(nanos)
+}
+
+/// Reads a `timeval`. Returns nanoseconds.
+pub(super) fn read_timeval(tid: Pid, addr: u64) -> u64 {
+    let [seconds, micros] = read_words(tid, addr);
+    seconds.saturating_mul(SECOND).saturating_add(micros.saturating_mul(MICROSECOND))
+}
+
+pub(super) fn write_timespec(tid: Pid, addr: u64, nanos: u64) {
+    write_words(tid, addr, [nanos / SECOND, nanos % SECOND]);
+}
+
+pub(super) fn write_timeval(tid: Pid, addr: u64, nanos: u64) {
+    write_words(tid, addr, [nanos / SECOND, nanos % SECOND / MICROSECOND]);
+}
+
+/// Writes a `pollfd` that waits until a descriptor is readable.
+pub(super) fn write_pollfd(tid: Pid, addr: u64, fd: i32) {
+    let events = u64::from(libc::POLLIN.cast_unsigned());
+    write_words(tid, addr, [u64::from(fd.cast_unsigned()) | events << 32]);
 }

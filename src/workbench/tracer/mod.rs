@@ -12,6 +12,8 @@ mod arch;
 mod clock;
 mod descriptors;
 mod events;
+mod exec;
+mod filter;
 mod futex;
 mod launch;
 mod memory;
@@ -22,23 +24,19 @@ mod procfs;
 mod stop;
 mod syscalls;
 mod thread;
+mod ticker;
 mod vdso;
 
 use std::io;
-use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::thread::JoinHandle;
-use std::time::Duration;
+use std::process::Command;
 
 use nix::sys::ptrace;
-use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 pub(crate) use self::node::Node;
 use self::processor::Processor;
 use self::stop::{Stop, try_wait, wait};
+use self::ticker::Ticker;
 use crate::time::Instant;
 
 /// Up to this number of nodes, a wait for any thread costs less than an additional system call.
@@ -60,45 +58,68 @@ impl Tracer {
     }
 
     /// Starts a program as a node, and kills the node's earlier processes.
-    pub(crate) fn start(&mut self, place: usize, command: &Command, seed: u64) -> io::Result<()> {
-        self.nodes[place] = None;
-        self.nodes[place] = Some(Node::start(command, place as u64, seed, nanos(self.now))?);
+    pub(crate) fn start(&mut self, number: usize, command: &Command, seed: u64) -> io::Result<()> {
+        self.nodes[number] = None;
+        self.nodes[number] = Some(Node::start(command, number as u64, seed, nanos(self.now))?);
         Ok(())
     }
 
     /// Lets a node run until it waits.
-    pub(crate) fn settle(&mut self, place: usize) -> io::Result<()> {
-        let has_many = self.nodes.len() > FEW_NODES;
-        while let Some(node) = &mut self.nodes[place]
+    pub(crate) fn settle(&mut self, number: usize) -> io::Result<()> {
+        while let Some(node) = &mut self.nodes[number]
             && let Some(running) = node.run_next()?
         {
-            // A wait for any thread examines all threads of the test. Often the thread has already stopped again.
-            let (tid, stop) = match has_many.then(|| try_wait(running)).flatten() {
-                Some(stop) => (running, stop),
-                None => wait(None)?,
-            };
-            self.ticker.stops.fetch_add(1, Ordering::Relaxed);
+            let (tid, stop) = self.next_stop(running)?;
+            self.ticker.note_stop();
             if tid == self.ticker.tid {
-                ptrace::cont(tid, None)?;
-                node.handle_tick()?;
-                self.ticker.is_fast.fetch_or(node.busy_inputs > 0, Ordering::Relaxed);
+                self.handle_tick(number)?;
                 continue;
             }
-            // A thread of another node runs only if a signal from outside killed it.
-            let is_elsewhere = |other: &Node| other.find(tid).is_some();
-            let owner = if node.find(tid).is_some() {
-                place
-            } else {
-                self.nodes.iter().position(|node| node.as_ref().is_some_and(is_elsewhere)).unwrap_or(place)
-            };
+
+            let owner = self.owner(tid, number);
             if let Some(node) = &mut self.nodes[owner] {
                 node.handle_stop(tid, stop)?;
             }
         }
-        if let Some(node) = self.nodes[place].as_mut().filter(|node| node.has_output) {
+
+        if let Some(node) = &mut self.nodes[number]
+            && node.has_output
+        {
             node.drain();
         }
         Ok(())
+    }
+
+    /// Waits until any thread stops. Usually, this is the `running` thread.
+    fn next_stop(&self, running: Pid) -> io::Result<(Pid, Stop)> {
+        // A wait for any thread examines all threads of the test. Often the thread has already stopped again.
+        if self.nodes.len() > FEW_NODES
+            && let Some(stop) = try_wait(running)
+        {
+            return Ok((running, stop));
+        }
+        wait(None)
+    }
+
+    fn handle_tick(&mut self, running_node: usize) -> io::Result<()> {
+        ptrace::cont(self.ticker.tid, None)?;
+        if let Some(node) = &mut self.nodes[running_node] {
+            node.handle_tick()?;
+            if node.busy_inputs > 0 {
+                self.ticker.speed_up();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the number of a thread's node. An unknown thread is a new thread of the running node.
+    fn owner(&self, tid: Pid, running_node: usize) -> usize {
+        let has_thread = |node: &Option<Node>| node.as_ref().is_some_and(|node| node.find(tid).is_some());
+        if has_thread(&self.nodes[running_node]) {
+            return running_node;
+        }
+        // A thread of another node runs only if a signal from outside killed it.
+        self.nodes.iter().position(has_thread).unwrap_or(running_node)
     }
 
     /// The time of the next event of any node.
@@ -110,57 +131,12 @@ impl Tracer {
 
     pub(crate) fn advance(&mut self, now: Instant) {
         self.now = now;
-        self.nodes.iter_mut().flatten().for_each(|node| node.handle_timeout(nanos(now)));
+        for node in self.nodes.iter_mut().flatten() {
+            node.handle_timeout(nanos(now));
+        }
     }
 }
 
 const fn nanos(now: Instant) -> u64 {
     now.as_micros().saturating_mul(1_000)
-}
-
-/// Interrupts a wait for a stop after 10 ms of real time, or 1 ms in a test with busy loops. For this, it sends a
-/// signal to an idle traced process, which then stops.
-struct Ticker {
-    child: Child,
-    tid: Pid,
-    /// Number of stops. While it grows, no tick is needed.
-    stops: Arc<AtomicU64>,
-    is_fast: Arc<AtomicBool>,
-    thread: Option<(Sender<()>, JoinHandle<()>)>,
-}
-
-impl Ticker {
-    fn start() -> io::Result<Self> {
-        let child = Command::new("/bin/sh").args(["-c", "read -r _"]).stdin(Stdio::piped()).spawn()?;
-        let tid = Pid::from_raw(child.id().cast_signed());
-        let mut ticker = Self { child, tid, stops: Arc::default(), is_fast: Arc::default(), thread: None };
-        ptrace::seize(tid, ptrace::Options::PTRACE_O_EXITKILL)?;
-        let (stops, is_fast) = (Arc::clone(&ticker.stops), Arc::clone(&ticker.is_fast));
-        let interval = move || Duration::from_millis(if is_fast.load(Ordering::Relaxed) { 1 } else { 10 });
-        let (end, ended) = channel();
-        let mut before = 0;
-        let tick = move || {
-            while ended.recv_timeout(interval()) == Err(RecvTimeoutError::Timeout) {
-                let stops = stops.load(Ordering::Relaxed);
-                if stops == std::mem::replace(&mut before, stops) {
-                    let _ = kill(tid, Signal::SIGWINCH);
-                }
-            }
-        };
-        ticker.thread = Some((end, std::thread::spawn(tick)));
-        Ok(ticker)
-    }
-}
-
-impl Drop for Ticker {
-    fn drop(&mut self) {
-        if let Some((end, thread)) = self.thread.take() {
-            drop(end);
-            let _ = thread.join();
-        }
-        let _ = self.child.kill();
-        while !matches!(wait(Some(self.tid)), Ok((_, Stop::Ended(_))) | Err(_)) {
-            let _ = ptrace::cont(self.tid, None);
-        }
-    }
 }

@@ -6,11 +6,12 @@
 use nix::libc;
 use nix::unistd::Pid;
 
+use super::futex::futex_command;
 use super::node::Node;
 use super::thread::{State, Thread, Wait};
 
 /// The monitor's first sleep, in nanoseconds.
-pub(super) const FIRST_SLEEP: u64 = 20_000;
+const FIRST_SLEEP: u64 = 20_000;
 
 /// Minimum sleep of the monitor, and its delay after a wake-up, in nanoseconds.
 pub(super) const DELAY: u64 = 1_000_000;
@@ -19,6 +20,18 @@ pub(super) const DELAY: u64 = 1_000_000;
 const IDLE_DELAY: u64 = 1_000_000_000;
 
 impl Node {
+    /// Marks a thread that is about to sleep for `length` nanoseconds, if it is the monitor.
+    pub(super) fn detect_monitor(&mut self, index: usize, length: u64) {
+        let Thread { process, is_go, .. } = self.threads[index];
+        if !is_go || length != FIRST_SLEEP {
+            return;
+        }
+
+        // The monitor is the first thread that a Go program starts.
+        let earlier_threads = self.threads[..index].iter().filter(|thread| thread.process == process).count();
+        self.threads[index].is_monitor |= earlier_threads == 1;
+    }
+
     /// The time at which the wait of a held thread ends, in nanoseconds.
     pub(super) fn due(&self, thread: &Thread) -> u64 {
         let is_idle = thread.is_monitor && !self.needs_monitor(thread.process);
@@ -27,21 +40,23 @@ impl Node {
 
     /// Whether goroutines may wait for a processor: a thread is busy, or blocked threads may hold all processors.
     fn needs_monitor(&self, process: Pid) -> bool {
-        let mut others = self.threads.iter().filter(|thread| thread.process == process && !thread.is_monitor);
         let mut readers = 0;
-        let may_block = |thread: &Thread| match (thread.state, &thread.call) {
-            (State::Held(Wait::Stdin), _) => {
-                readers += 1;
-                readers > 1 || !self.has_spare_processor
+        for thread in self.threads.iter().filter(|thread| thread.process == process && !thread.is_monitor) {
+            let may_block_goroutines = match (thread.state, &thread.call) {
+                (State::Held(Wait::Stdin), _) => {
+                    readers += 1;
+                    readers > 1 || !self.has_spare_processor
+                }
+                // Idle threads of the runtime use `FUTEX_WAIT`. The C library waits with `FUTEX_WAIT_BITSET`.
+                (State::Held(Wait::Futex { .. }), Some(call)) => futex_command(call) != libc::FUTEX_WAIT,
+                (State::Held(Wait::Change { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
+                _ => true,
+            };
+            if may_block_goroutines {
+                return true;
             }
-            // Idle threads of the runtime. The C library waits with `FUTEX_WAIT_BITSET`.
-            (State::Held(Wait::Futex { .. }), Some(call)) => {
-                call.int(1) & libc::FUTEX_CMD_MASK != libc::FUTEX_WAIT
-            }
-            (State::Held(Wait::Change { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
-            _ => true,
-        };
-        others.any(may_block)
+        }
+        false
     }
 
     /// Notes that a thread blocks in a read of stdin, where it keeps its processor.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 
 use fastrand::Rng;
@@ -13,14 +13,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rustix::buffer::spare_capacity;
 
-use super::arch::Call;
+use super::arch::{Call, int};
 use super::descriptors::Descriptors;
 use super::launch::launch;
-use super::memory;
 use super::procfs::{file_name, state_letter};
-use super::stop::{Stop, wait};
+use super::stop::{Stop, new_child, wait};
 use super::thread::{State, Thread, Timer, Turn, Wait};
-use super::vdso::map_clock_page;
+use super::vdso::ClockPage;
 
 /// Bytes of the pipes to and from a node, if the system allows it.
 const PIPE_BYTES: usize = 256 * 1024;
@@ -34,10 +33,13 @@ pub(super) const OUT_MAX: usize = 16 * 1024 * 1024;
 /// Maximum turns of threads at one instant. Then time advances, because the threads may wake each other for ever.
 pub(super) const TURNS_MAX: u32 = 20_000;
 
+/// Process id that a node sees for its first process: this number plus the node's number. All real ids are lower.
+const FIRST_VIRTUAL_PID: u64 = 5_000_000;
+
 /// See the [module](self).
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Node {
-    pub(super) place: u64,
+    pub(super) number: u64,
     child: Child,
     stdin: ChildStdin,
     pub(super) descriptors: Descriptors,
@@ -73,15 +75,14 @@ pub(crate) struct Node {
     /// Number of turns of threads since time last advanced.
     pub(super) turns: u32,
     pub(super) timers: Vec<Timer>,
-    /// Clock pages: their process, address, and the time that they show.
-    pub(super) pages: Vec<(Pid, u64, u64)>,
+    pub(super) pages: Vec<ClockPage>,
     /// Nanoseconds since the start of the test.
     pub(super) clock: u64,
     pub(super) rng: Rng,
-    seed: u64,
-    /// How often a thread reached [`BUSY_MAX`] since the last input.
+    pub(super) seed: u64,
+    /// How often a thread reached its limit of processor time since the last input.
     pub(super) busy_turns: u32,
-    /// Number of inputs after which a thread reached [`BUSY_MAX`].
+    /// Number of inputs after which a thread reached its limit of processor time.
     pub(super) busy_inputs: u32,
 }
 
@@ -90,22 +91,16 @@ impl Node {
     ///
     /// # Errors
     /// If the program cannot be started or traced.
-    pub(super) fn start(command: &Command, place: u64, seed: u64, now: u64) -> io::Result<Self> {
+    pub(super) fn start(command: &Command, number: u64, seed: u64, now: u64) -> io::Result<Self> {
         let (mut child, tid) = launch(command)?;
-        let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let (Some(stdin), Some(stdout), Some(stderr)) = pipes else {
-            unreachable!("it is started with pipes")
-        };
-        let _ = rustix::pipe::fcntl_setpipe_size(&stdin, PIPE_BYTES);
-        let _ = rustix::pipe::fcntl_setpipe_size(&stdout, PIPE_BYTES);
-        let _ = rustix::pipe::fcntl_setpipe_size(&stderr, STDERR_BYTES);
-        rustix::io::ioctl_fionbio(&stdin, true)?;
-        rustix::io::ioctl_fionbio(&stdout, true)?;
-        rustix::io::ioctl_fionbio(&stderr, true)?;
+        let stdin = prepare_pipe(child.stdin.take(), PIPE_BYTES)?;
+        let stdout = prepare_pipe(child.stdout.take(), PIPE_BYTES)?;
+        let stderr = prepare_pipe(child.stderr.take(), STDERR_BYTES)?;
+
         let mut node = Self {
-            place,
+            number,
             child,
-            descriptors: Descriptors::new(rustix::fs::fstat(&stdin)?.st_ino, place),
+            descriptors: Descriptors::new(rustix::fs::fstat(&stdin)?.st_ino, number),
             stdin,
             stdin_name: file_name(tid, 0),
             stdout_name: file_name(tid, 1),
@@ -134,16 +129,24 @@ impl Node {
             busy_turns: 0,
             busy_inputs: 0,
         };
+
         node.set_time(now);
         node.begin_program(tid)?;
         node.make_ready(0, None);
         Ok(node)
     }
 
+    /// The node's first process.
     pub(super) fn main(&self) -> Pid {
         Pid::from_raw(self.child.id().cast_signed())
     }
 
+    /// The id that the node sees for its first process.
+    pub(super) const fn virtual_pid(&self) -> u64 {
+        FIRST_VIRTUAL_PID + self.number
+    }
+
+    /// Returns the index of a thread.
     pub(super) fn find(&self, tid: Pid) -> Option<usize> {
         self.threads.iter().position(|thread| thread.tid == tid)
     }
@@ -157,27 +160,35 @@ impl Node {
             Err(_) => 0,
         };
         if written > 0 {
-            (self.busy_turns, self.idle_until) = (0, None);
-            self.has_input = false;
-            for at in 0..self.threads.len() {
-                match self.threads[at].state {
-                    // The first thread that waits for stdin reads it. The other threads check for input again.
-                    State::Held(Wait::Stdin) if !self.has_input => {
-                        self.has_input = true;
-                        self.threads[at].spins = 0;
-                        self.make_ready(at, None);
-                    }
-                    State::Held(Wait::Stdin) => self.repeat(at),
-                    State::Held(Wait::Turn) => self.end_wait(at),
-                    _ => {}
-                }
-            }
-            // The thread that reads stdin usually takes all input, so no other thread has to poll again.
-            if !self.has_input {
-                self.note_change();
-            }
+            self.note_input();
         }
         written
+    }
+
+    /// Ends the waits of threads that new input concerns.
+    fn note_input(&mut self) {
+        self.busy_turns = 0;
+        self.idle_until = None;
+        self.has_input = false;
+
+        for index in 0..self.threads.len() {
+            match self.threads[index].state {
+                // The first thread that waits for stdin reads it. The other threads check for input again.
+                State::Held(Wait::Stdin) if !self.has_input => {
+                    self.has_input = true;
+                    self.threads[index].spins = 0;
+                    self.make_ready(index, None);
+                }
+                State::Held(Wait::Stdin) => self.repeat(index),
+                State::Held(Wait::Turn) => self.end_wait(index),
+                _ => {}
+            }
+        }
+
+        // The thread that reads stdin usually takes all input, so no other thread has to poll again.
+        if !self.has_input {
+            self.note_change();
+        }
     }
 
     /// Number of unread bytes in the node's stdin.
@@ -185,15 +196,23 @@ impl Node {
         rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0)
     }
 
-    pub(super) fn is_stdin(&self, name: &std::path::Path) -> bool {
+    pub(super) fn is_stdin(&self, name: &Path) -> bool {
         self.stdin_name == name
+    }
+
+    /// Whether the stdout of a thread is the node's stdout.
+    pub(super) fn shares_stdout(&self, tid: Pid) -> bool {
+        file_name(tid, 1) == self.stdout_name
     }
 
     /// Reads the node's stdout and stderr. Returns the number of new bytes.
     pub(super) fn drain(&mut self) -> usize {
         let before = self.out.len() + self.err.len();
-        self.is_closed |= self.out.len() < OUT_MAX && read_pipe(&self.stdout, &mut self.out);
+        if self.out.len() < OUT_MAX {
+            self.is_closed |= read_pipe(&self.stdout, &mut self.out);
+        }
         read_pipe(&self.stderr, &mut self.err);
+
         self.has_output = self.out.len() >= OUT_MAX;
         self.out.len() + self.err.len() - before
     }
@@ -206,81 +225,103 @@ impl Node {
     /// Resumes the next thread if no thread runs. Returns the running thread, or `None` if all threads wait.
     pub(super) fn run_next(&mut self) -> io::Result<Option<Pid>> {
         loop {
-            if let Some(thread) = self.threads.iter().find(|thread| matches!(thread.state, State::Running)) {
+            if let Some(thread) = self.threads.iter().find(|thread| thread.is_running()) {
                 return Ok(Some(thread.tid));
             }
             if self.is_paused || self.unsupported.is_some() || self.turns >= TURNS_MAX {
                 return Ok(None);
             }
-            let is_stale =
-                |thread: &Thread| matches!(thread.state, State::Held(Wait::Change { is_stale: true }));
+
             if let Some(tid) = self.ready.pop_front() {
-                // A thread can end with its process while it waits for its turn.
-                let Some(at) = self.find(tid) else { continue };
-                let thread = &mut self.threads[at];
-                let State::Ready(registers) = thread.state else { continue };
-                thread.state = State::Running;
-                self.turns += 1;
-                let follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
-                self.turn = Turn { follows_poll, has_woken: false };
-                self.show_time(at);
-                let resumed = registers.map_or(Ok(()), |registers| registers.write(tid));
-                unless_gone(resumed.and_then(|()| Ok(ptrace::cont(tid, None)?)))?;
-            } else if let Some(at) = self.threads.iter().position(is_stale) {
-                self.check_again(at);
+                ignore_killed(self.begin_turn(tid))?;
+            } else if let Some(index) = self.first_stale_wait() {
+                self.check_again(index);
             } else if std::mem::take(&mut self.has_input) && self.unread() > 0 {
                 self.note_change();
             } else {
-                self.idle_until = Some(self.earliest());
+                self.idle_until = Some(self.earliest_deadline());
                 return Ok(None);
             }
         }
     }
 
+    fn begin_turn(&mut self, tid: Pid) -> io::Result<()> {
+        // A thread can end with its process while it waits for its turn.
+        let Some(index) = self.find(tid) else { return Ok(()) };
+        let thread = &mut self.threads[index];
+        let State::Ready(registers) = thread.state else { return Ok(()) };
+
+        thread.state = State::Running;
+        let follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
+        self.turn = Turn { follows_poll, has_woken: false };
+        self.turns += 1;
+        self.show_time(index);
+
+        match registers {
+            Some(registers) => registers.resume(tid),
+            None => Ok(ptrace::cont(tid, None)?),
+        }
+    }
+
+    fn first_stale_wait(&self) -> Option<usize> {
+        self.threads
+            .iter()
+            .position(|thread| matches!(thread.state, State::Held(Wait::Change { is_stale: true })))
+    }
+
     /// Checks whether the call of a thread with a stale wait can succeed.
-    fn check_again(&mut self, at: usize) {
-        let thread = &mut self.threads[at];
-        let epoll = thread.call.filter(|_| thread.is_at_epoll).map(|call| call.int(0));
-        match epoll.and_then(|epoll| self.descriptors.has_events(thread.process, epoll)) {
+    fn check_again(&mut self, index: usize) {
+        let thread = &mut self.threads[index];
+        let has_events = match &thread.call {
+            Some(call) if thread.is_at_epoll => {
+                let [epoll, ..] = call.args();
+                self.descriptors.has_events(thread.process, int(epoll))
+            }
+            _ => None,
+        };
+
+        match has_events {
             // No other thread is ready, so this thread gets the events.
-            Some(true) => self.make_ready(at, None),
+            Some(true) => self.make_ready(index, None),
             Some(false) => thread.state = State::Held(Wait::Change { is_stale: false }),
-            None => self.repeat(at),
+            None => self.repeat(index),
         }
     }
 
     /// Adds a thread to the end of the queue of threads that wait for their turn.
-    pub(super) fn make_ready(&mut self, at: usize, registers: Option<Call>) {
-        self.threads[at].state = State::Ready(registers);
-        self.ready.push_back(self.threads[at].tid);
+    pub(super) fn make_ready(&mut self, index: usize, registers: Option<Call>) {
+        self.threads[index].state = State::Ready(registers);
+        self.ready.push_back(self.threads[index].tid);
     }
 
     /// Ends the wait of a held thread.
-    pub(super) fn end_wait(&mut self, at: usize) {
-        let thread = &self.threads[at];
+    pub(super) fn end_wait(&mut self, index: usize) {
+        let thread = &self.threads[index];
         let after = thread.call.map(|call| call.returned(thread.result));
-        self.make_ready(at, after);
+        self.make_ready(index, after);
     }
 
     /// Lets a held thread make its call again, with the same deadline.
-    pub(super) fn repeat(&mut self, at: usize) {
-        let thread = &mut self.threads[at];
+    fn repeat(&mut self, index: usize) {
+        let thread = &mut self.threads[index];
         thread.is_repeated = true;
-        let again = thread.call.map(Call::again);
         if let Some(attempt) = &thread.attempt {
             attempt.restore(thread.tid);
         }
-        self.make_ready(at, again);
+
+        let again = thread.call.map(Call::again);
+        self.make_ready(index, again);
     }
 
     /// Lets the held threads of a process, or `only` one thread, receive a signal. Process 0 stands for all processes.
     pub(super) fn interrupt(&mut self, process: Pid, only: Option<Pid>) {
-        for at in 0..self.threads.len() {
-            let Thread { tid, state, process: of, .. } = self.threads[at];
-            let is_meant = (of == process || process.as_raw() <= 0) && only.is_none_or(|only| only == tid);
-            match state {
+        for index in 0..self.threads.len() {
+            let thread = &self.threads[index];
+            let is_in_process = thread.process == process || process.as_raw() <= 0;
+            let is_receiver = is_in_process && only.is_none_or(|only| only == thread.tid);
+            match thread.state {
                 State::Held(Wait::Turn) => {}
-                State::Held(_) if is_meant => self.repeat(at),
+                State::Held(_) if is_receiver => self.repeat(index),
                 _ => {}
             }
         }
@@ -303,51 +344,11 @@ impl Node {
             }
         }
     }
+}
 
-    /// Prepares a program that a process has loaded, before the program runs.
-    pub(super) fn begin_program(&mut self, tid: Pid) -> io::Result<()> {
-        let at = self.find(tid).expect("its first thread stays");
-        self.threads[at] =
-            Thread { parent: self.threads[at].parent, ..Thread::new(tid, tid, tid, State::Running) };
-        self.threads[at].is_piped = file_name(tid, 1) != self.stdout_name;
-        self.rng = Rng::with_seed(self.seed);
-        self.pages.retain(|(process, ..)| *process != tid);
-        // The stack has argc, argv, the environment and the auxiliary vector. A zero ends each list.
-        let (mut addr, mut vdso) = (Call::read(tid)?.stack() + 8, None);
-        for _ in 0..2 {
-            while memory::read_words(tid, addr) != [0] {
-                addr += 8;
-            }
-            addr += 8;
-        }
-        loop {
-            let [kind, value] = memory::read_words(tid, addr);
-            match kind {
-                libc::AT_NULL => break,
-                libc::AT_SYSINFO_EHDR => vdso = Some((addr, value)),
-                libc::AT_PHDR => self.threads[at].is_go = is_go(tid, value),
-                libc::AT_RANDOM => {
-                    let random: [u8; 16] = std::array::from_fn(|_| self.rng.u8(..));
-                    memory::write(tid, value, &random);
-                }
-                _ => {}
-            }
-            addr += 16;
-        }
-        if let Some((entry, vdso)) = vdso {
-            match map_clock_page(tid, vdso) {
-                // The page shows no time yet.
-                Some(page) => self.pages.push((tid, page, u64::MAX)),
-                // Without a vDSO, the program reads the time by system calls.
-                None => memory::write(tid, entry, &libc::AT_IGNORE.to_ne_bytes()),
-            }
-        }
-        self.show_time(at);
-        Ok(())
-    }
-
+impl Drop for Node {
     /// Kills all processes of the node.
-    pub(super) fn kill(&mut self) {
+    fn drop(&mut self) {
         // A process reports the exit of its first thread last.
         while let Some(Thread { tid, process, .. }) = self.threads.pop() {
             let _ = kill(process, Signal::SIGKILL);
@@ -355,9 +356,9 @@ impl Node {
                 match stop {
                     Stop::Ended(_) => break,
                     Stop::Child { .. } => {
-                        let child = ptrace::getevent(tid).ok().and_then(|child| i32::try_from(child).ok());
-                        let thread = |child| Thread::new(child, child, process, State::Running);
-                        self.threads.extend(child.map(Pid::from_raw).map(thread));
+                        if let Ok(child) = new_child(tid) {
+                            self.threads.push(Thread::new(child, child, process, State::Running));
+                        }
                     }
                     _ => {}
                 }
@@ -367,19 +368,12 @@ impl Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-/// Whether the program with its ELF program headers at this address is written in Go.
-fn is_go(tid: Pid, headers: u64) -> bool {
-    /// Type and name of the note with Go's build id, which is in the first page of the program.
-    const NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
-    let mut page = [0; 4096];
-    memory::read(tid, headers, &mut page);
-    memchr::memmem::find(&page, NOTE).is_some()
+/// Enlarges a pipe of a new process, if the system allows it, and makes it non-blocking.
+fn prepare_pipe<P: AsFd>(pipe: Option<P>, bytes: usize) -> io::Result<P> {
+    let pipe = pipe.expect("the process is started with pipes");
+    let _ = rustix::pipe::fcntl_setpipe_size(&pipe, bytes);
+    rustix::io::ioctl_fionbio(&pipe, true)?;
+    Ok(pipe)
 }
 
 /// Appends the contents of a pipe, up to about [`OUT_MAX`] bytes. Returns whether the pipe is closed.
@@ -395,7 +389,7 @@ fn read_pipe(pipe: impl AsFd, to: &mut Vec<u8>) -> bool {
 }
 
 /// Ignores the error for a killed thread: the exit of this thread is reported next.
-pub(super) fn unless_gone(result: io::Result<()>) -> io::Result<()> {
+pub(super) fn ignore_killed(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.raw_os_error() == Some(libc::ESRCH) => Ok(()),
         result => result,

@@ -7,34 +7,38 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
-/// Maximum claims of one processor. Further tests stay on their present processor.
+/// Maximum claims of one processor. Further tests stay on their current processor.
 const CLAIMS_MAX: usize = 16;
 
 /// The processor of a test. Dropping this value releases the processor.
 pub(super) struct Processor {
     _claim: Option<UnixDatagram>,
     /// The processors that the thread could use before.
-    before: CpuSet,
+    previous: CpuSet,
 }
 
 impl Processor {
     /// Moves this thread, and what it starts, to the processor with the fewest tests. `None` if the system refuses.
     pub(super) fn take() -> Option<Self> {
         let this_thread = Pid::from_raw(0);
-        let (before, present) = (sched_getaffinity(this_thread).ok()?, sched_getcpu().ok()?);
-        let all = (present..CpuSet::count()).chain(0..present);
-        let allowed: Vec<_> = all.filter(|&number| before.is_set(number).unwrap_or(false)).collect();
+        let previous = sched_getaffinity(this_thread).ok()?;
+        let current = sched_getcpu().ok()?;
+
+        // Among processors with equally many tests, prefer the current one.
+        let all = (current..CpuSet::count()).chain(0..current);
+        let allowed: Vec<_> = all.filter(|&number| previous.is_set(number).unwrap_or(false)).collect();
         let (number, claim) = claim("messenger-processor", &allowed).unzip();
+
         let mut only = CpuSet::new();
-        only.set(number.unwrap_or(present)).ok()?;
+        only.set(number.unwrap_or(current)).ok()?;
         sched_setaffinity(this_thread, &only).ok()?;
-        Some(Self { _claim: claim, before })
+        Some(Self { _claim: claim, previous })
     }
 }
 
 impl Drop for Processor {
     fn drop(&mut self) {
-        let _ = sched_setaffinity(Pid::from_raw(0), &self.before);
+        let _ = sched_setaffinity(Pid::from_raw(0), &self.previous);
     }
 }
 
@@ -42,12 +46,16 @@ impl Drop for Processor {
 ///
 /// A claim is the name of an abstract socket: other processes see it, and it ends with its owner. The socket is never read.
 fn claim(prefix: &str, allowed: &[usize]) -> Option<(usize, UnixDatagram)> {
-    (0..CLAIMS_MAX).find_map(|rank| {
-        allowed.iter().find_map(|&number| {
-            let name = SocketAddr::from_abstract_name(format!("{prefix}-{number}-{rank}")).ok()?;
-            Some((number, UnixDatagram::bind_addr(&name).ok()?))
-        })
-    })
+    for rank in 0..CLAIMS_MAX {
+        for &number in allowed {
+            if let Ok(name) = SocketAddr::from_abstract_name(format!("{prefix}-{number}-{rank}"))
+                && let Ok(socket) = UnixDatagram::bind_addr(&name)
+            {
+                return Some((number, socket));
+            }
+        }
+    }
+    None
 }
 
 #[cfg(test)]

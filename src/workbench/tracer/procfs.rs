@@ -17,10 +17,11 @@ pub(super) fn state_letter(tid: Pid) -> u8 {
 /// Whether a thread waits in a call. State `S` alone is not enough, because some calls check their condition once more
 /// in this state.
 pub(super) fn is_blocked(tid: Pid) -> bool {
-    let is_blocked = || state_letter(tid) == b'S';
-    is_blocked()
-        && fs::read(format!("/proc/{tid}/syscall")).is_ok_and(|call| !call.starts_with(b"running"))
-        && is_blocked()
+    if state_letter(tid) != b'S' {
+        return false;
+    }
+    let is_in_call = fs::read(format!("/proc/{tid}/syscall")).is_ok_and(|call| !call.starts_with(b"running"));
+    is_in_call && state_letter(tid) == b'S'
 }
 
 /// Processor time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
@@ -53,9 +54,16 @@ pub(super) fn is_nonblocking_in(info: &str) -> bool {
     flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0)
 }
 
-/// The pending signals of a thread and its process, and the signals that the thread blocks: a bit for each signal.
-pub(super) fn signals(tid: Pid) -> (u64, u64) {
+/// Masks with a bit for each signal.
+pub(super) struct Signals {
+    /// The pending signals of a thread and its process.
+    pub(super) pending: u64,
+    /// The signals that the thread blocks.
+    pub(super) blocked: u64,
+}
+
+pub(super) fn signals(tid: Pid) -> Signals {
     let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
-    (mask("SigPnd:") | mask("ShdPnd:"), mask("SigBlk:"))
+    Signals { pending: mask("SigPnd:") | mask("ShdPnd:"), blocked: mask("SigBlk:") }
 }

@@ -5,6 +5,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
 use nix::libc;
+use nix::sys::ptrace;
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, waitpid};
 
@@ -37,9 +38,13 @@ pub(super) enum Stop {
 pub(super) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
     let tid = tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw()));
     loop {
-        match tid.map_or_else(|| rustix::process::wait(OPTIONS), |tid| waitpid(Some(tid), OPTIONS)) {
+        let waited = match tid {
+            Some(tid) => waitpid(Some(tid), OPTIONS),
+            None => rustix::process::wait(OPTIONS),
+        };
+        match waited {
             Ok(Some((tid, status))) => {
-                return Ok((Pid::from_raw(tid.as_raw_pid()), Stop::of(status.as_raw())));
+                return Ok((Pid::from_raw(tid.as_raw_pid()), Stop::from_status(status.as_raw())));
             }
             Ok(None) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => return Err(error.into()),
@@ -51,13 +56,19 @@ pub(super) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
 pub(super) fn try_wait(tid: Pid) -> Option<Stop> {
     let tid = rustix::process::Pid::from_raw(tid.as_raw())?;
     let (_, status) = waitpid(Some(tid), OPTIONS | WaitOptions::NOHANG).ok()??;
-    Some(Stop::of(status.as_raw()))
+    Some(Stop::from_status(status.as_raw()))
+}
+
+/// Returns the thread or process that a thread at a [`Stop::Child`] has started.
+pub(super) fn new_child(parent: Pid) -> io::Result<Pid> {
+    Ok(Pid::from_raw(ptrace::getevent(parent)? as i32))
 }
 
 impl Stop {
-    fn of(status: i32) -> Self {
+    fn from_status(status: i32) -> Self {
         /// Marks a stop at the edge of a call, by `PTRACE_O_TRACESYSGOOD`.
         const CALL: i32 = 0x80;
+
         if !libc::WIFSTOPPED(status) {
             return Self::Ended(ExitStatus::from_raw(status));
         }

@@ -6,8 +6,8 @@ use nix::unistd::Pid;
 use super::arch::Call;
 use super::memory::{read_u32, write};
 
-/// What `CLOCK_MONOTONIC` shows at the start of a test, in nanoseconds.
-pub(super) const MONOTONIC_START: u64 = 1_000_000_000_000;
+/// The deadline of a wait without a timeout, and of a timer that is stopped.
+pub(super) const NEVER: u64 = u64::MAX;
 
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Thread {
@@ -25,6 +25,7 @@ pub(super) struct Thread {
     pub(super) deadline: u64,
     /// The result of the call after a timeout.
     pub(super) result: i64,
+    /// Whether the tracer has made the thread repeat its call.
     pub(super) is_repeated: bool,
     /// Whether the thread is held at the start of a wait for an epoll instance, which the tracer can poll itself.
     pub(super) is_at_epoll: bool,
@@ -33,7 +34,7 @@ pub(super) struct Thread {
     /// Whether the thread's call reads from a descriptor that has data.
     pub(super) is_readable: bool,
     /// Address of a futex that is cleared and woken when the thread exits.
-    pub(super) clears: u64,
+    pub(super) exit_futex: u64,
     /// Number of calls that read the time, yielded or polled, since the thread last waited or read stdin.
     pub(super) spins: u32,
     /// Number of consecutive sleeps of at most 0.1 ms.
@@ -74,7 +75,8 @@ pub(super) enum State {
 #[derive(Clone, Copy)]
 pub(super) enum Wait {
     Futex {
-        process: Option<Pid>,
+        /// `None` if processes may share the futex.
+        private_to: Option<Pid>,
         addr: u64,
         bits: u32,
     },
@@ -97,13 +99,13 @@ impl Thread {
             state,
             is_piped: false,
             call: None,
-            deadline: u64::MAX,
+            deadline: NEVER,
             result: 0,
             is_repeated: false,
             is_at_epoll: false,
             attempt: None,
             is_readable: false,
-            clears: 0,
+            exit_futex: 0,
             spins: 0,
             short_sleeps: 0,
             is_go: false,
@@ -111,6 +113,45 @@ impl Thread {
             busy_since: None,
             interrupted: None,
         }
+    }
+
+    pub(super) const fn is_running(&self) -> bool {
+        matches!(self.state, State::Running)
+    }
+
+    pub(super) const fn is_held(&self) -> bool {
+        matches!(self.state, State::Held(_))
+    }
+
+    /// Whether a process that wakes this futex with these bits wakes the thread.
+    pub(super) fn waits_for_futex(&self, process: Pid, futex: u64, wake_bits: u32) -> bool {
+        let State::Held(Wait::Futex { private_to, addr, bits }) = self.state else { return false };
+        addr == futex && private_to.is_none_or(|owner| owner == process) && bits & wake_bits != 0
+    }
+
+    /// Notes the call at which the thread has stopped. Returns whether it repeats the thread's previous call.
+    pub(super) fn begin_call(&mut self, call: Call) -> bool {
+        self.attempt = None;
+        self.is_at_epoll = false;
+
+        let may_poll_by_sleeping = matches!(
+            call.number(),
+            libc::SYS_clock_gettime | libc::SYS_nanosleep | libc::SYS_clock_nanosleep | libc::SYS_epoll_pwait
+        );
+        if !may_poll_by_sleeping {
+            self.short_sleeps = 0;
+        }
+
+        let previous = self.call.replace(call);
+        let is_same = previous.is_some_and(|previous| previous.number() == call.number());
+        std::mem::take(&mut self.is_repeated) && is_same
+    }
+
+    /// Holds the thread until an event or the deadline. After the deadline, its call returns `result`.
+    pub(super) const fn hold(&mut self, wait: Wait, deadline: u64, result: i64) {
+        self.state = State::Held(wait);
+        self.deadline = deadline;
+        self.result = result;
     }
 }
 
@@ -132,20 +173,32 @@ pub(super) enum Action {
     Return(i64),
     /// Skip the call. The call returns this result after the turns of the other threads.
     Yield(i64),
-    /// Hold the thread until this time. Then the call returns this result.
-    Hold(Wait, u64, i64),
-    /// Make this call instead, which does not wait. If it finds no event, hold the thread until this time.
-    Try(Call, u64, Attempt),
-    /// The thread exits.
-    Leave,
+    /// Hold the thread until an event or the deadline. After the deadline, the call returns `result`.
+    Hold { wait: Wait, deadline: u64, result: i64 },
+    /// Make this call instead, which does not wait. If it finds no event, hold the thread until the deadline.
+    Try { call: Call, deadline: u64, attempt: Attempt },
+    /// Let the thread exit, alone or with its whole process.
+    Exit { is_process: bool },
     /// End the test, because this feature is not supported.
     Refuse(&'static str),
+}
+
+impl Action {
+    /// Skips the call, which fails with this error number.
+    pub(super) fn error(errno: i32) -> Self {
+        Self::Return(-i64::from(errno))
+    }
+
+    /// Holds the thread in a call that returns 0 after the deadline.
+    pub(super) const fn hold(wait: Wait, deadline: u64) -> Self {
+        Self::Hold { wait, deadline, result: 0 }
+    }
 }
 
 /// A call that is made without waiting.
 pub(super) enum Attempt {
     /// A poll. It overwrites sets of descriptors, which have to be restored before the poll is repeated.
-    Poll(Vec<(u64, Vec<u8>)>),
+    Poll(Vec<DescriptorSet>),
     /// A poll of the descriptor of a call that reads. If there is data, that call is made next.
     Read,
     /// `wait4`.
@@ -157,26 +210,35 @@ pub(super) enum Attempt {
     /// A call that does not wait.
     Once,
     /// Sends a signal to a process, or to one of its threads.
-    Send(Pid, Option<Pid>),
+    Send { process: Pid, thread: Option<Pid>, is_kill: bool },
+}
+
+/// A copy of an `fd_set` in the memory of a thread.
+pub(super) struct DescriptorSet {
+    pub(super) addr: u64,
+    pub(super) bytes: Vec<u8>,
 }
 
 impl Attempt {
+    /// Restores the arguments that the call has overwritten.
     pub(super) fn restore(&self, tid: Pid) {
         if let Self::Poll(sets) = self {
-            for (addr, bytes) in sets {
-                write(tid, *addr, bytes);
+            for set in sets {
+                write(tid, set.addr, &set.bytes);
             }
         }
     }
 
     /// Whether a call with this result has to wait.
     pub(super) fn has_found_nothing(&self, tid: Pid, result: i64) -> bool {
+        /// Offset of the process id in `siginfo_t`.
+        const SI_PID: u64 = 16;
+
         match self {
             Self::Poll(_) | Self::Read | Self::Child => result == 0,
-            // The process id in `siginfo_t`.
-            Self::ChildInfo(addr) => result == 0 && read_u32(tid, addr + 16) == 0,
+            Self::ChildInfo(addr) => result == 0 && read_u32(tid, addr + SI_PID) == 0,
             Self::Signal => result == -i64::from(libc::EAGAIN),
-            Self::Once | Self::Send(..) => false,
+            Self::Once | Self::Send { .. } => false,
         }
     }
 }
@@ -187,10 +249,10 @@ pub(super) struct Timer {
     pub(super) kind: TimerKind,
     /// The signal that the timer sends, or 0.
     pub(super) signal: i32,
-    /// In nanoseconds since the start of the test, or `u64::MAX`.
+    /// In nanoseconds since the start of the test, or [`NEVER`].
     pub(super) due: u64,
     /// The timer's period in nanoseconds. 0 if the timer expires only once.
-    pub(super) every: u64,
+    pub(super) period: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -2,26 +2,34 @@
 //!
 //! The kernel gives each process a small library, the vDSO, whose functions read the clock. The tracer overwrites them.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt as _;
 
 use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
+use object::read::elf::ElfFile64;
+use object::{LittleEndian, Object as _, ObjectSymbol as _};
 
-use super::arch::Call;
+use super::arch::{Call, to_arg};
 use super::launch::run_call;
-use super::memory::{read, write};
+use super::memory::{self, MICROSECOND, SECOND};
 use super::stop::wait;
 
 /// Every 256th read of the clock is a system call. The reads between use the clock page.
-pub(super) const READS: u32 = 256;
+pub(super) const READS_PER_CALL: u32 = 256;
 
-/// Where the header of an ELF file has the offset of the section headers.
-const SECTION_HEADERS: usize = 40;
+const PAGE_BYTES: u64 = 4096;
 
-/// Bytes of the instruction `jmp` with a distance of 32 bits.
-const JUMP_BYTES: usize = 5;
+/// Maximum bytes of the vDSO. It usually has two pages.
+const IMAGE_MAX: usize = 32 * 1024;
+
+/// The instruction `jmp` with a distance of 32 bits, and its bytes.
+const JUMP: u8 = 0xE9;
+const JUMP_BYTES: u64 = 5;
+
+/// Offset of the address of the page in [`CLOCK_GETTIME`] and [`GETTIMEOFDAY`].
+const PAGE_OPERAND: u64 = 2;
 
 /// `clock_gettime`. Each read returns one nanosecond more. The 256th read is a system call, which stops the thread.
 #[rustfmt::skip]
@@ -66,72 +74,125 @@ const GETTIMEOFDAY: [u8; 51] = [
     0xC3,                               // ret
 ];
 
-/// Maps the clock page into a process that has just loaded a program. Returns its address, or `None` if the vDSO is not as
-/// expected.
-pub(super) fn map_clock_page(tid: Pid, vdso: u64) -> Option<u64> {
-    let mut image = vec![0; 8192];
-    let length = read(tid, vdso, &mut image);
-    image.truncate(length);
-    let memory = OpenOptions::new().write(true).open(format!("/proc/{tid}/mem")).ok()?;
-    // In some kernels, a function is only a jump. So the new code replaces the section headers, which no loader reads.
-    let mut free = u64::from_ne_bytes(*image.get(SECTION_HEADERS..)?.first_chunk()?);
-    let mut replace = |name: &[u8], code: &[u8]| {
-        let (offset, _) = function(&image, name).filter(|(_, size)| *size >= JUMP_BYTES)?;
-        let start = free;
-        free += code.len() as u64;
-        let [a, b, c, d] = u32::try_from(start.checked_sub(offset + JUMP_BYTES as u64)?).ok()?.to_ne_bytes();
-        memory.write_all_at(code, vdso + start).ok()?;
-        memory.write_all_at(&[0xE9, a, b, c, d], vdso + offset).ok()?;
-        Some(vdso + start)
-    };
-    let date = replace(b"__vdso_gettimeofday\0", &GETTIMEOFDAY)?;
-    // mov eax, 201; syscall; ret.
-    replace(b"__vdso_time\0", &[0xB8, 201, 0, 0, 0, 0x0F, 0x05, 0xC3])?;
-    // Only some kernels have this function: mov rax, -ENOSYS; ret.
-    let _ = replace(b"__vdso_getrandom\0", &[0x48, 0xC7, 0xC0, 0xDA, 0xFF, 0xFF, 0xFF, 0xC3]);
-    let clock = replace(b"__vdso_clock_gettime\0", &CLOCK_GETTIME)?;
-    // The program begins when its `execve` returns.
-    ptrace::syscall(tid, None).ok()?;
-    wait(Some(tid)).ok()?;
-    let begin = Call::read(tid).ok()?;
-    let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
-    let args = [0, 4096, u64::from(access.cast_unsigned()), u64::from(kind.cast_unsigned()), u64::MAX, 0];
-    let after_syscall = clock + CLOCK_GETTIME.len() as u64 - 1;
-    let page = run_call(tid, begin.at(after_syscall), libc::SYS_mmap, &args);
-    begin.returned(0).write(tid).ok()?;
-    let page = page.ok()?.cast_unsigned();
-    for function in [clock, date] {
-        memory.write_all_at(&page.to_ne_bytes(), function + 2).ok()?;
+/// `time`, which always is a system call.
+#[rustfmt::skip]
+const TIME: [u8; 8] = [
+    0xB8, 0xC9, 0x00, 0x00, 0x00,       // mov eax, 201
+    0x0F, 0x05,                         // syscall
+    0xC3,                               // ret
+];
+
+/// `getrandom`, which fails, so that the program makes the system call.
+#[rustfmt::skip]
+const GETRANDOM: [u8; 8] = [
+    0x48, 0xC7, 0xC0, 0xDA, 0xFF, 0xFF, 0xFF, // mov rax, -ENOSYS
+    0xC3,                                     // ret
+];
+
+/// The clock page of a process.
+#[derive(Clone, Copy)]
+pub(super) struct ClockPage {
+    pub(super) process: Pid,
+    pub(super) addr: u64,
+    /// The time of the test that the page shows, in nanoseconds. `u64::MAX` for a new page.
+    pub(super) shown: u64,
+}
+
+/// Maps the clock page into a process that has just loaded a program.
+///
+/// Returns its address, or `None` if the vDSO is not as expected.
+pub(super) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
+    let mut image = vec![0; IMAGE_MAX];
+    let length = memory::read(tid, vdso_addr, &mut image);
+    let mut vdso = Vdso::open(tid, vdso_addr, &image[..length])?;
+
+    let gettimeofday = vdso.replace("__vdso_gettimeofday", &GETTIMEOFDAY)?;
+    vdso.replace("__vdso_time", &TIME)?;
+    // Only some kernels have this function.
+    let _ = vdso.replace("__vdso_getrandom", &GETRANDOM);
+    let clock_gettime = vdso.replace("__vdso_clock_gettime", &CLOCK_GETTIME)?;
+
+    // Only a `ret` of one byte follows the `syscall` of this function.
+    let after_syscall = clock_gettime + CLOCK_GETTIME.len() as u64 - 1;
+    let page = map_page(tid, after_syscall)?;
+    for function in [clock_gettime, gettimeofday] {
+        vdso.write(function + PAGE_OPERAND, &page.to_ne_bytes())?;
     }
     Some(page)
 }
 
-/// Writes the time to a clock page.
-pub(super) fn show(tid: Pid, page: u64, real: u64, monotonic: u64) {
-    const SECOND: u64 = 1_000_000_000;
-    // The number of reads is added to the nanoseconds, which stay below a second.
-    let parts = |nanos: u64| [nanos / SECOND, (nanos % SECOND).min(SECOND - u64::from(READS))];
-    let ([a, b], [c, d]) = (parts(real), parts(monotonic));
-    write(tid, page, [0, 0, a, b, c, d, a, b / 1_000].map(u64::to_ne_bytes).as_flattened());
+/// Runs `mmap` in a process that is in `execve`, with the `syscall` instruction that ends at `after_syscall`.
+fn map_page(tid: Pid, after_syscall: u64) -> Option<u64> {
+    const NO_FILE: u64 = u64::MAX;
+
+    // The program begins when its `execve` returns.
+    ptrace::syscall(tid, None).ok()?;
+    wait(Some(tid)).ok()?;
+    let registers = Call::read(tid).ok()?;
+
+    let protection = to_arg(libc::PROT_READ | libc::PROT_WRITE);
+    let flags = to_arg(libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    let args = [0, PAGE_BYTES, protection, flags, NO_FILE, 0];
+    let page = run_call(tid, registers.at(after_syscall), libc::SYS_mmap, &args);
+
+    registers.returned(0).write(tid).ok()?;
+    Some(page.ok()?.cast_unsigned())
 }
 
-/// The place and size of a function in the image of a shared library.
-fn function(image: &[u8], name: &[u8]) -> Option<(u64, usize)> {
-    const DYNAMIC: u64 = 2;
-    const NAMES: u64 = 5;
-    const SYMBOLS: u64 = 6;
-    let word = |at: usize| Some(u64::from_ne_bytes(image.get(at..at + 8)?.try_into().ok()?));
-    let half = |at: usize| Some(usize::from(u16::from_ne_bytes(image.get(at..at + 2)?.try_into().ok()?)));
-    let place = |at| usize::try_from(word(at)?).ok();
-    let (headers, size, count) = (place(32)?, half(54)?, half(56)?);
-    let is_dynamic = |&at: &usize| word(at).is_some_and(|kind| kind & 0xFFFF_FFFF == DYNAMIC);
-    let dynamic = place((0..count).map(|number| headers + number * size).find(is_dynamic)? + 8)?;
-    let table = |kind| place((dynamic..image.len()).step_by(16).find(|&at| word(at) == Some(kind))? + 8);
-    let (names, symbols) = (table(NAMES)?, table(SYMBOLS)?);
-    let is_meant = |&at: &usize| {
-        let offset = word(at).map_or(0, |word| word & 0xFFFF_FFFF) as usize;
-        image.get(names + offset..).is_some_and(|text| text.starts_with(name))
-    };
-    let symbol = (symbols..names).step_by(24).find(is_meant)?;
-    Some((word(symbol + 8)?, place(symbol + 16)?))
+/// Writes the times of both clocks, in nanoseconds, to a clock page.
+pub(super) fn write_clock_page(tid: Pid, page: u64, realtime: u64, monotonic: u64) {
+    let reads = [0, 0];
+    let realtime = timespec(realtime);
+    let [seconds, nanos] = realtime;
+    let timeval = [seconds, nanos / MICROSECOND];
+
+    let fields = [reads, realtime, timespec(monotonic), timeval];
+    let bytes = fields.map(|field| field.map(u64::to_ne_bytes));
+    memory::write(tid, page, bytes.as_flattened().as_flattened());
+}
+
+/// Returns seconds and nanoseconds. The nanoseconds stay below a second if the number of reads is added to them.
+fn timespec(nanos: u64) -> [u64; 2] {
+    [nanos / SECOND, (nanos % SECOND).min(SECOND - u64::from(READS_PER_CALL))]
+}
+
+/// The vDSO of a process.
+struct Vdso<'a> {
+    addr: u64,
+    elf: ElfFile64<'a, LittleEndian>,
+    /// The memory of the process. This file can also write to read-only pages.
+    memory: File,
+    /// The offset for the next new code.
+    free: u64,
+}
+
+impl<'a> Vdso<'a> {
+    fn open(tid: Pid, addr: u64, image: &'a [u8]) -> Option<Self> {
+        let elf = ElfFile64::parse(image).ok()?;
+        let memory = OpenOptions::new().write(true).open(format!("/proc/{tid}/mem")).ok()?;
+        // In some kernels, a function is only a jump. So the new code replaces the section headers, which no loader reads.
+        let free = elf.elf_header().e_shoff.get(LittleEndian);
+        Some(Self { addr, elf, memory, free })
+    }
+
+    /// Makes a function jump to new code. Returns the address of the new code.
+    fn replace(&mut self, name: &str, code: &[u8]) -> Option<u64> {
+        let function = self.elf.dynamic_symbols().find(|symbol| symbol.name() == Ok(name))?;
+        if function.size() < JUMP_BYTES {
+            return None;
+        }
+        let old_code = self.addr + function.address();
+        let new_code = self.addr + self.free;
+        self.free += code.len() as u64;
+
+        let distance = u32::try_from(new_code.checked_sub(old_code + JUMP_BYTES)?).ok()?;
+        let jump = [&[JUMP][..], &distance.to_ne_bytes()].concat();
+        self.write(new_code, code)?;
+        self.write(old_code, &jump)?;
+        Some(new_code)
+    }
+
+    fn write(&self, addr: u64, bytes: &[u8]) -> Option<()> {
+        self.memory.write_all_at(bytes, addr).ok()
+    }
 }

@@ -1,0 +1,92 @@
+//! Ticks of real time, which let the tracer examine a thread that does not stop.
+
+use std::io;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use nix::sys::ptrace;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use super::stop::{Stop, wait};
+
+const INTERVAL: Duration = Duration::from_millis(10);
+
+/// The interval in a test with busy loops.
+const FAST_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Interrupts a long wait for a stop. For this, it sends a signal to an idle traced process, which then stops.
+pub(super) struct Ticker {
+    child: Child,
+    /// The idle process. Each of its stops is a tick.
+    pub(super) tid: Pid,
+    shared: Arc<Shared>,
+    /// The thread that sends the signals. It ends when the sender is dropped.
+    thread: Option<(Sender<()>, JoinHandle<()>)>,
+}
+
+#[derive(Default)]
+struct Shared {
+    /// Number of stops. While it grows, no tick is needed.
+    stops: AtomicU64,
+    is_fast: AtomicBool,
+}
+
+impl Ticker {
+    pub(super) fn start() -> io::Result<Self> {
+        let child = Command::new("/bin/sh").args(["-c", "read -r _"]).stdin(Stdio::piped()).spawn()?;
+        let tid = Pid::from_raw(child.id().cast_signed());
+        // Create the ticker first, so that an error drops it and kills the process.
+        let mut ticker = Self { child, tid, shared: Arc::default(), thread: None };
+        ptrace::seize(tid, ptrace::Options::PTRACE_O_EXITKILL)?;
+
+        let shared = Arc::clone(&ticker.shared);
+        let (sender, receiver) = channel();
+        ticker.thread = Some((sender, thread::spawn(move || send_ticks(tid, &shared, &receiver))));
+        Ok(ticker)
+    }
+
+    pub(super) fn note_stop(&self) {
+        self.shared.stops.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Uses [`FAST_INTERVAL`] for the rest of the test.
+    pub(super) fn speed_up(&self) {
+        self.shared.is_fast.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Ticker {
+    fn drop(&mut self) {
+        if let Some((sender, thread)) = self.thread.take() {
+            drop(sender);
+            let _ = thread.join();
+        }
+
+        let _ = self.child.kill();
+        while !matches!(wait(Some(self.tid)), Ok((_, Stop::Ended(_))) | Err(_)) {
+            let _ = ptrace::cont(self.tid, None);
+        }
+    }
+}
+
+/// Sends a signal after each interval without a stop, until the channel is closed.
+fn send_ticks(tid: Pid, shared: &Shared, channel: &Receiver<()>) {
+    let mut previous_stops = 0;
+    loop {
+        let interval = if shared.is_fast.load(Ordering::Relaxed) { FAST_INTERVAL } else { INTERVAL };
+        if channel.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+
+        let stops = shared.stops.load(Ordering::Relaxed);
+        if stops == previous_stops {
+            let _ = kill(tid, Signal::SIGWINCH);
+        }
+        previous_stops = stops;
+    }
+}
