@@ -11,6 +11,7 @@ pub mod processes;
 mod program;
 #[cfg(unix)]
 pub(crate) mod running;
+mod scripted;
 pub mod simulation;
 #[cfg(unix)]
 pub(crate) mod stderr;

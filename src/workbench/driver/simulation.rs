@@ -1,7 +1,8 @@
 //! Runs nodes of this crate in one process and in virtual time. The same seed gives the same test, to the byte.
 
+pub use super::hosts::SimulatedNode;
 use super::hosts::{Hosts, Surroundings};
-pub use super::hosts::{ScriptedNode, SimulatedNode};
+pub use super::scripted::ScriptedNode;
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
 use crate::time::Instant;

@@ -16,7 +16,8 @@
 //! `"$time"` (ISO 8601 in UTC with microseconds), `"$100..115"` (an integer from 100 to 115). `"$id=int"` also stores the
 //! value, which `"$id"` then matches or sends; `"$a+b"` matches a sum.
 
-mod talk;
+mod pattern;
+mod session;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -27,7 +28,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use thiserror::Error;
 
-use self::talk::{Step, Talk};
+use self::session::{Step, Talk};
 
 /// The built-in suites by name.
 pub const BUILT_IN: [(&str, &str); 2] = [
