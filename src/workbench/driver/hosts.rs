@@ -79,8 +79,8 @@ pub(crate) trait Surroundings {
     fn inbox(&mut self, node: usize) -> &mut OutBuffer;
     /// Takes a line that a node wrote.
     fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>);
-    /// Handles a violated `always!`. `broken` is its text, a semicolon and the state.
-    fn fail_assertion(&mut self, node: usize, broken: &str);
+    /// Handles a violated `always!`. `violation` is its text, a semicolon and the state.
+    fn fail_assertion(&mut self, node: usize, violation: &str);
     /// Whether the test has ended.
     fn is_over(&self) -> bool;
 }
@@ -98,76 +98,91 @@ struct Host {
     has_lines: bool,
     out: OutBuffer,
     disk: Disk,
-    /// The next deadlines of the node and the disk, as of the last turn. If the node needs a turn, the start of time.
-    due: [Option<Instant>; 2],
+    /// As of the last turn.
+    due: Deadlines,
 }
 
+/// The next deadlines of a node and of its disk.
+type Deadlines = [Option<Instant>; 2];
+
+const NOT_DUE: Deadlines = [None; 2];
+
+/// The deadlines of a node that needs a turn.
+const DUE_NOW: Deadlines = [Some(Instant::START), None];
+
 impl Hosts {
-    /// Creates places for nodes, each with a disk and without a node.
+    /// Creates hosts, each with a disk and without a node.
     pub(crate) fn new(count: usize, turns_max: usize, disk: impl Fn(usize) -> Disk) -> Self {
-        let host = |place| Host {
+        let host = |index| Host {
             node: None,
             starts: 0,
             is_paused: false,
             lines: LineBuffer::new(LINE_MAX),
             has_lines: false,
             out: OutBuffer::new(),
-            disk: disk(place),
-            due: [None; 2],
+            disk: disk(index),
+            due: NOT_DUE,
         };
         Self { all: (0..count).map(host).collect(), stdout: LineBuffer::new(LINE_MAX), turns_max }
     }
 
     /// Returns a node, unless it was not started or was killed.
-    pub(crate) fn node(&self, place: usize) -> Option<&dyn SimulatedNode> {
-        self.all[place].node.as_deref()
+    pub(crate) fn node(&self, index: usize) -> Option<&dyn SimulatedNode> {
+        self.all[index].node.as_deref()
     }
 
-    pub(crate) fn node_mut(&mut self, place: usize) -> Option<&mut Box<dyn SimulatedNode>> {
-        self.all[place].due = [Some(Instant::START), None];
-        self.all[place].node.as_mut()
+    pub(crate) fn node_mut(&mut self, index: usize) -> Option<&mut Box<dyn SimulatedNode>> {
+        self.all[index].due = DUE_NOW;
+        self.all[index].node.as_mut()
     }
 
-    pub(crate) fn disk(&self, place: usize) -> &Disk {
-        &self.all[place].disk
+    pub(crate) fn disk(&self, index: usize) -> &Disk {
+        &self.all[index].disk
     }
 
-    pub(crate) fn disk_mut(&mut self, place: usize) -> &mut Disk {
-        self.all[place].due = [Some(Instant::START), None];
-        &mut self.all[place].disk
+    pub(crate) fn disk_mut(&mut self, index: usize) -> &mut Disk {
+        self.all[index].due = DUE_NOW;
+        &mut self.all[index].disk
     }
 
     /// Starts a node with the records on its disk. A killed node's unread input and unwritten output are lost.
     ///
     /// # Errors
     /// If the handler cannot read a record. The node runs nevertheless.
-    pub(crate) fn start(&mut self, place: usize, mut node: Box<dyn SimulatedNode>) -> Result<(), BadRecord> {
-        let host = &mut self.all[place];
+    pub(crate) fn start(&mut self, index: usize, mut node: Box<dyn SimulatedNode>) -> Result<(), BadRecord> {
+        let host = &mut self.all[index];
         // Each start of a node uses other call ids, like a real process.
         node.set_first_call_id(host.starts << 32);
         host.starts += 1;
         let recovered = host.disk.records().try_for_each(|record| node.recover(record));
-        (host.node, host.is_paused, host.has_lines) = (Some(node), false, false);
-        (host.lines, host.out) = (LineBuffer::new(LINE_MAX), OutBuffer::new());
-        host.due = [Some(Instant::START), None];
+
+        host.node = Some(node);
+        host.is_paused = false;
+        host.lines = LineBuffer::new(LINE_MAX);
+        host.has_lines = false;
+        host.out = OutBuffer::new();
+        host.due = DUE_NOW;
         recovered
     }
 
     /// Kills a node and crashes its disk. First, the disk ends a write that became durable while the node was paused.
-    pub(crate) fn kill(&mut self, place: usize, now: Instant) {
-        let Host { node, disk, due, .. } = &mut self.all[place];
-        (*node, *due) = (None, [None; 2]);
-        disk.end_write(now);
-        disk.crash();
+    pub(crate) fn kill(&mut self, index: usize, now: Instant) {
+        let host = &mut self.all[index];
+        host.node = None;
+        host.due = NOT_DUE;
+        host.disk.end_write(now);
+        host.disk.crash();
     }
 
     /// Pauses a node. Its clock continues.
-    pub(crate) fn pause(&mut self, place: usize) {
-        (self.all[place].is_paused, self.all[place].due) = (true, [None; 2]);
+    pub(crate) fn pause(&mut self, index: usize) {
+        self.all[index].is_paused = true;
+        self.all[index].due = NOT_DUE;
     }
 
-    pub(crate) fn resume(&mut self, place: usize) {
-        (self.all[place].is_paused, self.all[place].due) = (false, [Some(Instant::START), None]);
+    pub(crate) fn resume(&mut self, index: usize) {
+        self.all[index].is_paused = false;
+        self.all[index].due = DUE_NOW;
     }
 
     /// Returns the next deadline of a node or disk. While a node polls, only deadlines after `polls_at` count.
@@ -180,32 +195,35 @@ impl Hosts {
     /// node that polls in a loop.
     pub(crate) fn settle(
         &mut self,
-        around: &mut impl Surroundings,
+        surroundings: &mut impl Surroundings,
         now: Instant,
         watch: &Watch,
     ) -> Option<usize> {
         let mut busy = None;
         for _ in 0..self.turns_max {
             busy = None;
-            for (place, host) in self.all.iter_mut().enumerate() {
-                let inbox = around.inbox(place);
-                if !host.has_lines && inbox.is_empty() && host.due.iter().flatten().all(|due| *due > now) {
+            for (index, host) in self.all.iter_mut().enumerate() {
+                let inbox = surroundings.inbox(index);
+                if host.is_idle(inbox, now) {
                     continue;
                 }
+
                 if host.take_turn(inbox, now) {
-                    busy = Some(place);
+                    busy = Some(index);
                 }
-                if let Some(broken) = watch.take_broken() {
-                    around.fail_assertion(place, &broken);
+                if let Some(violation) = watch.take_broken() {
+                    surroundings.fail_assertion(index, &violation);
                 }
+
                 while !host.out.is_empty() {
                     read(&mut host.out, &mut self.stdout);
                     for line in self.stdout.lines() {
-                        around.handle_line(now, place, line);
+                        surroundings.handle_line(now, index, line);
                     }
                 }
             }
-            if busy.is_none() || around.is_over() {
+
+            if busy.is_none() || surroundings.is_over() {
                 return None;
             }
         }
@@ -214,12 +232,19 @@ impl Hosts {
 }
 
 impl Host {
+    /// Whether the node has no input, and none of its deadlines has passed.
+    #[inline]
+    fn is_idle(&self, inbox: &OutBuffer, now: Instant) -> bool {
+        !self.has_lines && inbox.is_empty() && self.due.iter().flatten().all(|due| *due > now)
+    }
+
     /// Lets the node handle its input, timers and disk, and updates `due`. Returns whether there was anything to handle.
     fn take_turn(&mut self, inbox: &mut OutBuffer, now: Instant) -> bool {
         let Some(node) = self.node.as_mut().filter(|_| !self.is_paused) else {
-            self.due = [None; 2];
+            self.due = NOT_DUE;
             return false;
         };
+
         let mut is_busy = false;
         if !self.has_lines && !inbox.is_empty() {
             read(inbox, &mut self.lines);
@@ -230,12 +255,14 @@ impl Host {
             // A node that waits for its disk does not handle the lines and writes no output.
             is_busy = !self.has_lines || !self.out.is_empty();
         }
+
         let mut due = node.poll_timeout();
         if due.is_some_and(|due| due <= now) {
             is_busy = true;
             node.handle_timeout(now, &mut self.out);
             due = node.poll_timeout();
         }
+
         if self.disk.end_write(now) {
             is_busy = true;
             node.handle_durable(&mut self.out);
@@ -246,6 +273,7 @@ impl Host {
             // A write can take no time.
             is_busy |= self.disk.poll_timeout().is_some_and(|due| due <= now);
         }
+
         self.due = [due, self.disk.poll_timeout()];
         is_busy
     }

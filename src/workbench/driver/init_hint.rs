@@ -17,10 +17,11 @@ pub(super) struct Written {
 
 impl Written {
     pub(super) fn count(&mut self, bytes: &[u8]) {
-        let newlines = memchr::memchr_iter(b'\n', bytes);
-        let (lines, last) = newlines.fold((0, None), |(lines, _), at| (lines + 1, Some(at)));
-        self.whole_lines += lines;
-        self.bytes_after = last.map_or(self.bytes_after + bytes.len(), |last| bytes.len() - last - 1);
+        self.whole_lines += memchr::memchr_iter(b'\n', bytes).count();
+        match memchr::memrchr(b'\n', bytes) {
+            Some(newline) => self.bytes_after = bytes.len() - newline - 1,
+            None => self.bytes_after += bytes.len(),
+        }
     }
 
     /// Describes what a node did instead of responding to `init`. `unread` is the number of unread bytes in its stdin.
@@ -28,12 +29,14 @@ impl Written {
         if !world.awaits_init(node) || elapsed < AFTER {
             return None;
         }
+
         let unread = unread + world.waiting(node) as u64;
         let read = if unread > 0 {
             format!("it has not read {unread} bytes of its stdin")
         } else {
             "it has read its stdin".to_owned()
         };
+
         let wrote = match (self.whole_lines, self.bytes_after) {
             (0, 0) if unread > 0 => "and wrote nothing: does it read a line at a time?".to_owned(),
             (0, 0) => "and wrote nothing: does it flush its stdout after each message, and does it respond before its \
@@ -47,6 +50,7 @@ impl Written {
                 )
             }
         };
+
         let seconds = elapsed.as_micros() / 1_000_000;
         Some(format!("{seconds} s after its start n{node} has not answered `init`: {read} {wrote}"))
     }

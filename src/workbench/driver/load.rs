@@ -17,14 +17,14 @@ pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
     let mut loads = vec![Load::default(); groups.len()];
     for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
         let path = process.path();
-        let Some(place) = group(&path).and_then(|group| groups.iter().position(|of| *of == group)) else {
-            continue;
-        };
+        let Some(process_group) = group(&path) else { continue };
+        let Some(index) = groups.iter().position(|&group| group == process_group) else { continue };
+
         for thread in fs::read_dir(path.join("task")).into_iter().flatten().flatten() {
             let text = fs::read_to_string(thread.path().join("schedstat")).unwrap_or_default();
             let mut times = text.split(' ').map(|time| time.parse().unwrap_or(0));
-            loads[place].ran += times.next().unwrap_or(0);
-            loads[place].waited += times.next().unwrap_or(0);
+            loads[index].ran += times.next().unwrap_or(0);
+            loads[index].waited += times.next().unwrap_or(0);
         }
     }
     loads
@@ -33,5 +33,6 @@ pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
 /// The group of a process: the third field after its name, which is in parentheses.
 pub(super) fn group(process: &Path) -> Option<u32> {
     let stat = fs::read_to_string(process.join("stat")).ok()?;
-    stat.rsplit_once(')')?.1.split_whitespace().nth(2)?.parse().ok()
+    let (_, after_name) = stat.rsplit_once(')')?;
+    after_name.split_whitespace().nth(2)?.parse().ok()
 }

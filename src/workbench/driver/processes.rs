@@ -29,7 +29,7 @@ use crate::workbench::world::World;
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// Maximum reads from a pipe in a turn.
-const READS: usize = 16;
+const READS_MAX: usize = 16;
 
 const SIGNALS: Token = Token(usize::MAX);
 
@@ -88,14 +88,19 @@ pub fn run(
 ) -> io::Result<Ending> {
     let nodes = world.settings().node_numbers();
     let mut processes = Processes::start(program, nodes.clone())?;
-    let driven = processes.drive(world, &mut each_turn);
-    let driven = driven.and(processes.read_last_words(world));
-    let mut ending = Ending { cut_short: driven.err().map(|error| error.to_string()), ..Ending::default() };
-    if let Some(process) = world.failure().and_then(|failure| processes.of_nodes[failure.node].as_mut()) {
+    let result = processes.drive(world, &mut each_turn);
+    let drained = processes.drain_stderr(world);
+
+    let cut_short = result.and(drained).err().map(|error| error.to_string());
+    let mut ending = Ending { cut_short, ..Ending::default() };
+    if let Some(failure) = world.failure()
+        && let Some(process) = &mut processes.by_node[failure.node]
+    {
         ending.hints = process.init_hint(world).into_iter().collect();
         ending.last_words = process.log.last_words();
         ending.has_exited = matches!(process.child.try_wait(), Ok(Some(_)));
     }
+
     drop(processes);
     remove_empty_folders(program, nodes);
     Ok(ending)
@@ -115,7 +120,7 @@ struct Processes<'a> {
     program: &'a Program,
     poll: Poll,
     signals: Signals,
-    of_nodes: Vec<Option<Process>>,
+    by_node: Vec<Option<Process>>,
 }
 
 impl<'a> Processes<'a> {
@@ -123,9 +128,12 @@ impl<'a> Processes<'a> {
         let poll = Poll::new()?;
         let mut signals = Signals::new(ending_signals())?;
         poll.registry().register(&mut signals, SIGNALS, Interest::READABLE)?;
-        let start = |node| nodes.contains(&node).then(|| Process::start(program, node, &poll)).transpose();
-        let of_nodes = (0..nodes.end).map(start);
-        Ok(Self { program, of_nodes: of_nodes.collect::<io::Result<_>>()?, poll, signals })
+
+        let mut by_node: Vec<_> = (0..nodes.end).map(|_| None).collect();
+        for node in nodes {
+            by_node[node] = Some(Process::start(program, node, &poll)?);
+        }
+        Ok(Self { program, poll, signals, by_node })
     }
 
     /// Runs the test to its end. An error ends it early.
@@ -134,26 +142,27 @@ impl<'a> Processes<'a> {
         let started = Clock::now();
         let now = || Instant::START + started.elapsed().into();
         let mut checked = Instant::START;
+
         while !world.is_over() {
             for command in world.take_commands() {
-                self.obey(command)?;
+                self.handle_command(command)?;
             }
             let is_busy = self.feed(world)?;
-            let until_due =
-                world.poll_timeout().map_or(CHECK_EVERY, |due| Duration::from(due - now()).min(CHECK_EVERY));
-            match self.poll.poll(&mut events, Some(if is_busy { Duration::ZERO } else { until_due })) {
-                Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
-                _ => {}
-            }
-            for event in &events {
-                self.note(event)?;
-            }
+
+            let timeout = match world.poll_timeout() {
+                _ if is_busy => Duration::ZERO,
+                Some(due) => Duration::from(due - now()).min(CHECK_EVERY),
+                None => CHECK_EVERY,
+            };
+            self.wait(&mut events, timeout)?;
+
             let arrived = now();
             self.read(world, arrived)?;
             if arrived - checked > CHECK_EVERY.into() {
                 checked = arrived;
                 self.check(world)?;
             }
+
             let now = now();
             world.handle_timeout(now);
             each_turn(world, now);
@@ -162,44 +171,59 @@ impl<'a> Processes<'a> {
     }
 
     /// Injects or ends a fault of a process.
-    fn obey(&mut self, command: ProcessCommand) -> io::Result<()> {
-        let signal = |process: Option<&Process>, signal: Signal| {
-            if let Some(process) = process {
-                process.child.signal(signal);
-            }
-        };
+    fn handle_command(&mut self, command: ProcessCommand) -> io::Result<()> {
         match command {
-            ProcessCommand::Kill(node) => self.of_nodes[node] = None,
+            ProcessCommand::Kill(node) => self.by_node[node] = None,
             ProcessCommand::Start(node) => {
-                self.of_nodes[node] = Some(Process::start(self.program, node, &self.poll)?);
+                self.by_node[node] = Some(Process::start(self.program, node, &self.poll)?);
             }
-            ProcessCommand::Pause(node) => signal(self.of_nodes[node].as_ref(), Signal::STOP),
-            ProcessCommand::Resume(node) => signal(self.of_nodes[node].as_ref(), Signal::CONT),
+            ProcessCommand::Pause(node) => self.signal(node, Signal::STOP),
+            ProcessCommand::Resume(node) => self.signal(node, Signal::CONT),
         }
         Ok(())
+    }
+
+    fn signal(&self, node: usize, signal: Signal) {
+        if let Some(process) = &self.by_node[node] {
+            process.child.signal(signal);
+        }
     }
 
     /// Writes the nodes' input. Returns whether there may be output to read.
     fn feed(&mut self, world: &mut World) -> io::Result<bool> {
         let mut is_busy = false;
-        for process in self.of_nodes.iter_mut().flatten() {
+        for process in self.by_node.iter_mut().flatten() {
             process.feed(world, &self.poll)?;
             is_busy |= process.stdout_ready || process.stderr_ready;
         }
         Ok(is_busy)
     }
 
-    /// Handles an event of a pipe. A signal ends the test.
-    fn note(&mut self, event: &Event) -> io::Result<()> {
-        if event.token() == SIGNALS {
-            return self
-                .signals
-                .pending()
-                .next()
-                .map_or(Ok(()), |signal| Err(io::Error::other(interrupted(signal))));
+    /// Waits for events, and handles them.
+    fn wait(&mut self, events: &mut Events, timeout: Duration) -> io::Result<()> {
+        if let Err(error) = self.poll.poll(events, Some(timeout))
+            && error.kind() != ErrorKind::Interrupted
+        {
+            return Err(error);
         }
+
+        for event in &*events {
+            self.handle_event(event)?;
+        }
+        Ok(())
+    }
+
+    /// Handles an event of a pipe. A signal ends the test.
+    fn handle_event(&mut self, event: &Event) -> io::Result<()> {
+        if event.token() == SIGNALS {
+            return match self.signals.pending().next() {
+                Some(signal) => Err(io::Error::other(interrupted(signal))),
+                None => Ok(()),
+            };
+        }
+
         let Token(token) = event.token();
-        let Some(process) = &mut self.of_nodes[token / PIPES] else { return Ok(()) };
+        let Some(process) = &mut self.by_node[token / PIPES] else { return Ok(()) };
         match token % PIPES {
             STDIN if process.is_full => {
                 process.is_full = false;
@@ -216,7 +240,7 @@ impl<'a> Processes<'a> {
     }
 
     fn read(&mut self, world: &mut World, arrived: Instant) -> io::Result<()> {
-        for process in self.of_nodes.iter_mut().flatten() {
+        for process in self.by_node.iter_mut().flatten() {
             process.read_stderr(world)?;
             process.read_stdout(world, arrived)?;
         }
@@ -227,12 +251,13 @@ impl<'a> Processes<'a> {
     fn check(&mut self, world: &mut World) -> io::Result<()> {
         let is_starting = world.started() == Instant::START;
         let mut watched = Vec::new();
-        for process in self.of_nodes.iter_mut().flatten() {
+        for process in self.by_node.iter_mut().flatten() {
             process.check_exited(world)?;
             if is_starting || world.awaits_init(process.node) || world.is_probing() {
                 watched.push(process);
             }
         }
+
         if !watched.is_empty() {
             let groups: Vec<u32> = watched.iter().map(|process| process.child.group()).collect();
             for (process, load) in watched.into_iter().zip(load::of_groups(&groups)) {
@@ -243,16 +268,18 @@ impl<'a> Processes<'a> {
     }
 
     /// Reads the rest of the nodes' stderr, which can arrive after a failure.
-    fn read_last_words(&mut self, world: &mut World) -> io::Result<()> {
+    fn drain_stderr(&mut self, world: &mut World) -> io::Result<()> {
         if world.failure().is_some() {
             thread::sleep(Duration::from_millis(50));
         }
-        let mut read = Ok(());
-        for process in self.of_nodes.iter_mut().flatten() {
+
+        // After an error, read the other nodes too.
+        let mut result = Ok(());
+        for process in self.by_node.iter_mut().flatten() {
             process.stderr_ready = true;
-            read = read.and(process.read_stderr(world));
+            result = result.and(process.read_stderr(world));
         }
-        read
+        result
     }
 }
 
@@ -272,14 +299,18 @@ impl Process {
         let mut child = program.spawn(node)?;
         let (stdin, stdout, stderr) =
             child.pipes().ok_or_else(|| io::Error::other("a process was started without its pipes"))?;
-        let (stdin, mut stdout, mut stderr) =
-            (Sender::from(stdin), Receiver::from(stdout), Receiver::from(stderr));
+
+        let stdin = Sender::from(stdin);
+        let mut stdout = Receiver::from(stdout);
+        let mut stderr = Receiver::from(stderr);
         stdin.set_nonblocking(true)?;
         stdout.set_nonblocking(true)?;
         stderr.set_nonblocking(true)?;
+
         let registry = poll.registry();
         registry.register(&mut stdout, Token(node * PIPES + STDOUT), Interest::READABLE)?;
         registry.register(&mut stderr, Token(node * PIPES + STDERR), Interest::READABLE)?;
+
         Ok(Self {
             node,
             child,
@@ -322,17 +353,18 @@ impl Process {
     }
 
     fn read_stdout(&mut self, world: &mut World, now: Instant) -> io::Result<()> {
-        for _ in 0..READS {
+        for _ in 0..READS_MAX {
             if !self.stdout_ready || world.is_over() {
                 return Ok(());
             }
+
             let space = self.lines.space();
             let room = space.len();
             match self.stdout.read(space) {
                 Ok(0) => {
                     self.stdout_ready = false;
                     let status = self.child.wait_briefly()?;
-                    world.fail(self.node, ended(status), None);
+                    world.fail(self.node, describe_exit(status), None);
                 }
                 Ok(count) => {
                     self.written.count(&space[..count]);
@@ -355,7 +387,7 @@ impl Process {
         if !self.stdout_ready
             && let Some(status) = self.child.try_wait()?
         {
-            world.fail(self.node, ended(Some(status)), None);
+            world.fail(self.node, describe_exit(Some(status)), None);
         }
         Ok(())
     }
@@ -363,14 +395,17 @@ impl Process {
     /// Notes whether the node waits for a processor or has not read its `init`. Prints a hint for an idle node.
     fn check_load(&mut self, world: &mut World, load: Load) {
         /// Processor time in nanoseconds below which a node counts as idle: a tenth of the time between two checks.
-        const LITTLE: u64 = 50_000_000;
+        const IDLE_MAX: u64 = 50_000_000;
+
         let ran = load.ran.saturating_sub(self.load.ran);
         let waited = load.waited.saturating_sub(self.load.waited);
         self.load = load;
-        self.is_idle = ran + waited < LITTLE;
-        let is_unread = || self.unread() + world.waiting(self.node) as u64 > 0;
-        let is_slow = waited > LITTLE || !world.is_probing() && is_unread();
+        self.is_idle = ran + waited < IDLE_MAX;
+
+        let lacks_processor = waited > IDLE_MAX;
+        let is_slow = lacks_processor || (!world.is_probing() && self.has_unread_input(world));
         world.note_slow(self.node, is_slow);
+
         if self.hint.is_none() {
             self.hint = self.init_hint(world);
             if let Some(hint) = &self.hint {
@@ -380,8 +415,14 @@ impl Process {
     }
 
     fn init_hint(&self, world: &World) -> Option<String> {
-        let hint = || self.written.hint(world, self.node, self.started.elapsed().into(), self.unread());
-        if self.is_idle { hint() } else { None }
+        if !self.is_idle {
+            return None;
+        }
+        self.written.hint(world, self.node, self.started.elapsed().into(), self.unread())
+    }
+
+    fn has_unread_input(&self, world: &World) -> bool {
+        self.unread() > 0 || world.waiting(self.node) > 0
     }
 
     /// Bytes in the pipe that the node has not read.
@@ -393,15 +434,16 @@ impl Process {
         if !self.stderr_ready {
             return Ok(());
         }
-        let mut read = vec![0; 64 * 1024];
-        for _ in 0..READS {
-            match self.stderr.read(&mut read) {
+
+        let mut buffer = vec![0; 64 * 1024];
+        for _ in 0..READS_MAX {
+            match self.stderr.read(&mut buffer) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Ok(0) | Err(_) => {
                     self.stderr_ready = false;
                     break;
                 }
-                Ok(count) => self.log.take(&read[..count], world)?,
+                Ok(count) => self.log.handle_output(&buffer[..count], world)?,
             }
         }
         Ok(())
@@ -409,7 +451,7 @@ impl Process {
 }
 
 /// Describes that a process has exited or closed its stdout.
-pub(super) fn ended(status: Option<ExitStatus>) -> String {
+pub(super) fn describe_exit(status: Option<ExitStatus>) -> String {
     let what = match status {
         Some(status) => format!("it ended while the test was running ({status})"),
         None => "it closed its stdout".to_owned(),

@@ -6,6 +6,8 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use rustix::io::Errno;
+
 use super::running::Running;
 
 /// How nodes are started.
@@ -33,6 +35,7 @@ impl Program {
         })?;
         // The node may change its working directory.
         let data = std::path::absolute(&data)?;
+
         let mut command = Command::new(&self.path);
         command.args(self.args.iter().map(|arg| with_data_folder(arg, &data)));
         command.env("MESSENGER_DATA", &data);
@@ -48,7 +51,8 @@ impl Program {
     pub(crate) fn spawn_command(&self, mut command: Command) -> io::Result<Running> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         Running::spawn(&mut command).map_err(|error| {
-            let (path, hint) = (self.path.display(), start_hint(self, &error));
+            let path = self.path.display();
+            let hint = start_hint(&self.path, &error);
             io::Error::new(error.kind(), format!("{path}: cannot be started: {error}{hint}"))
         })
     }
@@ -56,31 +60,33 @@ impl Program {
 
 /// Replaces `{data}` in an argument.
 fn with_data_folder(arg: &OsStr, data: &Path) -> OsString {
-    const PLACE: &[u8] = b"{data}";
-    let (mut rest, mut replaced) = (arg.as_bytes(), Vec::new());
-    while let Some(at) = memchr::memmem::find(rest, PLACE) {
+    const PLACEHOLDER: &[u8] = b"{data}";
+
+    let mut rest = arg.as_bytes();
+    let mut replaced = Vec::new();
+    while let Some(at) = memchr::memmem::find(rest, PLACEHOLDER) {
         replaced.extend_from_slice(&rest[..at]);
         replaced.extend_from_slice(data.as_os_str().as_bytes());
-        rest = &rest[at + PLACE.len()..];
+        rest = &rest[at + PLACEHOLDER.len()..];
     }
     replaced.extend_from_slice(rest);
     OsString::from_vec(replaced)
 }
 
 /// Returns a likely reason why a program cannot be started.
-fn start_hint(program: &Program, error: &io::Error) -> String {
-    const NO_EXEC: i32 = 8;
-    let path = &program.path;
-    let words: Vec<_> = path.to_str().unwrap_or_default().split_whitespace().collect();
+fn start_hint(path: &Path, error: &io::Error) -> String {
     if path.is_dir() {
         return "; it is a folder: name the program in it".to_owned();
     }
+
+    let words: Vec<_> = path.to_str().unwrap_or_default().split_whitespace().collect();
     if let [first, rest @ ..] = &*words
         && !rest.is_empty()
         && !path.exists()
     {
         return format!("; arguments of the node go after --: --bin {first} -- {}", rest.join(" "));
     }
+
     match error.kind() {
         ErrorKind::NotFound if path.components().count() == 1 && path.exists() => {
             format!("; a file of this folder is called ./{}", path.display())
@@ -91,7 +97,7 @@ fn start_hint(program: &Program, error: &io::Error) -> String {
         ErrorKind::PermissionDenied => {
             format!("; to make the file executable, run chmod +x {}", path.display())
         }
-        _ if error.raw_os_error() == Some(NO_EXEC) => {
+        _ if Errno::from_io_error(error) == Some(Errno::NOEXEC) => {
             "; the first line of a script names its interpreter, such as #!/usr/bin/env python3".to_owned()
         }
         _ => String::new(),

@@ -23,7 +23,9 @@ pub(crate) struct Running {
 impl Running {
     pub(crate) fn spawn(command: &mut Command) -> io::Result<Self> {
         static STARTED: AtomicU64 = AtomicU64::new(0);
+
         let mark = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
+
         // A separate process group, which Ctrl-C in the terminal does not reach.
         let child = command.process_group(0).env(WORKBENCH, &mark).spawn()?;
         Ok(Self { child, mark })
@@ -67,6 +69,7 @@ impl Running {
     pub(crate) fn kill(&mut self) {
         // A process may start another process before it is killed.
         const ROUNDS: usize = 10;
+
         for _ in 0..ROUNDS {
             if !self.signal(Signal::KILL) {
                 break;
@@ -82,6 +85,7 @@ impl Running {
             // The process may have exited.
             let _ = kill_process_group(pid, signal);
         }
+
         let marked = find_processes(|folder| has_mark(folder, &self.mark));
         let others: Vec<Pid> = marked.filter(|&other| Some(other) != pid).collect();
         for &other in &others {

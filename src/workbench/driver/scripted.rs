@@ -20,13 +20,14 @@ pub struct ScriptedNode<F> {
 struct ScriptOutput {
     /// Output, sorted by the time when it is due.
     waiting: BTreeMap<(Instant, u64), String>,
-    said: u64,
+    /// Number of output lines so far. It orders lines that are due at the same time.
+    count: u64,
 }
 
 impl<F: FnMut(Instant, &str) -> Vec<(Duration, String)>> ScriptedNode<F> {
     /// Creates a node from a function.
     pub const fn new(script: F) -> Self {
-        Self { script, output: ScriptOutput { waiting: BTreeMap::new(), said: 0 } }
+        Self { script, output: ScriptOutput { waiting: BTreeMap::new(), count: 0 } }
     }
 }
 
@@ -63,14 +64,18 @@ impl ScriptOutput {
         for line in lines.lines() {
             let NextLine::Line(line) = line else { continue };
             for (delay, line) in script(now, &String::from_utf8_lossy(line.bytes())) {
-                self.waiting.insert((now + delay, self.said), line);
-                self.said += 1;
+                self.waiting.insert((now + delay, self.count), line);
+                self.count += 1;
             }
         }
     }
 
     fn write_due(&mut self, now: Instant, out: &mut OutBuffer) {
-        while let Some(next) = self.waiting.first_entry().filter(|next| next.key().0 <= now) {
+        while let Some(next) = self.waiting.first_entry() {
+            let (due, _) = *next.key();
+            if due > now {
+                break;
+            }
             out.start_line().extend_from_slice(next.remove().as_bytes());
             out.end_line();
         }

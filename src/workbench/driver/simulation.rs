@@ -59,36 +59,38 @@ pub fn run(world: &mut World, mut start: impl FnMut(usize, u64) -> Box<dyn Simul
     run_nodes(world, &mut start);
 }
 
+/// Makes a node from its number and a seed.
+type MakeNode<'a> = dyn FnMut(usize, u64) -> Box<dyn SimulatedNode> + 'a;
+
 /// The body of [`run`], compiled once for all callers.
-fn run_nodes(world: &mut World, start: &mut dyn FnMut(usize, u64) -> Box<dyn SimulatedNode>) {
-    let (nodes, first_seed) = (world.settings().node_numbers(), world.settings().seed);
-    // The seed depends on the time, not on the number of starts: without an earlier start, later starts keep their seeds.
-    let mut start =
-        |node: usize, now: Instant| start(node, mix(first_seed ^ mix(node as u64 ^ mix(now.as_micros()))));
+fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
+    let nodes = world.settings().node_numbers();
+    let seed = world.settings().seed;
     let turns_max = world.settings().limits.turns_per_instant;
-    let mut hosts = Hosts::new(nodes.end, turns_max, |node| Disk::new(first_seed ^ (node as u64) << 32));
+    let mut hosts = Hosts::new(nodes.end, turns_max, |node| Disk::new(seed ^ (node as u64) << 32));
+
     let mut now = Instant::START;
-    let mut start = |world: &mut World, hosts: &mut Hosts, node: usize, now: Instant| {
-        if let Err(error) = hosts.start(node, start(node, now)) {
-            world.fail(node, format!("it could not start again from its log: {error}"), None);
-        }
-    };
-    nodes.for_each(|node| start(world, &mut hosts, node, now));
+    for node in nodes {
+        start_node(world, &mut hosts, make_node, node, now);
+    }
+
     let watch = Watch::with_panics();
     while !world.is_over() {
         // Run the commands first, so a node that starts or resumes reads its input at this instant.
         for command in world.take_commands() {
             match command {
                 ProcessCommand::Kill(node) => hosts.kill(node, now),
-                ProcessCommand::Start(node) => start(world, &mut hosts, node, now),
+                ProcessCommand::Start(node) => start_node(world, &mut hosts, make_node, node, now),
                 ProcessCommand::Pause(node) => hosts.pause(node),
                 ProcessCommand::Resume(node) => hosts.resume(node),
             }
         }
+
         let polling = hosts.settle(world, now, &watch);
         if let Some(node) = polling {
             world.note_polling(node, now);
         }
+
         // A node that polls in an endless loop continues when another event is due.
         let due = hosts.next_due(polling.map(|_| now)).into_iter().chain(world.poll_timeout()).min();
         let Some(due) = due else {
@@ -98,9 +100,24 @@ fn run_nodes(world: &mut World, start: &mut dyn FnMut(usize, u64) -> Box<dyn Sim
         now = now.max(due);
         world.handle_timeout(now);
     }
+
     for (text, occurred) in watch.sometimes() {
         world.note_sometimes(text, occurred);
     }
+}
+
+fn start_node(world: &mut World, hosts: &mut Hosts, make_node: &mut MakeNode<'_>, node: usize, now: Instant) {
+    let seed = node_seed(world.settings().seed, node, now);
+    if let Err(error) = hosts.start(node, make_node(node, seed)) {
+        world.fail(node, format!("it could not start again from its log: {error}"), None);
+    }
+}
+
+/// Returns the seed for a start of a node.
+///
+/// It depends on the time, not on the number of starts: without an earlier start, later starts keep their seeds.
+pub(super) fn node_seed(test_seed: u64, node: usize, now: Instant) -> u64 {
+    mix(test_seed ^ mix(node as u64 ^ mix(now.as_micros())))
 }
 
 impl Surroundings for World {
@@ -112,8 +129,8 @@ impl Surroundings for World {
         self.handle_line(now, node, line);
     }
 
-    fn fail_assertion(&mut self, node: usize, broken: &str) {
-        self.fail_assertion(node, broken);
+    fn fail_assertion(&mut self, node: usize, violation: &str) {
+        self.fail_assertion(node, violation);
     }
 
     fn is_over(&self) -> bool {

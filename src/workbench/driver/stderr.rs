@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::program::Program;
 use crate::assertions::Told;
@@ -13,7 +13,7 @@ use crate::workbench::world::World;
 const LINE_MAX: usize = 64 * 1024;
 
 /// Number of last lines that are kept for an explanation.
-const LAST_WORDS: usize = 10;
+const LAST_LINES: usize = 10;
 
 /// Maximum bytes of a node's log in a test. If the output is longer, the log ends with a note.
 const LOG_MAX: u64 = 64 * 1024 * 1024;
@@ -22,9 +22,9 @@ const LOG_MAX: u64 = 64 * 1024 * 1024;
 pub(crate) struct Stderr {
     node: usize,
     is_shown: bool,
-    begun: Begun,
+    partial: PartialLine,
     log: Log,
-    last_words: VecDeque<String>,
+    last_lines: VecDeque<String>,
 }
 
 impl Stderr {
@@ -36,11 +36,11 @@ impl Stderr {
     pub(crate) fn with_limit(program: &Program, node: usize, limit: u64) -> io::Result<Self> {
         let log = Log::open(program.logs.join(format!("n{node}.log")), limit)?;
         let is_shown = program.shows_stderr;
-        Ok(Self { node, is_shown, begun: Begun::default(), log, last_words: VecDeque::new() })
+        Ok(Self { node, is_shown, partial: PartialLine::default(), log, last_lines: VecDeque::new() })
     }
 
     /// Appends output to the log, and reads assertions from it.
-    pub(super) fn take(&mut self, bytes: &[u8], world: &mut World) -> io::Result<()> {
+    pub(super) fn handle_output(&mut self, bytes: &[u8], world: &mut World) -> io::Result<()> {
         let node = self.node;
         self.append(bytes, |line| match Told::parse(&line.text) {
             Some(Told::Broken(text)) => world.fail_assertion(node, text),
@@ -52,37 +52,39 @@ impl Stderr {
     /// Appends output to the log, and passes each line that it completes to `on_line`.
     pub(crate) fn append(&mut self, bytes: &[u8], mut on_line: impl FnMut(&Line)) -> io::Result<()> {
         self.log.append(bytes)?;
+
         for part in bytes.split_inclusive(|&byte| byte == b'\n') {
             let ended = part.strip_suffix(b"\n");
-            self.begun.extend(ended.unwrap_or(part));
+            self.partial.extend(ended.unwrap_or(part));
             if ended.is_none() {
                 continue;
             }
-            let line = self.begun.end();
+
+            let line = self.partial.end();
             on_line(&line);
             if self.is_shown {
                 // The reader may have closed the pipe.
                 let _ = writeln!(io::stderr(), "n{}: {}", self.node, line.text);
             }
-            keep(&mut self.last_words, line.text);
+            keep_last(&mut self.last_lines, line.text);
         }
         Ok(())
     }
 
     /// Takes the last lines, including a line without a newline.
     pub(crate) fn last_words(&mut self) -> Vec<String> {
-        if self.begun.length > 0 {
-            keep(&mut self.last_words, self.begun.end().text);
+        if self.partial.length > 0 {
+            keep_last(&mut self.last_lines, self.partial.end().text);
         }
-        self.last_words.drain(..).collect()
+        self.last_lines.drain(..).collect()
     }
 }
 
-fn keep(last_words: &mut VecDeque<String>, line: String) {
-    if last_words.len() == LAST_WORDS {
-        last_words.pop_front();
+fn keep_last(last_lines: &mut VecDeque<String>, line: String) {
+    if last_lines.len() == LAST_LINES {
+        last_lines.pop_front();
     }
-    last_words.push_back(line);
+    last_lines.push_back(line);
 }
 
 /// A line without its newline, at most [`LINE_MAX`] bytes long.
@@ -93,12 +95,12 @@ pub(crate) struct Line {
 
 /// The beginning of a line that has not ended, and the number of its bytes so far.
 #[derive(Default)]
-struct Begun {
+struct PartialLine {
     beginning: Vec<u8>,
     length: u64,
 }
 
-impl Begun {
+impl PartialLine {
     fn extend(&mut self, part: &[u8]) {
         let room = LINE_MAX - self.beginning.len();
         self.beginning.extend_from_slice(&part[..part.len().min(room)]);
@@ -113,6 +115,7 @@ impl Begun {
         if is_cut {
             text = format!("{text}… (cut: the line has {length} bytes)");
         }
+
         beginning.clear();
         *length = 0;
         Line { text, is_cut }
@@ -128,23 +131,24 @@ struct Log {
 
 impl Log {
     fn open(path: PathBuf, limit: u64) -> io::Result<Self> {
-        let opened = File::options().create(true).append(true).open(&path);
-        let opened = opened.and_then(|file| Ok((file.metadata()?.len(), file)));
-        match opened {
-            Ok((length, file)) => Ok(Self { file, path, length, limit }),
-            Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", path.display()))),
-        }
+        let file = File::options()
+            .create(true)
+            .append(true)
+            .open(&path)
+            .map_err(|error| with_path(&path, &error))?;
+        let length = file.metadata().map_err(|error| with_path(&path, &error))?.len();
+        Ok(Self { file, path, length, limit })
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        // A log that is longer than its limit already ends with the note.
         let Some(room) = self.limit.checked_sub(self.length) else { return Ok(()) };
-        let fitting = usize::try_from(room).map_or(bytes, |room| &bytes[..bytes.len().min(room)]);
-        self.write(fitting)
-            .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display())))?;
-        if fitting.len() < bytes.len() {
-            self.write(
-                format!("\n(the log ends here: it would be longer than {} bytes)\n", self.limit).as_bytes(),
-            )?;
+        let count = bytes.len().min(usize::try_from(room).unwrap_or(usize::MAX));
+        self.write(&bytes[..count]).map_err(|error| with_path(&self.path, &error))?;
+
+        if count < bytes.len() {
+            let note = format!("\n(the log ends here: it would be longer than {} bytes)\n", self.limit);
+            self.write(note.as_bytes())?;
         }
         Ok(())
     }
@@ -154,4 +158,8 @@ impl Log {
         self.length += bytes.len() as u64;
         Ok(())
     }
+}
+
+fn with_path(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -11,24 +11,24 @@ use std::{env, fs, io, thread};
 
 use super::LINE_MAX;
 use super::init_hint::Written;
-use super::processes::{Ending, ended, remove_empty_folders};
+use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
+use super::simulation::node_seed;
 use super::stderr::Stderr;
 use crate::assertions::WORKBENCH;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::LineBuffer;
 use crate::workbench::environment::nemesis::ProcessCommand;
-use crate::workbench::environment::network::mix;
 use crate::workbench::tracer::{Node, Tracer};
 use crate::workbench::world::World;
 
 /// A note for the reports of tests in virtual time.
 pub const NOTE: &str = "in virtual time: computing takes no time, so only the network causes latency";
 
-/// Minimum virtual time for each message of a node, after the first [`MESSAGES_FREE`] messages. Without it, time would
+/// Minimum virtual time for each message of a node, after the first [`FREE_MESSAGES`] messages. Without it, time would
 /// not advance if the nodes never wait.
-const MESSAGE: Duration = Duration::from_micros(100);
-const MESSAGES_FREE: u32 = 1_000;
+const TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
+const FREE_MESSAGES: u32 = 1_000;
 
 /// Checks whether this system can run programs in virtual time. The first call runs a small program.
 ///
@@ -36,15 +36,8 @@ const MESSAGES_FREE: u32 = 1_000;
 /// The reason why the system cannot run them, and how to allow it.
 pub fn check() -> Result<(), String> {
     static CHECKED: LazyLock<Result<(), String>> = LazyLock::new(|| {
-        let sleeps = || {
-            let mut tracer = Tracer::new(1)?;
-            let mut command = Command::new("sleep");
-            command.arg("1000");
-            tracer.start(0, &command, 0)?;
-            tracer.settle(0)?;
-            Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
-        };
-        let checked = thread::scope(|scope| scope.spawn(sleeps).join().expect("it does not panic"));
+        // The tracer needs a thread without other child processes.
+        let checked = thread::scope(|scope| scope.spawn(can_trace_sleep).join().expect("it does not panic"));
         match checked {
             Ok(true) => Ok(()),
             Ok(false) => Err("system calls cannot be traced here".to_owned()),
@@ -54,11 +47,23 @@ pub fn check() -> Result<(), String> {
     CHECKED.clone()
 }
 
+/// Whether the tracer sees the deadline of a program that sleeps.
+fn can_trace_sleep() -> io::Result<bool> {
+    let mut command = Command::new("sleep");
+    command.arg("1000");
+
+    let mut tracer = Tracer::new(1)?;
+    tracer.start(0, &command, 0)?;
+    tracer.settle(0)?;
+    Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
+}
+
 /// Returns the reason why processes cannot be traced.
 fn explain(error: &io::Error) -> String {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:")).unwrap_or("0").trim();
     let yama = fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
+
     if tracer != "0" {
         format!(
             "process {tracer} traces this process, as debuggers and strace do: run messenger without a tracer"
@@ -97,16 +102,11 @@ pub fn run(
         test.outputs.insert(node, Output::new(program, node)?);
         test.start(node)?;
     }
-    let driven = test.drive(world, &mut each_turn);
-    let mut ending = Ending { cut_short: driven.err().map(|error| error.to_string()), ..Ending::default() };
-    if let Some(node) = world.failure().map(|failure| failure.node)
-        && let Some(Output { written, started, stderr, .. }) = test.outputs.get_mut(&node)
-    {
-        let unread = test.tracer.nodes[node].as_ref().map_or(0, Node::unread);
-        ending.hints = written.hint(world, node, test.now - *started, unread).into_iter().collect();
-        ending.last_words = stderr.last_words();
-        ending.has_exited = test.tracer.nodes[node].as_ref().is_none_or(|node| node.status.is_some());
-    }
+
+    let result = test.drive(world, &mut each_turn);
+    let mut ending = test.ending(world);
+    ending.cut_short = result.err().map(|error| error.to_string());
+
     drop(test);
     remove_empty_folders(program, nodes);
     Ok(ending)
@@ -140,19 +140,40 @@ impl Output {
             stderr,
         })
     }
+
+    /// Passes the complete lines of a node's stdout to the world. Returns their number.
+    fn handle_stdout(&mut self, mut bytes: &[u8], world: &mut World, node: usize, now: Instant) -> u32 {
+        self.written.count(bytes);
+
+        let mut line_count = 0;
+        while !bytes.is_empty() {
+            let space = self.lines.space();
+            let (chunk, rest) = bytes.split_at(bytes.len().min(space.len()));
+            space[..chunk.len()].copy_from_slice(chunk);
+            self.lines.filled(chunk.len());
+            bytes = rest;
+
+            for line in self.lines.lines() {
+                line_count += 1;
+                world.handle_line(now, node, line);
+            }
+        }
+        line_count
+    }
 }
 
 impl Test<'_> {
     fn start(&mut self, node: usize) -> io::Result<()> {
         let mut command = self.program.command(node)?;
         set_environment(&mut command);
-        let seed = mix(self.seed ^ mix(node as u64 ^ mix(self.now.as_micros())));
-        self.tracer.start(node, &command, seed).map_err(|error| {
+        if let Err(error) = self.tracer.start(node, &command, node_seed(self.seed, node, self.now)) {
             // Start the program without a tracer to get the system's error for this program.
-            self.program.spawn(node).err().unwrap_or(error)
-        })?;
+            return Err(self.program.spawn(node).err().unwrap_or(error));
+        }
+
         let output = self.outputs.get_mut(&node).expect("each node has one");
-        (output.started, output.lines) = (self.now, LineBuffer::new(LINE_MAX));
+        output.started = self.now;
+        output.lines = LineBuffer::new(LINE_MAX);
         output.written = Written::default();
         Ok(())
     }
@@ -161,28 +182,37 @@ impl Test<'_> {
     fn drive(&mut self, world: &mut World, each_turn: &mut dyn FnMut(&World, Instant)) -> io::Result<()> {
         while !world.is_over() {
             for command in world.take_commands() {
-                let set_paused = |tracer: &mut Tracer, node: usize, is_paused| {
-                    tracer.nodes[node].iter_mut().for_each(|node| node.is_paused = is_paused);
-                };
                 match command {
                     ProcessCommand::Kill(node) => self.tracer.nodes[node] = None,
                     ProcessCommand::Start(node) => self.start(node)?,
-                    ProcessCommand::Pause(node) => set_paused(&mut self.tracer, node, true),
-                    ProcessCommand::Resume(node) => set_paused(&mut self.tracer, node, false),
+                    ProcessCommand::Pause(node) => self.set_paused(node, true),
+                    ProcessCommand::Resume(node) => self.set_paused(node, false),
                 }
             }
+
             if let Some(node) = self.settle(world)? {
                 world.note_polling(node, self.now);
             }
-            let due = self.tracer.next_due().into_iter().chain(world.poll_timeout()).min();
-            let Some(due) = due.filter(|_| !world.is_over()) else { break };
-            let earliest = Instant::START + MESSAGE * self.messages.saturating_sub(MESSAGES_FREE);
+            if world.is_over() {
+                break;
+            }
+
+            let Some(due) = self.tracer.next_due().into_iter().chain(world.poll_timeout()).min() else {
+                break;
+            };
+            let earliest = Instant::START + TIME_PER_MESSAGE * self.messages.saturating_sub(FREE_MESSAGES);
             self.now = self.now.max(due).max(earliest);
             self.tracer.advance(self.now);
             world.handle_timeout(self.now);
             each_turn(world, self.now);
         }
         Ok(())
+    }
+
+    fn set_paused(&mut self, number: usize, is_paused: bool) {
+        if let Some(node) = &mut self.tracer.nodes[number] {
+            node.is_paused = is_paused;
+        }
     }
 
     /// Runs all nodes until they wait. Returns a node that is still busy after the maximum number of turns.
@@ -203,66 +233,80 @@ impl Test<'_> {
     }
 
     /// Lets a node read its input and run until it waits. Returns whether it read input or wrote to stdout.
-    fn take_turn(&mut self, world: &mut World, place: usize) -> io::Result<bool> {
-        let Some(node) = self.tracer.nodes[place].as_mut().filter(|node| !node.is_paused) else {
+    fn take_turn(&mut self, world: &mut World, number: usize) -> io::Result<bool> {
+        let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
+        if node.is_paused {
             return Ok(false);
-        };
-        let inbox = world.inbox(place);
+        }
+        let inbox = world.inbox(number);
         if inbox.is_empty() && node.is_idle() {
             return Ok(false);
         }
+
         let fed = if inbox.is_empty() { 0 } else { node.feed(inbox.waiting()) };
         inbox.consume(fed);
-        self.tracer.settle(place)?;
-        let Some(node) = &mut self.tracer.nodes[place] else { return Ok(false) };
-        let output = self.outputs.get_mut(&place).expect("each node has one");
-        let Output { lines, written, stderr, .. } = output;
-        stderr.take(&node.err, world)?;
-        written.count(&node.out);
-        let mut rest = &*node.out;
-        while !rest.is_empty() {
-            let space = lines.space();
-            let (read, after) = rest.split_at(rest.len().min(space.len()));
-            space[..read.len()].copy_from_slice(read);
-            lines.filled(read.len());
-            rest = after;
-            for line in lines.lines() {
-                self.messages = self.messages.saturating_add(1);
-                world.handle_line(self.now, place, line);
-            }
-        }
+        self.tracer.settle(number)?;
+
+        let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
+        let output = self.outputs.get_mut(&number).expect("each node has one");
+        output.stderr.handle_output(&node.err, world)?;
+        let line_count = output.handle_stdout(&node.out, world, number, self.now);
+        self.messages = self.messages.saturating_add(line_count);
         let is_busy = fed > 0 || !node.out.is_empty();
         node.out.clear();
         node.err.clear();
-        if let Some(call) = &node.unsupported {
-            let text =
-                format!("n{place} used {call}, which virtual time does not support: test it in real time");
+
+        if let Some(feature) = &node.unsupported {
+            let text = format!(
+                "n{number} used {feature}, which virtual time does not support: test it in real time"
+            );
             return Err(io::Error::other(text));
         }
         if node.status.is_some() || node.is_closed {
-            world.fail(place, ended(node.status), None);
+            world.fail(number, describe_exit(node.status), None);
         }
         Ok(is_busy)
+    }
+
+    /// Describes the node that has failed, if there is one.
+    fn ending(&mut self, world: &World) -> Ending {
+        let Some(failure) = world.failure() else { return Ending::default() };
+        let Some(output) = self.outputs.get_mut(&failure.node) else { return Ending::default() };
+
+        let node = self.tracer.nodes[failure.node].as_ref();
+        let unread = node.map_or(0, Node::unread);
+        let hint = output.written.hint(world, failure.node, self.now - output.started, unread);
+        Ending {
+            cut_short: None,
+            hints: hint.into_iter().collect(),
+            last_words: output.stderr.last_words(),
+            has_exited: node.is_none_or(|node| node.status.is_some()),
+        }
     }
 }
 
 /// Sets environment variables that make the runs of a program repeatable.
 fn set_environment(command: &mut Command) {
-    const JAVA: &str = "JAVA_TOOL_OPTIONS";
-    const ERLANG: &str = "ERL_ZFLAGS";
-    /// More bytes than any environment has, and fewer than a variable may have.
-    const BYTES: usize = 64 * 1024;
     command.env(WORKBENCH, "1");
     // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short test,
     // the second compiler takes more time than it saves.
-    let mut java = env::var_os(JAVA).unwrap_or_default();
-    java.push(" -XX:-UsePerfData -XX:TieredStopAtLevel=1");
-    command.env(JAVA, java);
+    append_to_variable(command, "JAVA_TOOL_OPTIONS", " -XX:-UsePerfData -XX:TieredStopAtLevel=1");
     // Without these flags, Erlang's schedulers wait in busy loops.
-    let mut erlang = env::var_os(ERLANG).unwrap_or_default();
-    erlang.push(" +sbwt none +sbwtdcpu none +sbwtdio none");
-    command.env(ERLANG, erlang);
-    // Pad the environment to a fixed size: its size moves the stack, and some programs sort objects by address.
+    append_to_variable(command, "ERL_ZFLAGS", " +sbwt none +sbwtdcpu none +sbwtdio none");
+    pad_environment(command);
+}
+
+fn append_to_variable(command: &mut Command, name: &str, suffix: &str) {
+    let mut value = env::var_os(name).unwrap_or_default();
+    value.push(suffix);
+    command.env(name, value);
+}
+
+/// Pads the environment to a fixed size: its size moves the stack, and some programs sort objects by address.
+fn pad_environment(command: &mut Command) {
+    /// More bytes than any environment has, and fewer than a variable may have.
+    const BYTES: usize = 64 * 1024;
+
     let size = |text: &OsStr| text.len() + 1;
     let variables: usize = env::vars_os().map(|(name, value)| size(&name) + size(&value)).sum();
     let changed: usize = command.get_envs().map(|(name, value)| size(name) + value.map_or(0, size)).sum();
