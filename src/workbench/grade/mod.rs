@@ -28,13 +28,16 @@ use serde::Deserialize;
 use serde_json::Value;
 use thiserror::Error;
 
-use self::session::{Step, Talk};
+use self::session::{Session, Step};
 
 /// The built-in suites by name.
 pub const BUILT_IN: [(&str, &str); 2] = [
     ("gossip-glomers", include_str!("suites/gossip-glomers.toml")),
     ("the-messenger", include_str!("suites/the-messenger.toml")),
 ];
+
+/// Options of a test that `messenger grade` sets itself.
+const RESERVED_FLAGS: [&str; 5] = ["--json", "--test-count", "--bin", "--store", "--"];
 
 /// A suite of tasks.
 #[derive(Clone, Debug, Deserialize)]
@@ -140,20 +143,8 @@ impl Suite {
     /// The first error in the text.
     pub fn parse(text: &str) -> Result<Self, SuiteError> {
         let suite: Self = toml::from_str(text)?;
-        for (place, Task { name, test, limits, conversations, .. }) in suite.tasks.iter().enumerate() {
-            if test.is_none() && conversations.is_empty() {
-                return Err(SuiteError::Empty(name.clone()));
-            }
-            if suite.tasks[..place].iter().any(|other| other.name == *name) {
-                return Err(SuiteError::Twice(name.clone()));
-            }
-            if let Some(found) = test.as_deref().and_then(wrong_flag) {
-                return Err(SuiteError::Flags { task: name.clone(), found });
-            }
-            let is_limit = |limit: &Limit| limit.max.is_some() || limit.min.is_some();
-            if !limits.iter().all(is_limit) || (test.is_none() && !limits.is_empty()) {
-                return Err(SuiteError::NoLimit(name.clone()));
-            }
+        for (index, task) in suite.tasks.iter().enumerate() {
+            task.validate(&suite.tasks[..index])?;
         }
         Ok(suite)
     }
@@ -171,14 +162,33 @@ impl Suite {
 /// Returns the first option that a suite must not set, such as `--json`.
 fn wrong_flag(flags: &str) -> Option<String> {
     let Some(words) = shlex::split(flags) else { return Some(format!("an open quote in {flags}")) };
-    let is_wrong = |word: &String| {
-        let name = word.split_once('=').map_or(&**word, |(name, _)| name);
-        ["--json", "--test-count", "--bin", "--store", "--"].contains(&name)
-    };
-    words.into_iter().find(is_wrong)
+    words.into_iter().find(|word| {
+        let name = word.split_once('=').map_or(word.as_str(), |(name, _)| name);
+        RESERVED_FLAGS.contains(&name)
+    })
 }
 
 impl Task {
+    fn validate(&self, earlier_tasks: &[Self]) -> Result<(), SuiteError> {
+        let Self { name, test, limits, conversations, .. } = self;
+        if test.is_none() && conversations.is_empty() {
+            return Err(SuiteError::Empty(name.clone()));
+        }
+        if earlier_tasks.iter().any(|other| other.name == *name) {
+            return Err(SuiteError::Twice(name.clone()));
+        }
+        if let Some(found) = test.as_deref().and_then(wrong_flag) {
+            return Err(SuiteError::Flags { task: name.clone(), found });
+        }
+
+        let lacks_bound = limits.iter().any(|limit| limit.max.is_none() && limit.min.is_none());
+        let lacks_test = test.is_none() && !limits.is_empty();
+        if lacks_bound || lacks_test {
+            return Err(SuiteError::NoLimit(name.clone()));
+        }
+        Ok(())
+    }
+
     /// The options of the test.
     pub fn flags(&self) -> Vec<String> {
         self.test.as_deref().and_then(shlex::split).unwrap_or_default()
@@ -187,11 +197,14 @@ impl Task {
     /// The workload of the test.
     pub fn workload(&self) -> Option<String> {
         let mut flags = self.flags().into_iter();
-        let value = |flag: String| {
-            let value = flag.strip_prefix("--workload").or_else(|| flag.strip_prefix("-w"))?;
-            Some(value.trim_start_matches('=').to_owned())
-        };
-        flags.find_map(value).and_then(|value| if value.is_empty() { flags.next() } else { Some(value) })
+        while let Some(flag) = flags.next() {
+            let Some(rest) = flag.strip_prefix("--workload").or_else(|| flag.strip_prefix("-w")) else {
+                continue;
+            };
+            let value = rest.trim_start_matches('=');
+            return if value.is_empty() { flags.next() } else { Some(value.to_owned()) };
+        }
+        None
     }
 
     /// Returns why the results of the test (`results.json`) fail. `None` if they pass.
@@ -211,11 +224,16 @@ impl Limit {
         let Some(found) = results.pointer(value).and_then(Value::as_f64) else {
             return Some(format!("{what}: expected a number at {value} of the results, found none"));
         };
-        if let Some(max) = max.filter(|max| found > *max) {
-            return Some(format!("{what}: expected at most {max}, found {found:.2}"));
+
+        match (*min, *max) {
+            (_, Some(max)) if found > max => {
+                Some(format!("{what}: expected at most {max}, found {found:.2}"))
+            }
+            (Some(min), _) if found < min => {
+                Some(format!("{what}: expected at least {min}, found {found:.2}"))
+            }
+            _ => None,
         }
-        let min = min.filter(|min| found < *min)?;
-        Some(format!("{what}: expected at least {min}, found {found:.2}"))
     }
 }
 
@@ -249,7 +267,7 @@ impl TryFrom<String> for Script {
 }
 
 impl Conversation {
-    /// Runs the conversation with a new process. `patience` is the time limit for each line. `is_stopped` ends all waits.
+    /// Runs the conversation with a new process. `timeout` is the time limit for each line. `is_stopped` ends all waits.
     ///
     /// # Errors
     /// The first difference: the expected line, the found line, and the end of stderr.
@@ -257,18 +275,21 @@ impl Conversation {
         &self,
         program: &Path,
         args: &[OsString],
-        patience: Duration,
+        timeout: Duration,
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
-        let mut talk = Talk::start(program, &self.args, args, patience, is_stopped)?;
-        self.script.0.iter().try_for_each(|step| talk.take(step)).map_err(|mut error| {
-            if !self.name.is_empty() {
-                error = format!("{}: {error}", self.name);
-            }
-            match &*talk.stderr() {
-                "" => error,
-                stderr => format!("{error}; end of its stderr: {stderr}"),
-            }
-        })
+        let mut session = Session::start(program, &self.args, args, timeout, is_stopped)?;
+        let Err(mut error) = self.script.0.iter().try_for_each(|step| session.run(step)) else {
+            return Ok(());
+        };
+
+        if !self.name.is_empty() {
+            error = format!("{}: {error}", self.name);
+        }
+        let stderr = session.kill_and_read_stderr();
+        if !stderr.is_empty() {
+            error = format!("{error}; end of its stderr: {stderr}");
+        }
+        Err(error)
     }
 }

@@ -4,10 +4,15 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+/// The stored values of named placeholders.
+pub(super) type Bindings = BTreeMap<String, Value>;
+
 /// Whether a value matches a pattern. Stores the values of named placeholders.
-pub(super) fn matches(pattern: &Value, found: &Value, bindings: &mut BTreeMap<String, Value>) -> bool {
+pub(super) fn matches(pattern: &Value, found: &Value, bindings: &mut Bindings) -> bool {
     match (pattern, found) {
-        (Value::String(pattern), _) if pattern.starts_with('$') => stands_for(&pattern[1..], found, bindings),
+        (Value::String(pattern), _) if pattern.starts_with('$') => {
+            matches_placeholder(&pattern[1..], found, bindings)
+        }
         (Value::Object(pattern), Value::Object(found)) => {
             pattern.len() == found.len()
                 && pattern.iter().all(|(key, pattern)| {
@@ -27,21 +32,24 @@ pub(super) fn matches(pattern: &Value, found: &Value, bindings: &mut BTreeMap<St
 }
 
 /// Whether a value matches a placeholder.
-fn stands_for(word: &str, found: &Value, bindings: &mut BTreeMap<String, Value>) -> bool {
-    if let Some((name, kind)) = word.split_once('=') {
-        let fits = stands_for(kind, found, bindings);
+fn matches_placeholder(placeholder: &str, found: &Value, bindings: &mut Bindings) -> bool {
+    if let Some((name, kind)) = placeholder.split_once('=') {
+        let is_match = matches_placeholder(kind, found, bindings);
         bindings.insert(name.to_owned(), found.clone());
-        return fits;
+        return is_match;
     }
-    if let Some((low, high)) = word.split_once("..") {
-        let range = low.parse::<i64>().ok().zip(high.parse::<i64>().ok());
-        return range.zip(found.as_i64()).is_some_and(|((low, high), found)| (low..=high).contains(&found));
+
+    if let Some((low, high)) = placeholder.split_once("..") {
+        let (Ok(low), Ok(high)) = (low.parse::<i64>(), high.parse::<i64>()) else { return false };
+        return found.as_i64().is_some_and(|found| (low..=high).contains(&found));
     }
-    if word.contains('+') {
-        let sum: Option<i64> = word.split('+').map(|name| bindings.get(name)?.as_i64()).sum();
+
+    if placeholder.contains('+') {
+        let sum: Option<i64> = placeholder.split('+').map(|name| bindings.get(name)?.as_i64()).sum();
         return sum.is_some() && sum == found.as_i64();
     }
-    match word {
+
+    match placeholder {
         "any" => true,
         "int" => found.is_u64(),
         "number" => found.is_number(),

@@ -1,10 +1,9 @@
 //! Runs a conversation with a process, and matches its output.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
-use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::{self, JoinHandle};
@@ -12,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::pattern::matches;
+use super::pattern::{Bindings, matches};
 use crate::json::text::beginning;
 use crate::workbench::driver::running::Running;
 
@@ -26,10 +25,10 @@ const LINE_MAX: usize = 1024 * 1024;
 const LINES_MAX: usize = 100;
 
 /// Interval at which a waiting conversation checks whether it was stopped.
-const TURN: Duration = Duration::from_millis(20);
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum bytes of a line in an error.
-const SHOWN: usize = 300;
+const SHOWN_MAX: usize = 300;
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
@@ -41,171 +40,173 @@ pub(super) enum Step {
     End,
 }
 
-pub(super) struct Talk<'a> {
+/// A conversation with a running process.
+pub(super) struct Session<'a> {
     process: Running,
-    patience: Duration,
+    /// Time limit for each line.
+    timeout: Duration,
     is_stopped: &'a AtomicBool,
     stdin: Option<ChildStdin>,
     /// The lines of stdout. An error means that a line was too long. No line is read after it.
     lines: Receiver<Result<String, String>>,
     stderr: Option<JoinHandle<Vec<u8>>>,
-    bindings: BTreeMap<String, Value>,
+    bindings: Bindings,
+    /// The last input, for errors.
     last_sent: String,
 }
 
-/// Reads lines until stdout ends, the conversation ends, or a line is too long.
-fn listen(stdout: ChildStdout, lines: &SyncSender<Result<String, String>>) {
-    let (mut stdout, mut line) = (BufReader::new(stdout), Vec::new());
-    while let Ok(1..) = stdout.by_ref().take(LINE_MAX as u64 + 1).read_until(b'\n', &mut line) {
-        if line.pop_if(|last| *last == b'\n').is_none() && line.len() > LINE_MAX {
-            let _ = lines.send(Err(format!("a line of more than {LINE_MAX} bytes")));
-            return;
-        }
-        if lines.send(Ok(String::from_utf8_lossy(&line).into_owned())).is_err() {
-            return;
-        }
-        line.clear();
-    }
-}
-
-impl<'a> Talk<'a> {
-    pub fn start(
+impl<'a> Session<'a> {
+    /// Starts a program with the arguments of the conversation, followed by those of the user.
+    pub(super) fn start(
         program: &Path,
-        first: &[String],
-        rest: &[OsString],
-        patience: Duration,
+        conversation_args: &[String],
+        user_args: &[OsString],
+        timeout: Duration,
         is_stopped: &'a AtomicBool,
     ) -> Result<Self, String> {
         let mut command = Command::new(program);
-        command.args(first).args(rest).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.args(conversation_args).args(user_args);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Running::spawn(&mut command)
             .map_err(|error| format!("cannot start {}: {error}", program.display()))?;
         let (stdin, stdout, stderr) = process.pipes().ok_or("the program has no stdin, stdout or stderr")?;
+
         let (sender, lines) = mpsc::sync_channel(LINES_MAX);
-        thread::spawn(move || listen(stdout, &sender));
-        let stderr = thread::spawn(move || {
-            let (mut kept, mut stderr, mut buffer) = (Vec::new(), stderr, [0; 4096]);
-            while let Ok(count @ 1..) = stderr.read(&mut buffer) {
-                kept.extend_from_slice(&buffer[..count]);
-                kept.drain(..kept.len().saturating_sub(STDERR_MAX));
-            }
-            kept
-        });
+        thread::spawn(move || read_lines(stdout, &sender));
+        let stderr = thread::spawn(move || read_tail(stderr));
+
         Ok(Self {
             process,
-            patience,
+            timeout,
             is_stopped,
             stdin: Some(stdin),
             lines,
             stderr: Some(stderr),
-            bindings: BTreeMap::new(),
+            bindings: Bindings::new(),
             last_sent: "its start".to_owned(),
         })
     }
 
-    pub fn take(&mut self, step: &Step) -> Result<(), String> {
+    pub(super) fn run(&mut self, step: &Step) -> Result<(), String> {
         match step {
-            Step::Send(line) => {
-                let line = self.filled_in(line);
-                let Some(mut stdin) = self.stdin.take() else { return Err("its stdin has ended".to_owned()) };
-                self.last_sent = beginning(&line, SHOWN).into_owned();
-                // Write in another thread, because a write blocks while the program does not read.
-                let (done, written) = mpsc::channel();
-                thread::spawn(move || {
-                    done.send(stdin.write_all(format!("{line}\n").as_bytes()).map(|()| stdin))
-                });
-                let error = match self.wait(&written, self.patience) {
-                    Ok(Ok(stdin)) => {
-                        self.stdin = Some(stdin);
-                        return Ok(());
-                    }
-                    Ok(Err(error)) => error.to_string(),
-                    Err(_) => format!("it read nothing for {} seconds", self.patience.as_secs()),
-                };
-                Err(format!("cannot write {}: {error}", self.last_sent))
-            }
-            Step::Expect { any_order: _, patterns } => {
-                let mut open: Vec<&Value> = patterns.iter().collect();
-                while !open.is_empty() {
-                    let expected = || open.iter().map(ToString::to_string).collect::<Vec<_>>().join(" or ");
-                    let line = self.next(&expected)?;
-                    let found: Value = serde_json::from_str(&line).map_err(|error| {
-                        self.mismatch(&expected(), &format!("{line:?}, which is not JSON: {error}"))
-                    })?;
-                    let fits = open.iter().position(|pattern| {
-                        let mut bindings = self.bindings.clone();
-                        let fits = matches(pattern, &found, &mut bindings);
-                        if fits {
-                            self.bindings = bindings;
-                        }
-                        fits
-                    });
-                    let Some(place) = fits else { return Err(self.mismatch(&expected(), &line)) };
-                    open.remove(place);
-                }
-                Ok(())
-            }
-            Step::Text(text) => {
-                let line = self.next(&|| text.clone())?;
-                if line == *text { Ok(()) } else { Err(self.mismatch(text, &line)) }
-            }
-            Step::Silence(span) => match self.wait(&self.lines, *span) {
-                Ok(Ok(found) | Err(found)) => Err(self.mismatch("nothing more", &found)),
-                Err(RecvTimeoutError::Timeout) => Ok(()),
-                Err(RecvTimeoutError::Disconnected) if self.stdin.is_none() => Ok(()),
-                Err(RecvTimeoutError::Disconnected) => {
-                    Err(format!("the program ended after {}", self.last_sent))
-                }
-            },
+            Step::Send(line) => self.send(line),
+            Step::Expect { patterns, .. } => self.expect_json(patterns),
+            Step::Text(text) => self.expect_text(text),
+            Step::Silence(duration) => self.expect_no_output(*duration),
             Step::Eof => {
                 self.stdin = None;
                 "the end of its stdin".clone_into(&mut self.last_sent);
                 Ok(())
             }
-            Step::End => self.ends(),
+            Step::End => self.expect_exit(),
         }
     }
 
-    fn next(&self, expected: &dyn Fn() -> String) -> Result<String, String> {
-        let found = match self.wait(&self.lines, self.patience) {
+    fn send(&mut self, line: &str) -> Result<(), String> {
+        let line = self.fill_in(line);
+        let Some(stdin) = self.stdin.take() else { return Err("its stdin has ended".to_owned()) };
+        self.last_sent = beginning(&line, SHOWN_MAX).into_owned();
+
+        // Write in another thread, because a write blocks while the program does not read.
+        let (sender, written) = mpsc::channel();
+        thread::spawn(move || sender.send(write_line(stdin, &line)));
+
+        let error = match self.wait(&written, self.timeout) {
+            Ok(Ok(stdin)) => {
+                self.stdin = Some(stdin);
+                return Ok(());
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("it read nothing for {} seconds", self.timeout.as_secs()),
+        };
+        Err(format!("cannot write {}: {error}", self.last_sent))
+    }
+
+    /// Expects one line for each pattern, in any order.
+    fn expect_json(&mut self, patterns: &[Value]) -> Result<(), String> {
+        let mut unmatched: Vec<&Value> = patterns.iter().collect();
+        while !unmatched.is_empty() {
+            let expected = unmatched.iter().map(ToString::to_string).collect::<Vec<_>>().join(" or ");
+            let line = self.next_line(&expected)?;
+            let found: Value = serde_json::from_str(&line).map_err(|error| {
+                self.mismatch(&expected, &format!("{line:?}, which is not JSON: {error}"))
+            })?;
+
+            let Some(index) = unmatched.iter().position(|pattern| self.try_match(pattern, &found)) else {
+                return Err(self.mismatch(&expected, &line));
+            };
+            unmatched.remove(index);
+        }
+        Ok(())
+    }
+
+    /// Whether a value matches a pattern. Only a match stores the values of placeholders.
+    fn try_match(&mut self, pattern: &Value, found: &Value) -> bool {
+        let mut bindings = self.bindings.clone();
+        let is_match = matches(pattern, found, &mut bindings);
+        if is_match {
+            self.bindings = bindings;
+        }
+        is_match
+    }
+
+    fn expect_text(&self, text: &str) -> Result<(), String> {
+        let line = self.next_line(text)?;
+        if line == text { Ok(()) } else { Err(self.mismatch(text, &line)) }
+    }
+
+    fn expect_no_output(&self, duration: Duration) -> Result<(), String> {
+        match self.wait(&self.lines, duration) {
+            Ok(Ok(found) | Err(found)) => Err(self.mismatch("nothing more", &found)),
+            Err(RecvTimeoutError::Timeout) => Ok(()),
+            Err(RecvTimeoutError::Disconnected) if self.stdin.is_none() => Ok(()),
+            Err(RecvTimeoutError::Disconnected) => Err(format!("the program ended after {}", self.last_sent)),
+        }
+    }
+
+    /// Returns the next line of stdout. `expected` describes it in an error.
+    fn next_line(&self, expected: &str) -> Result<String, String> {
+        let found = match self.wait(&self.lines, self.timeout) {
             Ok(Ok(line)) => return Ok(line),
             Ok(Err(too_long)) => too_long,
             Err(RecvTimeoutError::Timeout) => {
-                format!("nothing for {} seconds; does it flush its stdout?", self.patience.as_secs())
+                format!("nothing for {} seconds; does it flush its stdout?", self.timeout.as_secs())
             }
             Err(RecvTimeoutError::Disconnected) => "the end of its stdout".to_owned(),
         };
-        Err(self.mismatch(&expected(), &found))
+        Err(self.mismatch(expected, &found))
     }
 
-    /// Waits for a value, at most for `span`. Returns earlier if the conversation is stopped.
-    fn wait<T>(&self, of: &Receiver<T>, span: Duration) -> Result<T, RecvTimeoutError> {
-        let deadline = Instant::now() + span;
+    /// Waits for a value, at most for `timeout`. Returns earlier if the conversation is stopped.
+    fn wait<T>(&self, receiver: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
+        let deadline = Instant::now() + timeout;
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            match of.recv_timeout(left.min(TURN)) {
-                Err(RecvTimeoutError::Timeout) if left > TURN && !self.is_stopped.load(Ordering::Relaxed) => {
-                }
-                came => return came,
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let result = receiver.recv_timeout(remaining.min(STOP_CHECK_INTERVAL));
+
+            let is_last_try = remaining <= STOP_CHECK_INTERVAL || self.is_stopped.load(Ordering::Relaxed);
+            if is_last_try || !matches!(result, Err(RecvTimeoutError::Timeout)) {
+                return result;
             }
         }
     }
 
     fn mismatch(&self, expected: &str, found: &str) -> String {
-        let found = beginning(found, SHOWN);
+        let found = beginning(found, SHOWN_MAX);
         format!("after {}: expected {expected}, found {found}", self.last_sent)
     }
 
     /// Waits until the program exits. Further output, or an exit status other than 0, is an error.
-    fn ends(&mut self) -> Result<(), String> {
-        let deadline = Instant::now() + self.patience;
+    fn expect_exit(&mut self) -> Result<(), String> {
+        let deadline = Instant::now() + self.timeout;
         loop {
             // The pipe may still contain output. Do not wait for the end of the pipe, because a child process can keep it open.
             match self.wait(&self.lines, deadline.saturating_duration_since(Instant::now())) {
                 Ok(Ok(found) | Err(found)) => return Err(self.mismatch("nothing more", &found)),
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => thread::sleep(TURN / 4),
+                Err(RecvTimeoutError::Disconnected) => thread::sleep(STOP_CHECK_INTERVAL / 4),
             }
+
             let is_over = Instant::now() >= deadline || self.is_stopped.load(Ordering::Relaxed);
             match self.process.try_wait() {
                 Ok(Some(status)) if status.success() => return Ok(()),
@@ -220,18 +221,58 @@ impl<'a> Talk<'a> {
     }
 
     /// Returns a line to send, with stored values in place of their placeholders.
-    fn filled_in(&self, line: &str) -> String {
-        self.bindings.iter().fold(line.to_owned(), |line, (name, value)| {
-            line.replace(&format!("\"${name}\""), &value.to_string())
-        })
+    fn fill_in(&self, line: &str) -> String {
+        let mut line = line.to_owned();
+        for (name, value) in &self.bindings {
+            line = line.replace(&format!("\"${name}\""), &value.to_string());
+        }
+        line
     }
 
     /// Kills the program and returns the end of its stderr as one line.
-    pub fn stderr(&mut self) -> String {
+    pub(super) fn kill_and_read_stderr(&mut self) -> String {
         self.process.kill();
         let stderr = self.stderr.take().and_then(|thread| thread.join().ok()).unwrap_or_default();
+
         let text = String::from_utf8_lossy(&stderr);
         let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-        beginning(&lines[lines.len().saturating_sub(3)..].join(" | "), SHOWN).into_owned()
+        let last_lines = &lines[lines.len().saturating_sub(3)..];
+        beginning(&last_lines.join(" | "), SHOWN_MAX).into_owned()
     }
+}
+
+/// Writes a line, and returns stdin for the next one.
+fn write_line(mut stdin: ChildStdin, line: &str) -> io::Result<ChildStdin> {
+    stdin.write_all(format!("{line}\n").as_bytes())?;
+    Ok(stdin)
+}
+
+/// Reads lines until stdout ends, the conversation ends, or a line is too long.
+fn read_lines(stdout: ChildStdout, lines: &SyncSender<Result<String, String>>) {
+    let mut stdout = BufReader::new(stdout);
+    let mut line = Vec::new();
+    while let Ok(1..) = stdout.by_ref().take(LINE_MAX as u64 + 1).read_until(b'\n', &mut line) {
+        if line.ends_with(b"\n") {
+            line.pop();
+        } else if line.len() > LINE_MAX {
+            let _ = lines.send(Err(format!("a line of more than {LINE_MAX} bytes")));
+            return;
+        }
+
+        if lines.send(Ok(String::from_utf8_lossy(&line).into_owned())).is_err() {
+            return;
+        }
+        line.clear();
+    }
+}
+
+/// Reads stderr to its end. Returns the last [`STDERR_MAX`] bytes.
+fn read_tail(mut stderr: ChildStderr) -> Vec<u8> {
+    let mut tail = Vec::new();
+    let mut buffer = [0; 4096];
+    while let Ok(count @ 1..) = stderr.read(&mut buffer) {
+        tail.extend_from_slice(&buffer[..count]);
+        tail.drain(..tail.len().saturating_sub(STDERR_MAX));
+    }
+    tail
 }
