@@ -72,6 +72,12 @@ impl Call {
         self
     }
 
+    /// The command of a call of `futex`, without flags.
+    pub(super) const fn futex_command(&self) -> i32 {
+        let [_addr, operation, ..] = self.args();
+        int(operation) & libc::FUTEX_CMD_MASK
+    }
+
     pub(super) const fn result(&self) -> i64 {
         self.0.rax.cast_signed()
     }

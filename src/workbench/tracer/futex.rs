@@ -11,17 +11,11 @@ use super::{memory, monitor};
 /// The bit set that matches every waiter.
 pub(super) const ALL_BITS: u32 = u32::MAX;
 
-/// Returns the command of a call of `futex`, without flags.
-pub(super) const fn futex_command(call: &Call) -> i32 {
-    let [_addr, operation, ..] = call.args();
-    int(operation) & libc::FUTEX_CMD_MASK
-}
-
 impl Node {
     pub(super) fn futex(&mut self, index: usize, call: &Call) -> Action {
         let tid = self.threads[index].tid;
         let process = self.threads[index].process;
-        match futex_command(call) {
+        match call.futex_command() {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => self.futex_wait(tid, process, call),
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => self.futex_wake(process, call),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => self.futex_requeue(tid, process, call),
@@ -37,7 +31,7 @@ impl Node {
             return Action::error(libc::EAGAIN);
         }
 
-        let has_bits = futex_command(call) == libc::FUTEX_WAIT_BITSET;
+        let has_bits = call.futex_command() == libc::FUTEX_WAIT_BITSET;
         // The timeout of `FUTEX_WAIT_BITSET` is absolute.
         let deadline = if timeout == 0 {
             NEVER
@@ -56,13 +50,13 @@ impl Node {
 
     fn futex_wake(&mut self, process: Pid, call: &Call) -> Action {
         let [addr, _, count, _, _, bits] = call.args();
-        let bits = if futex_command(call) == libc::FUTEX_WAKE_BITSET { uint(bits) } else { ALL_BITS };
+        let bits = if call.futex_command() == libc::FUTEX_WAKE_BITSET { uint(bits) } else { ALL_BITS };
         Action::Return(self.wake(process, addr, uint(count), bits))
     }
 
     fn futex_requeue(&mut self, tid: Pid, process: Pid, call: &Call) -> Action {
         let [addr, _, wake_count, move_count, target, expected] = call.args();
-        if futex_command(call) == libc::FUTEX_CMP_REQUEUE && memory::read_u32(tid, addr) != uint(expected) {
+        if call.futex_command() == libc::FUTEX_CMP_REQUEUE && memory::read_u32(tid, addr) != uint(expected) {
             return Action::error(libc::EAGAIN);
         }
 

@@ -6,7 +6,6 @@
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::futex::futex_command;
 use super::node::Node;
 use super::thread::{State, Thread, Wait};
 
@@ -48,7 +47,7 @@ impl Node {
                     readers > 1 || !self.has_spare_processor
                 }
                 // Idle threads of the runtime use `FUTEX_WAIT`. The C library waits with `FUTEX_WAIT_BITSET`.
-                (State::Held(Wait::Futex { .. }), Some(call)) => futex_command(call) != libc::FUTEX_WAIT,
+                (State::Held(Wait::Futex { .. }), Some(call)) => call.futex_command() != libc::FUTEX_WAIT,
                 (State::Held(Wait::Change { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
                 _ => true,
             };
