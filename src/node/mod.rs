@@ -10,6 +10,7 @@
 //! | `dispatch`, `admission` | from an input to the code that handles it |
 //! | `failures` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
+//! | `writer` | the header and the `msg_id` of each message, and its entry in the trace |
 //! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
@@ -43,6 +44,7 @@ mod spare;
 mod tasks;
 mod timers;
 mod typed;
+mod writer;
 
 use std::rc::Rc;
 use std::sync::Arc;
