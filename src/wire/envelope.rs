@@ -2,16 +2,16 @@
 
 use std::borrow::Cow;
 
+pub use super::body::{Body, OwnedBody};
 use super::lines::Line;
+use super::name::Name;
 pub use crate::json::error::SchemaError;
 use crate::json::error::SyntaxError;
 use crate::json::grammar::not_indexed;
 use crate::json::members::Members;
 use crate::json::parser::Parser;
-use crate::json::read::FromJson;
 use crate::json::tape::{Entry, Tag, Tree};
-use crate::json::text::{OwnedText, Text};
-use crate::json::typed::Parsed;
+use crate::json::text::Text;
 use crate::json::unescape::{name_at, string_at};
 use crate::json::value::{Integer, Kind, Value};
 
@@ -31,219 +31,10 @@ pub struct Envelope<'a> {
     pub(crate) is_bare: bool,
 }
 
-/// The body of a message.
-#[derive(Debug)]
-pub struct Body<'a> {
-    /// `type`: the type of the message.
-    pub kind: Cow<'a, str>,
-    /// `msg_id`: present if the sender accepts a response.
-    pub msg_id: Option<Integer<'a>>,
-    /// `in_reply_to`: the `msg_id` of the request that this message answers.
-    pub in_reply_to: Option<Integer<'a>>,
-    text: Text<'a>,
-    members: Members<'a>,
-}
-
 impl<'a> Envelope<'a> {
     #[inline(always)]
     pub(crate) const fn line(&self) -> &'a str {
         self.body.text.as_str()
-    }
-}
-
-impl<'a> Body<'a> {
-    #[inline(always)]
-    pub(super) const fn new(
-        kind: Cow<'a, str>,
-        msg_id: Option<Integer<'a>>,
-        in_reply_to: Option<Integer<'a>>,
-        text: Text<'a>,
-        members: Members<'a>,
-    ) -> Self {
-        Self { kind, msg_id, in_reply_to, text, members }
-    }
-
-    /// The whole body, an object.
-    #[inline]
-    pub fn value(&self) -> Value<'a> {
-        Value::at(self.text, self.members.body())
-    }
-
-    /// The names of the fields, in their order.
-    pub fn names(&self) -> impl Iterator<Item = Cow<'a, str>> {
-        let text = self.text;
-        self.members.iter().map(move |(key, _)| name_at(text, key))
-    }
-
-    /// The first field that is not known, other than `type`, `msg_id` and `in_reply_to`.
-    #[cfg(feature = "workbench")]
-    pub(crate) fn unknown_name(&self, is_known: impl Fn(&str) -> bool) -> Option<Cow<'a, str>> {
-        if let Members::Templated(layout, _) = self.members {
-            let mut names = layout.unreserved.iter().map(|field| &field.name[1..field.name.len() - 1]);
-            return names.find(|name| !is_known(name)).map(Cow::Borrowed);
-        }
-        self.names().find(|name| !crate::json::members::is_reserved(name) && !is_known(name))
-    }
-
-    /// Returns a copy that outlives the line.
-    pub fn detach(&self) -> OwnedBody {
-        let Self { text, members, .. } = self;
-        OwnedBody { text: text.detach(), value: members.body(), members: members.to_tape() }
-    }
-
-    /// The value of a field, if present.
-    #[inline(always)]
-    pub fn get(&self, name: &str) -> Option<Value<'a>> {
-        Some(Value::at(self.text, self.members.find(self.text, name)?.root))
-    }
-
-    /// The value of a field.
-    ///
-    /// ```
-    /// # let _ = messenger::handler_fn(|request, cx| {
-    /// cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
-    /// # });
-    /// ```
-    ///
-    /// # Errors
-    /// If the field is missing: `key: expected a value, found nothing`.
-    #[inline(always)]
-    pub fn required(&self, name: &str) -> Result<Value<'a>, SchemaError> {
-        self.typed(name, "a value", Some)
-    }
-
-    /// The value of a field that is a string.
-    ///
-    /// # Errors
-    /// If the field is missing or not a string, or has half of a surrogate pair.
-    #[inline]
-    pub fn string(&self, name: &str) -> Result<Cow<'a, str>, SchemaError> {
-        self.typed(name, "a string", Value::as_str)
-    }
-
-    /// The value of a field that is an integer of 64 bits.
-    ///
-    /// ```
-    /// # let _ = messenger::handler_fn(|request, cx| {
-    /// let delta = request.integer("delta")?;
-    /// cx.reply(request, "add_ok").field("twice", 2 * delta).send()
-    /// # });
-    /// ```
-    ///
-    /// # Errors
-    /// If the field is missing, not an integer, or beyond 64 bits.
-    #[inline]
-    pub fn integer(&self, name: &str) -> Result<i64, SchemaError> {
-        self.typed(name, "an integer of 64 bits", Value::as_i64)
-    }
-
-    /// The value of a field that is a number.
-    ///
-    /// # Errors
-    /// If the field is missing, not a number, or beyond the range of a double.
-    #[inline]
-    pub fn number(&self, name: &str) -> Result<f64, SchemaError> {
-        self.typed(name, "a number", Value::as_f64)
-    }
-
-    /// The value of a field that is an array.
-    ///
-    /// # Errors
-    /// If the field is missing or not an array.
-    #[inline]
-    pub fn array(&self, name: &str) -> Result<Value<'a>, SchemaError> {
-        self.typed(name, "an array", |value| (value.kind() == Kind::Array).then_some(value))
-    }
-
-    /// The value of a field that is an object.
-    ///
-    /// # Errors
-    /// If the field is missing or not an object.
-    #[inline]
-    pub fn object(&self, name: &str) -> Result<Value<'a>, SchemaError> {
-        self.typed(name, "an object", |value| (value.kind() == Kind::Object).then_some(value))
-    }
-
-    /// The value of a field as any type: `let key: u64 = request.field("key")?`.
-    ///
-    /// ```
-    /// # let _ = messenger::handler_fn(|request, cx| {
-    /// let values: Vec<i64> = request.field("values")?;
-    /// cx.reply(request, "sum_ok").field("sum", values.iter().sum::<i64>()).send()
-    /// # });
-    /// ```
-    ///
-    /// # Errors
-    /// If the field is missing or has another type: `value[2]: expected an integer of 64 bits, found "x"`.
-    pub fn field<T: FromJson>(&self, name: &str) -> Result<T, SchemaError> {
-        match self.members.find(self.text, name) {
-            Some(tree) => T::read_parsed(Parsed { text: self.text, tree }, name),
-            None => Err(SchemaError::new(name.to_owned(), T::EXPECTED, None)),
-        }
-    }
-
-    /// Reads the body as a type, which can borrow from the line.
-    ///
-    /// - A struct has the fields that it needs. Other fields are ignored, unless it has `#[serde(deny_unknown_fields)]`.
-    ///   `type`, `msg_id` and `in_reply_to` are visible only to a struct that has them.
-    /// - An enum is a whole protocol: the `type` selects its variant. `#[serde(tag = "type")]` works too, but then serde
-    ///   buffers the body. This allocates, loses the places of wrong values, and allows no [`Value`] in the enum. Without
-    ///   the tag, a `Value` (with `#[serde(borrow)]`) stays as it arrived.
-    /// - An enum with `#[serde(untagged)]` can contain several such enums, with the same limits as for `tag`. An unknown
-    ///   `type` is a malformed body then. [`Request::try_parse`](crate::Request::try_parse) has none of these limits.
-    /// - A `&str` cannot have escapes. A `Cow<'_, str>` with `#[serde(borrow)]` and a `String` can have them.
-    ///
-    /// # Errors
-    /// If a value does not fit the type. The error names this value: `body.txn[2][0]: expected a string, found 7`.
-    pub fn parse<'de, T: serde_core::Deserialize<'de>>(&'de self) -> Result<T, SchemaError> {
-        crate::json::typed::from_body(&self.text, &self.members, &self.kind)
-    }
-
-    /// Reads a field with `read`, which returns `None` for a value that is not `expected`.
-    ///
-    /// # Errors
-    /// If the field is missing or `read` returns `None`.
-    #[inline(always)]
-    pub fn typed<T>(
-        &self,
-        name: &str,
-        expected: &'static str,
-        read: impl FnOnce(Value<'a>) -> Option<T>,
-    ) -> Result<T, SchemaError> {
-        let found = self.get(name);
-        found.and_then(read).ok_or_else(|| SchemaError::new(name.to_owned(), expected, found.map(Value::raw)))
-    }
-}
-
-/// A body that outlives its line.
-#[derive(Clone, Debug)]
-pub struct OwnedBody {
-    text: OwnedText,
-    value: Entry,
-    members: Vec<Entry>,
-}
-
-impl OwnedBody {
-    /// The body.
-    pub fn body(&self) -> Body<'_> {
-        let mut body = self.fields();
-        let text = body.text;
-        for (key, value) in body.members.iter() {
-            match Name::at(text, key) {
-                Name::Type => body.kind = string_at(text, value.root).unwrap_or_default(),
-                Name::MsgId => body.msg_id = Value::at(text, value.root).as_integer(),
-                Name::InReplyTo => body.in_reply_to = Value::at(text, value.root).as_integer(),
-                _ => {}
-            }
-        }
-        body
-    }
-
-    /// The body without `kind`, `msg_id` and `in_reply_to`, which take time to find.
-    #[inline]
-    pub(crate) fn fields(&self) -> Body<'_> {
-        let tree = Tree { root: self.value, inner: &self.members };
-        Body::new(Cow::Borrowed(""), None, None, self.text.text(), Members::Taped(tree))
     }
 }
 
@@ -471,65 +262,6 @@ impl<'a> UncheckedEnvelope<'a> {
 /// The path of each [`Name`].
 const PATHS: [&str; Name::COUNT] =
     ["src", "dest", "body", "id", "body.type", "body.msg_id", "body.in_reply_to", ""];
-
-/// The keys of the schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Name {
-    Src,
-    Dest,
-    Body,
-    Id,
-    Type,
-    MsgId,
-    InReplyTo,
-    Other,
-}
-
-impl Name {
-    pub(super) const COUNT: usize = Self::Other as usize + 1;
-
-    /// Returns the name if it is a key next to `body`, and `Other` if not.
-    #[inline(always)]
-    pub(super) const fn of_envelope(self) -> Self {
-        match self {
-            Self::Src | Self::Dest | Self::Body | Self::Id => self,
-            _ => Self::Other,
-        }
-    }
-
-    /// Returns the name if it is a key of a body, and `Other` if not.
-    #[inline(always)]
-    pub(super) const fn of_body(self) -> Self {
-        match self {
-            Self::Type | Self::MsgId | Self::InReplyTo => self,
-            _ => Self::Other,
-        }
-    }
-
-    /// Returns the name of a key in a text.
-    #[inline(always)]
-    pub(super) fn at(text: Text<'_>, key: Entry) -> Self {
-        if text.escapes {
-            Self::of(name_at(text, key).as_bytes())
-        } else {
-            Self::of(&text.line.as_bytes()[key.inside()])
-        }
-    }
-
-    #[inline(always)]
-    fn of(name: &[u8]) -> Self {
-        match name.len() {
-            2 if name == b"id" => Self::Id,
-            3 if name == b"src" => Self::Src,
-            4 if name == b"dest" => Self::Dest,
-            4 if name == b"body" => Self::Body,
-            4 if name == b"type" => Self::Type,
-            6 if name == b"msg_id" => Self::MsgId,
-            11 if name == b"in_reply_to" => Self::InReplyTo,
-            _ => Self::Other,
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {

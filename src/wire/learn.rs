@@ -5,8 +5,9 @@ use std::ops::Range;
 
 use smallvec::SmallVec;
 
-use super::envelope::{Name, UncheckedEnvelope};
+use super::envelope::UncheckedEnvelope;
 use super::lines::Line;
+use super::name::Name;
 use super::template::{
     ALTERNATIVES_MAX, COST, CREDIT_MAX, Expect, SEGMENT_MAX, SEGMENTS_MAX, Segment, TEMPLATES_MAX, Template,
     Templates,

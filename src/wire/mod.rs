@@ -4,16 +4,18 @@
 //! an earlier message, `template` does both in one step. [`out`] keeps complete lines until they are written. [`error`] has
 //! Maelstrom's error codes.
 
+mod body;
 pub(crate) mod envelope;
 pub mod error;
 mod learn;
 pub mod lines;
+mod name;
 mod nested;
 pub mod out;
 pub(crate) mod reader;
 pub(crate) mod template;
 
-pub use self::envelope::{Body, OwnedBody};
+pub use self::body::{Body, OwnedBody};
 #[doc(hidden)]
 pub use self::{
     lines as line,
