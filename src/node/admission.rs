@@ -6,7 +6,7 @@ use crate::boundary::chaos::ChaosStats;
 use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
 
-/// A message that the boundary has seen, with the place where its output starts.
+/// A message that has passed the boundary, with the offset at which its output starts.
 #[derive(Clone, Copy)]
 pub(super) enum Admitted {
     NewRequest(usize),
@@ -25,10 +25,11 @@ impl Core {
 
     #[cold]
     fn deduplicate(&mut self, envelope: &Envelope<'_>, start: usize, out: &mut OutBuffer) -> Admitted {
-        if !self.is_receiver(envelope) || envelope.body.in_reply_to.is_some() || envelope.body.kind == "init"
-        {
+        let is_request = self.is_receiver(envelope) && envelope.body.in_reply_to.is_none();
+        if !is_request || envelope.body.kind == "init" {
             return Admitted::Other(start);
         }
+
         let writer = &mut self.writer;
         match self.boundary.admit(self.now, envelope) {
             Admission::Handle => return Admitted::NewRequest(start),
@@ -65,10 +66,11 @@ impl Core {
     /// Starts to record sent messages, and returns where they start. Returns `None` if the boundary is off.
     #[inline(always)]
     pub(super) fn watch_output(&mut self, out: &OutBuffer) -> Option<usize> {
-        self.boundary.is_on().then(|| {
-            self.writer.trace.watch_sent();
-            out.end()
-        })
+        if !self.boundary.is_on() {
+            return None;
+        }
+        self.writer.trace.watch_sent();
+        Some(out.end())
     }
 
     /// Passes the messages since [`watch_output`](Self::watch_output) through the boundary. `are_replies` is `true` if they
@@ -76,6 +78,7 @@ impl Core {
     pub(super) fn pass_output(&mut self, start: Option<usize>, are_replies: bool, out: &mut OutBuffer) {
         let Some(start) = start else { return };
         self.boundary.pass(self.now, self.writer.trace.take_sent(), are_replies, start, out);
+
         let ChaosStats { dropped, duplicated, .. } = self.boundary.chaos.stats();
         self.writer.counters.chaos_dropped = dropped;
         self.writer.counters.chaos_duplicated = duplicated;

@@ -95,7 +95,9 @@ impl<H: Handler> Handler for AtInit<H> {
 
         let mut continuations = Continuations::new(cx.core.config.max_pending);
         continuations.inbox.wake.clone_from(&cx.continuations.inbox.wake);
-        let (handler, mut cx) = self.running.insert(Running { handler, continuations }).enter(cx);
+        let running = self.running.insert(Running { handler, continuations });
+
+        let (handler, mut cx) = running.enter(cx);
         handler.on_init(&mut cx);
         settle(handler, &mut cx);
     }

@@ -12,7 +12,7 @@ use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// Timeout of a call without a callback.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(2);
+const FORGET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Identifies a call, for [`Context::cancel_call`]. An id is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +35,8 @@ impl<H> Call<'_, H> {
     }
 
     #[cold]
-    fn refuse_field(&mut self, why: &'static str) {
-        self.peer = Err(RpcError::new(ErrorCode::CRASH, why));
+    fn refuse_field(&mut self, reason: &'static str) {
+        self.peer = Err(RpcError::new(ErrorCode::CRASH, reason));
     }
 
     /// Replaces all members of the body. `write` appends the new members, and returns where the type is.
@@ -86,7 +86,7 @@ impl<H> Call<'_, H> {
     /// # Errors
     /// As [`then`](Self::then).
     pub fn forget(self) -> Result<(), CallError> {
-        self.policy(Policy::once(FORGOTTEN_AFTER)).send(None, false).map(drop)
+        self.policy(Policy::once(FORGET_TIMEOUT)).send(None, false).map(drop)
     }
 
     /// Sends the request. If `is_foreground` is `true`, the node waits for the call before it exits.
@@ -95,13 +95,17 @@ impl<H> Call<'_, H> {
         callback: Option<Callback<H>>,
         is_foreground: bool,
     ) -> Result<CallId, CallError> {
-        let sent = self
-            .peer
-            .and_then(|peer| self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground));
-        sent.map(CallId).map_err(|error| {
-            self.cx.core.writer.counters.calls_refused += 1;
-            CallError::Unsent(error)
-        })
+        let sent = match self.peer {
+            Ok(peer) => self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground),
+            Err(error) => Err(error),
+        };
+        match sent {
+            Ok(key) => Ok(CallId(key)),
+            Err(error) => {
+                self.cx.core.writer.counters.calls_refused += 1;
+                Err(CallError::Unsent(error))
+            }
+        }
     }
 }
 

@@ -26,7 +26,7 @@ impl Cluster {
 
     /// Whether `dest` is this node.
     #[inline(always)]
-    pub(super) fn is_for_us(&self, dest: &str) -> bool {
+    pub(super) fn is_own_id(&self, dest: &str) -> bool {
         self.label.is(dest) || self.id == dest
     }
 

@@ -86,12 +86,11 @@ pub(super) type RemoteCommand<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>) +
 
 impl<H> Continuations<H> {
     pub(super) fn new(max_pending: usize) -> Self {
-        let (calls, tasks) = (Pending::new(max_pending), Tasks::new());
         Self {
-            calls,
+            calls: Pending::new(max_pending),
             slots: Spare::new(),
             timers: Timers::new(),
-            tasks,
+            tasks: Tasks::new(),
             inbox: Inbox { queue: None, wake: None },
         }
     }
@@ -172,8 +171,7 @@ impl<H> Context<'_, H> {
     /// respond to it.
     pub fn reply_for<'m>(&'m mut self, client: &str, msg_id: &'m str, kind: &str) -> Message<'m> {
         let mut message = Message::start(&mut self.core.writer, self.out, client, kind);
-        let digits = msg_id.strip_prefix('-').unwrap_or(msg_id);
-        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        if !is_integer(msg_id) {
             let text = format!("msg_id of a request: expected an integer, found {msg_id:?}");
             message.refuse(RpcError::new(ErrorCode::CRASH, text));
         }
@@ -320,7 +318,8 @@ impl<H> Context<'_, H> {
 
     /// Number of requests answered since `init`, and their service times.
     pub fn summary(&mut self) -> Summary {
-        let (now, metrics) = (self.core.read_clock(), &mut self.core.writer.metrics);
+        let now = self.core.read_clock();
+        let metrics = &mut self.core.writer.metrics;
         metrics.handle_written(now);
         metrics.summary(now)
     }
@@ -347,6 +346,12 @@ impl<H> Context<'_, H> {
     pub(crate) const fn first_call_id(&self) -> u64 {
         self.core.writer.first_call_id
     }
+}
+
+#[inline(always)]
+fn is_integer(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 #[cold]

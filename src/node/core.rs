@@ -86,47 +86,63 @@ impl Core {
     /// Whether a message is for this node. Always `false` before `init`.
     #[inline(always)]
     pub(super) fn is_receiver(&self, envelope: &Envelope<'_>) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| cluster.is_for_us(&envelope.dest))
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_own_id(&envelope.dest))
+    }
+
+    /// This node's id. Empty before `init`.
+    pub(super) fn id(&self) -> &str {
+        self.cluster.as_ref().map_or("", Cluster::id)
     }
 
     /// See [`Node::report`](super::Node::report).
     pub(super) fn report(&self, now: Instant) -> String {
-        let id = self.cluster.as_ref().map_or("", Cluster::id);
         let peers = self.peers.iter().map(|peer| peer.name.as_str());
-        self.writer.metrics.report(id, now, &self.writer.counters, peers)
+        self.writer.metrics.report(self.id(), now, &self.writer.counters, peers)
     }
 
     pub(super) fn read_clock(&self) -> Instant {
-        self.clock.as_ref().map_or(self.now, |read| read())
+        match &self.clock {
+            Some(read) => read(),
+            None => self.now,
+        }
     }
 
+    /// Sets the node's id and peers, from the first `init`.
     pub(super) fn identify(&mut self, cluster: Cluster) {
         // Nodes with the same seed must not draw the same numbers.
         for byte in cluster.id.bytes() {
             let seed = self.rng.u64(..) ^ u64::from(byte);
             self.rng.seed(seed);
         }
+
         self.writer.identify(&cluster.id);
         self.boundary.chaos.identify(&cluster.id);
+
         let nodes = cluster.nodes.iter().map(String::as_str);
         for name in nodes.chain(SERVICES).chain([&*cluster.id]) {
-            if !self.writer.peers.contains_key(name) {
-                self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
-                self.peers
-                    .push(Peer { name: Label::new(name), breaker: self.config.breaker.map(Breaker::new) });
-            }
+            self.add_peer(name);
         }
         self.cluster = Some(cluster);
+    }
+
+    /// Adds a node or service that this node can call. Ignores a repeated name.
+    fn add_peer(&mut self, name: &str) {
+        if self.writer.peers.contains_key(name) {
+            return;
+        }
+        self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
+        let breaker = self.config.breaker.map(Breaker::new);
+        self.peers.push(Peer { name: Label::new(name), breaker });
     }
 
     pub(super) fn take_buffer(&mut self) -> Vec<u8> {
         self.buffers.take().unwrap_or_default()
     }
 
-    pub(super) fn give_buffer(&mut self, mut buffer: Vec<u8>) {
+    pub(super) fn recycle_buffer(&mut self, mut buffer: Vec<u8>) {
         if buffer.capacity() <= CAPACITY_KEPT {
             buffer.clear();
-            self.buffers.give(buffer);
+            self.buffers.recycle(buffer);
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn dispatch<H: Handler>(handler: &mut H, input: Input<'_>, cx: &mut C
     if let Some(is_deferred) = handler.__delegate(input, cx) {
         return is_deferred;
     }
+
     match input {
         Input::Message(envelope) => return handle_message(handler, envelope, cx),
         Input::Due => handle_due(handler, cx),
@@ -67,40 +68,54 @@ pub(super) fn take_line<H: Handler>(
 fn handle_message<H: Handler>(handler: &mut H, envelope: &Envelope<'_>, cx: &mut Context<'_, H>) -> bool {
     let is_ours = cx.core.is_receiver(envelope);
     cx.core.writer.record_received(envelope, is_ours);
+
     let mut is_deferred = false;
     if !is_ours && cx.core.cluster.is_some() {
         cx.core.ignore_misaddressed(envelope);
     } else if let Some(id) = envelope.body.in_reply_to {
         if let Some((callback, outcome)) = cx.handle_reply(id.as_u64(), envelope) {
-            call_back(handler, callback, outcome, cx);
+            run_callback(handler, callback, outcome, cx);
         }
     } else {
-        let request = Request::new(envelope);
-        let outcome = guard(cx, |cx| match request.kind() {
-            "init" => handle_init(handler, &request, cx),
-            _ if is_ours => handler.on_request(&request, cx),
-            _ => Err(RpcError::temporarily_unavailable("this node has not received its init message")),
-        });
-        match outcome {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => cx.core.handle_failure(&request, &error, cx.out),
-            Err(panic) => cx.core.handle_panic(&request, &panic, cx.out),
-        }
-        is_deferred = request.is_deferred();
+        is_deferred = handle_request(handler, envelope, is_ours, cx);
     }
+
     settle(handler, cx);
     is_deferred
 }
 
+/// Handles a request, and responds with an error if the handler fails. Returns whether the request is deferred.
 #[inline(always)]
-fn call_back<H>(
+fn handle_request<H: Handler>(
+    handler: &mut H,
+    envelope: &Envelope<'_>,
+    is_ours: bool,
+    cx: &mut Context<'_, H>,
+) -> bool {
+    let request = Request::new(envelope);
+    let outcome = guard(cx, |cx| match request.kind() {
+        "init" => handle_init(handler, &request, cx),
+        _ if is_ours => handler.on_request(&request, cx),
+        _ => Err(RpcError::temporarily_unavailable("this node has not received its init message")),
+    });
+
+    match outcome {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => cx.core.handle_failure(&request, &error, cx.out),
+        Err(panic) => cx.core.handle_panic(&request, &panic, cx.out),
+    }
+    request.is_deferred()
+}
+
+#[inline(always)]
+fn run_callback<H>(
     handler: &mut H,
     mut callback: Callback<H>,
     outcome: CallOutcome<'_>,
     cx: &mut Context<'_, H>,
 ) {
     let _ = guard(cx, |cx| callback.run(handler, outcome, cx));
-    cx.continuations.slots.give(callback);
+    cx.continuations.slots.recycle(callback);
 }
 
 #[cold]
@@ -109,7 +124,8 @@ fn handle_init<H: Handler>(
     request: &Request<'_>,
     cx: &mut Context<'_, H>,
 ) -> Result<(), RpcError> {
-    if cx.core.init(request, cx.out)? {
+    let is_first = cx.core.init(request, cx.out)?;
+    if is_first {
         handler.on_init(cx);
     }
     Ok(())
@@ -118,15 +134,22 @@ fn handle_init<H: Handler>(
 /// Handles the timeouts and remote commands that are due, until the output reaches its high-water mark.
 fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
-    let now = cx.core.now;
     settle(handler, cx);
+    run_timers(handler, cx);
+    run_remote_commands(handler, cx);
+    cx.core.pass_output(start, true, cx.out);
+}
+
+#[inline(always)]
+fn run_timers<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+    let now = cx.core.now;
     while cx.out.len() < HIGH_WATER
         && let Some((due, event)) = cx.core.wheel.pop_expired(now)
     {
         match event {
             TimerEvent::Attempt(key) => {
-                if let Some((callback, error)) = cx.handle_attempt_over(key) {
-                    call_back(handler, callback, Err(error), cx);
+                if let Some((callback, error)) = cx.handle_attempt_timeout(key) {
+                    run_callback(handler, callback, Err(error), cx);
                 }
             }
             TimerEvent::Handler(id) => {
@@ -141,13 +164,16 @@ fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         }
         settle(handler, cx);
     }
+}
+
+#[inline(always)]
+fn run_remote_commands<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     while cx.out.len() < HIGH_WATER
         && let Some(command) = cx.continuations.inbox.take()
     {
         let _ = guard(cx, |cx| command(handler, cx));
         settle(handler, cx);
     }
-    cx.core.pass_output(start, true, cx.out);
 }
 
 /// Runs [`Handler::on_turn_end`]. Tasks that it wakes run in the next turn, because that turn ends with another call.
@@ -170,8 +196,10 @@ fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 
 /// Runs [`Handler::recover`]. A panic becomes an error.
 pub(super) fn recover<H: Handler>(handler: &mut H, record: &[u8]) -> Result<(), BadRecord> {
-    catch_unwind(AssertUnwindSafe(|| handler.recover(record)))
-        .unwrap_or_else(|panic| Err(BadRecord(format!("the handler panicked: {}", panic_text(&*panic)))))
+    match catch_unwind(AssertUnwindSafe(|| handler.recover(record))) {
+        Ok(result) => result,
+        Err(panic) => Err(BadRecord(format!("the handler panicked: {}", panic_text(&*panic)))),
+    }
 }
 
 /// Runs code of the handler. If the code panics, counts the panic and returns its text. The panic hook logs the panic.
@@ -179,9 +207,9 @@ pub(super) fn recover<H: Handler>(handler: &mut H, record: &[u8]) -> Result<(), 
 /// A panic can leave the handler's state inconsistent. The core's state is consistent whenever code of the handler runs,
 /// and an unfinished message is never sent.
 #[inline(always)]
-fn guard<H, T>(cx: &mut Context<'_, H>, act: impl FnOnce(&mut Context<'_, H>) -> T) -> Result<T, String> {
+fn guard<H, T>(cx: &mut Context<'_, H>, run: impl FnOnce(&mut Context<'_, H>) -> T) -> Result<T, String> {
     cx.core.has_run_handler = true;
-    catch_unwind(AssertUnwindSafe(|| act(cx))).map_err(|panic| cx.core.note_panic(&*panic))
+    catch_unwind(AssertUnwindSafe(|| run(cx))).map_err(|panic| cx.core.count_panic(&*panic))
 }
 
 /// Runs the tasks that can continue, and answers abandoned requests with an error.
@@ -196,13 +224,16 @@ pub(super) fn settle<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     // A task that never waits must not stop the node from reading. Such a task continues in the next turn, at once.
     const ROUNDS_MAX: u32 = 100;
+
     for _ in 0..ROUNDS_MAX {
         if !cx.continuations.tasks.is_ready() {
             break;
         }
+
         while let Some(end) = cx.continuations.tasks.poll() {
             cx.core.end_task(end, cx.out);
         }
+
         // Commands that these commands queue run in the next round.
         let queued = cx.continuations.tasks.commands.borrow().len();
         for _ in 0..queued {
@@ -211,6 +242,7 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
             let _ = guard(cx, |cx| command(handler, cx));
         }
     }
+
     if !cx.core.abandoned.borrow().is_empty() {
         cx.core.answer_abandoned(cx.out);
     }

@@ -13,9 +13,11 @@ use crate::wire::out::OutBuffer;
 pub(super) struct TurnLog {
     /// The records of the commit in progress.
     committing: Option<Records>,
+    /// The lines that wait for the commit in progress.
     held: Vec<u8>,
     /// The records of the next commit.
     pub(super) next: Records,
+    /// The lines that wait for the next commit.
     held_for_next: Vec<u8>,
 }
 
@@ -27,7 +29,7 @@ impl TurnLog {
     }
 
     /// Number of bytes that are held.
-    pub(super) const fn waiting(&self) -> usize {
+    pub(super) const fn held_len(&self) -> usize {
         self.held.len() + self.held_for_next.len()
     }
 
@@ -41,6 +43,7 @@ impl TurnLog {
         if self.committing.is_some() || self.next.is_empty() {
             return None;
         }
+
         mem::swap(&mut self.held, &mut self.held_for_next);
         self.committing = Some(mem::take(&mut self.next));
         self.committing.as_ref()
@@ -51,6 +54,8 @@ impl TurnLog {
         let Some(mut records) = self.committing.take() else { return };
         out.give(&self.held);
         self.held.clear();
+
+        // Without further records, the later output depends only on this commit.
         if self.next.is_empty() {
             out.give(&self.held_for_next);
             self.held_for_next.clear();

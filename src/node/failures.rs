@@ -5,7 +5,6 @@ use std::rc::Rc;
 
 use log::{error, warn};
 
-use super::cluster::Cluster;
 use super::core::Core;
 use super::deferred::{Deferred, ReturnAddress};
 use super::message::Message;
@@ -44,33 +43,39 @@ impl Core {
     ) {
         self.writer.counters.malformed += 1;
         warn!("line {}: not a message: {error}", self.writer.counters.lines);
-        let dest = unchecked.dest();
-        let may_answer = match (&self.cluster, &dest) {
-            (Some(cluster), Ok(dest)) => cluster.id() == dest,
+
+        let dest = unchecked.dest().ok();
+        let may_respond = match (&self.cluster, &dest) {
+            (Some(cluster), Some(dest)) => cluster.id() == dest,
             // Before `init`, the response has the `dest` of the line as its `src`.
-            (cluster, dest) => cluster.is_some() || dest.is_ok(),
+            (None, None) => false,
+            (Some(_), None) | (None, Some(_)) => true,
         };
-        if may_answer
-            && !unchecked.claims_to_be_a_reply()
-            && let (Ok(src), Ok(Some(msg_id))) = (unchecked.src(), unchecked.msg_id())
-        {
-            let (start, error) = (self.watch_output(out), RpcError::malformed(error.to_string()));
-            self.reply_error(&src, dest.as_deref().unwrap_or_default(), msg_id, &error, out);
-            self.pass_output(start, false, out);
+        if !may_respond || unchecked.claims_to_be_a_reply() {
+            return;
         }
+        let Ok(src) = unchecked.src() else { return };
+        let Ok(Some(msg_id)) = unchecked.msg_id() else { return };
+
+        let start = self.watch_output(out);
+        let error = RpcError::malformed(error.to_string());
+        self.reply_error(&src, dest.as_deref().unwrap_or_default(), msg_id, &error, out);
+        self.pass_output(start, false, out);
     }
 
     #[cold]
     pub(super) fn ignore_misaddressed(&mut self, envelope: &Envelope<'_>) {
         self.writer.counters.misaddressed += 1;
-        let (line, dest) = (self.writer.counters.lines, excerpt(&envelope.dest));
-        let id = self.cluster.as_ref().map_or("", Cluster::id);
+
+        let line = self.writer.counters.lines;
+        let dest = excerpt(&envelope.dest);
+        let id = self.id();
         warn!("line {line}: ignored: dest is {dest:?}, but this node is {id:?}");
     }
 
     /// Counts a panic, and fails the node's test if there is one. Returns the text of the panic.
     #[cold]
-    pub(super) fn note_panic(&mut self, panic: &(dyn Any + Send)) -> String {
+    pub(super) fn count_panic(&mut self, panic: &(dyn Any + Send)) -> String {
         let text = panic_text(panic);
         self.writer.counters.panics += 1;
         record_panic(&text);
@@ -87,20 +92,25 @@ impl Core {
     /// Sends the client the error that a handler returned.
     #[cold]
     pub(super) fn handle_failure(&mut self, request: &Request<'_>, error: &RpcError, out: &mut OutBuffer) {
-        let (line, kind) = (self.writer.counters.lines, excerpt(request.kind()));
+        let line = self.writer.counters.lines;
+        let kind = excerpt(request.kind());
         let Some(msg_id) = request.msg_id else {
-            return warn!("line {line}: {kind:?} has no msg_id, so this error is not sent: {error}");
+            warn!("line {line}: {kind:?} has no msg_id, so this error is not sent: {error}");
+            return;
         };
+
         if request.is_answered() {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
-            match self.take_abandoned(|address| {
+            let abandoned = self.take_abandoned(|address| {
                 address.dest.is(request.src()) && address.msg_id.is(msg_id.as_str())
-            }) {
+            });
+            match abandoned {
                 Some(deferred) => self.answer_error(deferred, error, out),
                 None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
             }
             return;
         }
+
         if error.code == ErrorCode::NOT_SUPPORTED {
             self.writer.metrics.answered_unknown();
         } else {
@@ -123,6 +133,7 @@ impl Core {
             // Before `init`, the response has the `dest` of the request as its `src`.
             self.writer.identify(dest);
         }
+
         let mut message = Message::start(&mut self.writer, out, src, "error");
         message.in_reply_to = msg_id.as_str();
         message.send_error(error);
@@ -136,16 +147,21 @@ impl Core {
         }
     }
 
-    fn take_abandoned(&self, is_wanted: impl Fn(&ReturnAddress) -> bool) -> Option<Deferred> {
+    fn take_abandoned(&self, matches: impl Fn(&ReturnAddress) -> bool) -> Option<Deferred> {
         let mut abandoned = self.abandoned.borrow_mut();
-        let place = abandoned.iter().rposition(|address| is_wanted(address))?;
-        let address = Some(abandoned.swap_remove(place));
+        let index = abandoned.iter().rposition(|address| matches(address))?;
+        let address = Some(abandoned.swap_remove(index));
         Some(Deferred { address, abandoned: Rc::clone(&self.abandoned) })
     }
 }
 
 /// Returns the text of a panic.
 pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned()
+    if let Some(text) = panic.downcast_ref::<String>() {
+        text.clone()
+    } else if let Some(&text) = panic.downcast_ref::<&str>() {
+        text.to_owned()
+    } else {
+        "no message".to_owned()
+    }
 }

@@ -98,7 +98,8 @@ impl NewBody {
     /// Appends the body to a line. Returns where the type is.
     #[inline]
     pub(super) fn append_to(self, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
-        let (kind, start) = (self.kind?, line.len());
+        let kind = self.kind?;
+        let start = line.len();
         line.extend_from_slice(&self.members);
         Ok(start + kind.start..start + kind.end)
     }
@@ -107,26 +108,34 @@ impl NewBody {
         &mut self.members
     }
 
-    pub(super) fn refuse_field(&mut self, why: &'static str) {
-        self.kind = Err(RpcError::new(ErrorCode::CRASH, why));
+    pub(super) fn refuse_field(&mut self, reason: &'static str) {
+        self.kind = Err(RpcError::new(ErrorCode::CRASH, reason));
     }
 }
 
 /// Appends the members of an object, byte for byte, without `msg_id` and `in_reply_to`. Returns where the value of `type`
 /// is, if it is kept and is a string.
 pub(super) fn write_members(object: Value<'_>, keeps_type: bool, line: &mut Vec<u8>) -> Option<Range<usize>> {
-    let (text, mut kind) = (object.raw().as_bytes(), None);
-    let mut rest = (text.first() == Some(&b'{')).then_some(0)?;
+    let text = object.raw().as_bytes();
+    if text.first() != Some(&b'{') {
+        return None;
+    }
+
+    let mut kind = None;
+    let mut at = 0;
     // Members that follow each other without white space are copied together.
     let mut run = 0..0;
-    while let Some((key, value)) = next_member(text, rest) {
-        rest = value.end;
+    while let Some((key, value)) = next_member(text, at) {
+        at = value.end;
         let name = &text[key.clone()];
-        let is_type = match if object.may_have_escapes() { without_escapes(name) } else { name } {
+        let name = if object.may_have_escapes() { without_escapes(name) } else { name };
+        let is_type = match name {
             b"\"type\"" if keeps_type => true,
             b"\"type\"" | b"\"msg_id\"" | b"\"in_reply_to\"" => continue,
             _ => false,
         };
+
+        // A run ends at a skipped member, and at white space around a comma or colon.
         if run.is_empty() || key.start != run.end + 1 {
             if !run.is_empty() {
                 write_in_one_line(&text[run.clone()], line);
@@ -142,11 +151,14 @@ pub(super) fn write_members(object: Value<'_>, keeps_type: bool, line: &mut Vec<
             run.start = value.start;
         }
         run.end = value.end;
+
         if is_type {
             let end = line.len() + (run.end - run.start);
-            kind = (text[value.start] == b'"').then(|| end - (value.end - value.start)..end);
+            let start = end - (value.end - value.start);
+            kind = if text[value.start] == b'"' { Some(start..end) } else { None };
         }
     }
+
     write_in_one_line(&text[run], line);
     kind
 }
@@ -154,7 +166,8 @@ pub(super) fn write_members(object: Value<'_>, keeps_type: bool, line: &mut Vec<
 /// Returns the usual spelling of a reserved key. Other keys are unchanged.
 #[cold]
 fn without_escapes(key: &[u8]) -> &[u8] {
-    match Value::of_checked(str::from_utf8(key).unwrap_or_default()).as_str().as_deref() {
+    let text = str::from_utf8(key).unwrap_or_default();
+    match Value::of_checked(text).as_str().as_deref() {
         Some("type") => b"\"type\"",
         Some("msg_id") => b"\"msg_id\"",
         Some("in_reply_to") => b"\"in_reply_to\"",

@@ -19,7 +19,7 @@ use super::message::answered_twice;
 use super::oneshot::{Receiver, oneshot};
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
-use super::tasks::Commands;
+use super::tasks::{Commands, TaskEnd};
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
@@ -57,9 +57,10 @@ impl<H: 'static> Context<'_, H> {
         if request.is_answered() {
             return Err(answered_twice());
         }
+
         let deferred = self.defer(request);
         let future = handler(self.handle());
-        self.continuations.tasks.start(future.map(|answer| (Some(deferred), answer)));
+        self.continuations.tasks.start(future.map(|response| TaskEnd { request: Some(deferred), response }));
         Ok(())
     }
 
@@ -97,8 +98,12 @@ impl<H: 'static> Context<'_, H> {
         F: Future<Output = Result<(), RpcError>> + 'static,
     {
         self.check_room_for_tasks()?;
-        let future = task(self.handle());
-        self.continuations.tasks.start(future.map(|end| (None, end.map(|()| Answer::new("")))));
+
+        let future = task(self.handle()).map(|result| {
+            let response = result.map(|()| Answer::new(""));
+            TaskEnd { request: None, response }
+        });
+        self.continuations.tasks.start(future);
         Ok(())
     }
 
@@ -162,7 +167,8 @@ impl<H: 'static> Handle<H> {
 
     /// Waits at least this long.
     pub async fn sleep(&self, delay: impl Into<Duration>) {
-        let (delay, (sender, receiver)) = (delay.into(), oneshot());
+        let delay = delay.into();
+        let (sender, receiver) = oneshot();
         self.with(move |_, cx| cx.start_once(delay, false, move |_, _| sender.send(()))).await;
         receiver.await;
     }
@@ -208,19 +214,22 @@ impl<H: 'static> WaitingCall<H> {
         let (sender, receiver) = oneshot();
         let id = Rc::new(Cell::new(None));
         let sent_id = Rc::clone(&id);
+
         node.queue(move |_, cx| {
-            let on_refusal = sender.clone();
+            let error_sender = sender.clone();
             let callback =
                 cx.continuations.store(|_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
                     sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
                 });
+
             let call = cx.call(peer.as_str(), "").whole_body(|line| body.append_to(line)).policy(policy);
             // When the node exits, it waits for the task's request, if there is one, but not for this call.
             match call.send(Some(callback), false) {
                 Ok(id) => sent_id.set(Some(id)),
-                Err(error) => on_refusal.send(Err(error)),
+                Err(error) => error_sender.send(Err(error)),
             }
         });
+
         PendingCall { node, id: Some(id), receiver }
     }
 }

@@ -44,6 +44,7 @@ impl<'m> Message<'m> {
         kind: &str,
     ) -> Self {
         writer.start(out, request.src().as_bytes(), kind);
+
         writer.draft = match request.msg_id {
             None => Draft::Discarded,
             Some(_) if request.is_answered() => Draft::Refused(answered_twice()),
@@ -61,8 +62,8 @@ impl<'m> Message<'m> {
     }
 
     #[cold]
-    pub(super) fn refuse_field(&mut self, why: &'static str) {
-        self.refuse(RpcError::new(ErrorCode::CRASH, why));
+    pub(super) fn refuse_field(&mut self, reason: &'static str) {
+        self.refuse(RpcError::new(ErrorCode::CRASH, reason));
     }
 
     /// Makes [`send`](Self::send) return this error.
@@ -73,7 +74,7 @@ impl<'m> Message<'m> {
 
     /// Whether [`send`](Self::send) will send the message. Otherwise, `send` discards or refuses the message.
     #[inline(always)]
-    pub(super) const fn is_to_be_sent(&self) -> bool {
+    pub(super) const fn will_be_sent(&self) -> bool {
         matches!(self.writer.draft, Draft::Plain | Draft::Deferred { .. })
     }
 
@@ -84,7 +85,7 @@ impl<'m> Message<'m> {
         self,
         write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
     ) -> Result<(), RpcError> {
-        if self.is_to_be_sent() {
+        if self.will_be_sent() {
             let members = self.out.line().len() - "\"type\":\"\"".len();
             self.writer.replace_members(self.out, members, write)?;
         }
@@ -125,8 +126,9 @@ impl<'m> Message<'m> {
                     self.writer.metrics.answered_late(address.kind, address.arrived);
                     self.writer.end(self.out, msg_id);
                 }
+
                 if address.dest.bytes().len() + msg_id.len() <= CAPACITY_KEPT {
-                    self.writer.addresses.give(address);
+                    self.writer.addresses.recycle(address);
                 }
             }
         }

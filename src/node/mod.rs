@@ -115,7 +115,7 @@ impl<H: Handler> Node<H> {
         &mut self,
         now: Instant,
         out: &mut OutBuffer,
-        act: impl FnOnce(&mut Reader, &mut H, &mut Context<'_, H>) -> T,
+        run: impl FnOnce(&mut Reader, &mut H, &mut Context<'_, H>) -> T,
     ) -> T {
         let Self { reader, core, continuations, handler } = self;
         core.now = now;
@@ -124,7 +124,7 @@ impl<H: Handler> Node<H> {
         let start = out.end();
 
         let mut cx = Context { core, continuations, out };
-        let outcome = act(reader, handler, &mut cx);
+        let outcome = run(reader, handler, &mut cx);
         if cx.core.has_run_handler && cx.core.cluster.is_some() {
             dispatch(handler, Input::TurnEnd, &mut cx);
         }
@@ -139,7 +139,7 @@ impl<H: Handler> Node<H> {
     /// Handles the complete lines of a buffer, until the output reaches its high-water mark. Returns whether all lines were
     /// handled.
     pub fn handle_lines(&mut self, now: Instant, lines: &mut LineBuffer, out: &mut OutBuffer) -> bool {
-        if self.core.log.waiting() >= HIGH_WATER {
+        if self.core.log.held_len() >= HIGH_WATER {
             return false;
         }
         self.turn(now, out, |reader, handler, cx| {
@@ -223,9 +223,12 @@ impl<H: Handler> Node<H> {
         if self.backlog().is_ready {
             return Some(self.core.now);
         }
-        match (self.core.wheel.next_deadline(), self.core.boundary.chaos.poll_timeout()) {
-            (Some(timer), Some(held)) => Some(timer.min(held)),
-            (timer, held) => timer.or(held),
+
+        let timer = self.core.wheel.next_deadline();
+        let delayed = self.core.boundary.chaos.poll_timeout();
+        match (timer, delayed) {
+            (Some(timer), Some(delayed)) => Some(timer.min(delayed)),
+            _ => timer.or(delayed),
         }
     }
 
@@ -235,8 +238,10 @@ impl<H: Handler> Node<H> {
     pub fn is_idle(&self) -> bool {
         let core = &self.core;
         let has_deferred = Rc::strong_count(&core.abandoned) > 1;
-        let waits = has_deferred || self.backlog().has_foreground;
-        !waits && core.boundary.chaos.poll_timeout().is_none() && !core.log.is_busy()
+        if has_deferred || self.backlog().has_foreground {
+            return false;
+        }
+        core.boundary.chaos.poll_timeout().is_none() && !core.log.is_busy()
     }
 
     #[inline]
@@ -246,9 +251,11 @@ impl<H: Handler> Node<H> {
 
     /// Calls [`Handler::on_shutdown`], unless it was already called or there was no `init`. Returns whether it was called.
     pub fn shut_down(&mut self, now: Instant, out: &mut OutBuffer) -> bool {
-        if self.core.cluster.is_none() || std::mem::replace(&mut self.core.is_shut_down, true) {
+        if self.core.cluster.is_none() || self.core.is_shut_down {
             return false;
         }
+
+        self.core.is_shut_down = true;
         self.turn(now, out, |_, handler, cx| dispatch(handler, Input::Shutdown, cx));
         true
     }

@@ -32,7 +32,7 @@ pub enum CallError {
     Strange(SchemaError),
     /// The peer replied to one attempt with a definite error, but another attempt may have taken effect.
     ///
-    /// That attempt got no reply or an indefinite error. The [code](Self::code) is 0, as for a timeout.
+    /// That attempt got no reply, or an error that is not definite. The [code](Self::code) is 0, as for a timeout.
     Indeterminate {
         /// The last error of the peer.
         error: RpcError,

@@ -17,18 +17,18 @@ use crate::wire::out::OutBuffer;
 #[derive(Clone, Debug)]
 pub struct Peers {
     names: Rc<[Rc<str>]>,
-    left: Range<usize>,
+    remaining: Range<usize>,
 }
 
 impl Iterator for Peers {
     type Item = Rc<str>;
 
     fn next(&mut self) -> Option<Rc<str>> {
-        self.left.next().map(|place| Rc::clone(&self.names[place]))
+        self.remaining.next().map(|index| Rc::clone(&self.names[index]))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        self.left.size_hint()
+        self.remaining.size_hint()
     }
 }
 
@@ -47,7 +47,7 @@ impl<H> Context<'_, H> {
     /// ```
     pub fn peers(&self) -> Peers {
         let names = Rc::clone(&self.cluster().peers);
-        Peers { left: 0..names.len(), names }
+        Peers { remaining: 0..names.len(), names }
     }
 
     /// Starts a one-way message to all nodes but this one: add its fields, then send it.
@@ -93,7 +93,7 @@ impl Broadcast<'_> {
         for peer in core.cluster.iter().flat_map(Cluster::peers) {
             core.writer.send_members(out, peer, &kind, &members);
         }
-        core.give_buffer(members);
+        core.recycle_buffer(members);
         Ok(())
     }
 }

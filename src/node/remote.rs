@@ -50,6 +50,7 @@ impl<H> Remote<H> {
         }
         commands.push_back(Box::new(command));
         drop(commands);
+
         if let Some(wake) = &self.wake {
             wake();
         }

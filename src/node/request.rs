@@ -14,14 +14,14 @@ pub struct Request<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReplyState {
-    No,
-    Now,
+    Unanswered,
+    Sent,
     Deferred,
 }
 
 impl<'a> Request<'a> {
     pub(super) const fn new(envelope: &'a Envelope<'a>) -> Self {
-        Self { envelope, reply_state: Cell::new(ReplyState::No) }
+        Self { envelope, reply_state: Cell::new(ReplyState::Unanswered) }
     }
 
     /// The id of the sender.
@@ -36,7 +36,7 @@ impl<'a> Request<'a> {
 
     /// Whether the request has a response or is deferred.
     pub const fn is_answered(&self) -> bool {
-        !matches!(self.reply_state.get(), ReplyState::No)
+        !matches!(self.reply_state.get(), ReplyState::Unanswered)
     }
 
     pub(super) const fn is_deferred(&self) -> bool {

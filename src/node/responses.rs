@@ -21,16 +21,11 @@ use crate::wire::out::OutBuffer;
 impl Core {
     /// Responds to `init`. Returns whether it is the first `init`.
     pub(super) fn init(&mut self, request: &Request<'_>, out: &mut OutBuffer) -> Result<bool, RpcError> {
-        let id =
-            request.typed("node_id", "a non-empty string", |id| id.as_str().filter(|id| !id.is_empty()))?;
-        let nodes = request.typed("node_ids", "an array of strings", |value| {
-            let names = value.as_array()?.map(|name| Some(name.as_str()?.into_owned()));
-            names.collect::<Option<Vec<String>>>()
-        })?;
-        let cluster = Cluster::new(id.into_owned(), nodes);
+        let cluster = parse_init(request)?;
         match &self.cluster {
             Some(known) if *known == cluster => {
-                Message::reply(&mut self.writer, out, request, "init_ok").send().map(|()| false)
+                Message::reply(&mut self.writer, out, request, "init_ok").send()?;
+                Ok(false)
             }
             Some(known) => Err(RpcError::precondition_failed(format!(
                 "the first init made this node {:?} of {} nodes; a later init cannot make it {:?} of {}",
@@ -52,6 +47,7 @@ impl Core {
     pub(super) fn defer(&mut self, request: &Request<'_>) -> Deferred {
         let msg_id = request.msg_id.filter(|_| !request.is_answered());
         request.reply_state.set(ReplyState::Deferred);
+
         let address = msg_id.map(|msg_id| {
             let mut address = self.writer.addresses.take().unwrap_or_default();
             address.dest.set(request.src());
@@ -72,19 +68,25 @@ impl Core {
         out: &'m mut OutBuffer,
     ) -> Message<'m> {
         let is_late = deferred.address.as_ref().is_some_and(|address| self.is_late(address));
+        let dest = match &deferred.address {
+            Some(address) => address.dest.bytes(),
+            None => &[],
+        };
+
         let writer = &mut self.writer;
-        writer.start(out, deferred.address.as_ref().map_or(&[], |address| address.dest.bytes()), kind);
+        writer.start(out, dest, kind);
         writer.draft = Draft::Deferred { request: deferred, is_late };
         Message { writer, out, in_reply_to: "", request: None }
     }
 
     /// See [`Context::answer_error`](super::Context::answer_error).
     pub(super) fn answer_error(&mut self, deferred: Deferred, error: &RpcError, out: &mut OutBuffer) {
-        if let Some(address) = &deferred.address {
-            // A late response is counted as late, not as an error.
-            self.writer.counters.errors += u64::from(!self.is_late(address));
-            self.answer(deferred, "error", out).send_error(error);
+        let Some(address) = &deferred.address else { return };
+        // A late response is counted as late, not as an error.
+        if !self.is_late(address) {
+            self.writer.counters.errors += 1;
         }
+        self.answer(deferred, "error", out).send_error(error);
     }
 
     /// Whether the client has timed out. A response to a peer is never late.
@@ -95,17 +97,38 @@ impl Core {
 
     /// Sends the response of a task that has ended.
     pub(super) fn end_task(&mut self, end: thread::Result<TaskEnd>, out: &mut OutBuffer) {
-        match end {
-            Err(panic) => drop(self.note_panic(&*panic)),
-            Ok((Some(deferred), Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })))) => {
-                self.answer_error(deferred, &error, out);
+        let TaskEnd { request, response } = match end {
+            Ok(end) => end,
+            Err(panic) => {
+                self.count_panic(&*panic);
+                return;
             }
-            Ok((Some(deferred), Ok(Answer(body)))) => {
+        };
+        let Some(deferred) = request else {
+            if let Err(error) = response {
+                warn!("a background task failed: {error}");
+            }
+            return;
+        };
+
+        match response {
+            Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })) => {
+                self.answer_error(deferred, &error, out)
+            }
+            Ok(Answer(body)) => {
                 let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
                 sent.expect("its fields are valid");
             }
-            Ok((None, Ok(_))) => {}
-            Ok((None, Err(error))) => warn!("a background task failed: {error}"),
         }
     }
+}
+
+/// Reads the ids in an `init` request.
+fn parse_init(request: &Request<'_>) -> Result<Cluster, RpcError> {
+    let id = request.typed("node_id", "a non-empty string", |id| id.as_str().filter(|id| !id.is_empty()))?;
+    let nodes = request.typed("node_ids", "an array of strings", |value| {
+        let names = value.as_array()?.map(|name| Some(name.as_str()?.into_owned()));
+        names.collect::<Option<Vec<String>>>()
+    })?;
+    Ok(Cluster::new(id.into_owned(), nodes))
 }

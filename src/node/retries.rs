@@ -24,31 +24,30 @@ impl<H> Context<'_, H> {
         callback: Option<Callback<H>>,
         is_foreground: bool,
     ) -> Result<CallKey, RpcError> {
-        let (core, calls, out) = (&mut *self.core, &mut self.continuations.calls, &mut *self.out);
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
+        let out = &mut *self.out;
         if calls.room() == 0 {
             let text = format!("{} calls are pending, which is the maximum", core.config.max_pending);
             return Err(RpcError::temporarily_unavailable(text));
         }
         if !core.breaker_allows(peer) {
-            let text = format!(
-                "{:?} is unresponsive: its circuit breaker is open",
-                core.peers[peer.0].name.as_str()
-            );
+            let name = core.peers[peer.0].name.as_str();
+            let text = format!("{name:?} is unresponsive: its circuit breaker is open");
             return Err(RpcError::temporarily_unavailable(text));
         }
+
         let msg_id = core.writer.next_call_id();
-        let retries = (policy.attempts > 1).then(|| {
-            let mut retries = core.retries.take().unwrap_or_default();
-            (retries.policy, retries.deadline) = (*policy, core.now + policy.deadline);
-            retries.body.extend_from_slice(&out.line()[members..]);
-            retries
-        });
+        let retries =
+            if policy.attempts > 1 { Some(core.new_retries(policy, &out.line()[members..])) } else { None };
         core.writer.end(out, b"");
         core.writer.counters.calls += 1;
 
         let waits = policy.wait.wait(0, &mut core.rng).min(policy.deadline);
-        let (end, key) = (no_earlier_than_next_tick(core.now, waits), calls.next_key(msg_id));
-        let timer = core.wheel.insert(end, TimerEvent::Attempt(key));
+        let due = no_earlier_than_next_tick(core.now, waits);
+        let key = calls.next_key(msg_id);
+        let timer = core.wheel.insert(due, TimerEvent::Attempt(key));
+
         let call = pending::Call { peer, msg_id, waits, timer, retries, callback, is_foreground };
         calls.insert(call, core.now);
         Ok(key)
@@ -60,7 +59,8 @@ impl<H> Context<'_, H> {
         msg_id: Option<u64>,
         envelope: &'e Envelope<'e>,
     ) -> Option<(Callback<H>, CallOutcome<'e>)> {
-        let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
         let found = msg_id.and_then(|msg_id| calls.find(msg_id));
         let found = found.filter(|(_, call, _)| core.peers[call.peer.0].name.is(&*envelope.src));
         let (Some(msg_id), Some((key, call, sent))) = (msg_id, found) else {
@@ -68,7 +68,9 @@ impl<H> Context<'_, H> {
             return None;
         };
         core.writer.metrics.round_trip(call.peer.0, core.now - sent);
-        let (attempts, waits) = (call.attempts(), call.waits);
+
+        let attempts = call.attempts();
+        let waits = call.waits;
         let outcome = if envelope.body.kind == "error" {
             let error = core.handle_error(call.peer, msg_id, call.retries.as_deref_mut(), &envelope.body)?;
             Err(final_error(call, error))
@@ -80,18 +82,25 @@ impl<H> Context<'_, H> {
     }
 
     /// Handles the timeout of an attempt. Starts the next attempt, or ends the call and returns its callback and error.
-    pub(super) fn handle_attempt_over(&mut self, key: CallKey) -> Option<(Callback<H>, CallError)> {
-        let (core, calls) = (&mut *self.core, &mut self.continuations.calls);
-        let (now, call) = (core.now, calls.get_mut(key)?);
-        let (peer, attempts) = (call.peer, call.attempts());
+    pub(super) fn handle_attempt_timeout(&mut self, key: CallKey) -> Option<(Callback<H>, CallError)> {
+        let core = &mut *self.core;
+        let calls = &mut self.continuations.calls;
+        let now = core.now;
+        let call = calls.get_mut(key)?;
+        let peer = call.peer;
+        let attempts = call.attempts();
+
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
         let retries = call.retries.as_ref().filter(|retries| {
-            (retries.policy.may_retry_timeout() || refusal.is_some()) && retries.may_try_again(now)
+            let allows_retry = retries.policy.may_retry_timeout() || refusal.is_some();
+            allows_retry && retries.may_try_again(now)
         });
+
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
         if refusal.is_none() && call.callback.is_some() {
             core.record_outcome(peer, false);
         }
+
         let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
             core.writer.counters.reaped += 1;
             let error = match refusal {
@@ -104,7 +113,9 @@ impl<H> Context<'_, H> {
         let wait = retries.policy.wait.wait(attempts, &mut core.rng).min(retries.deadline - now);
         call.waits += wait;
         call.timer = core.wheel.insert(no_earlier_than_next_tick(now, wait), TimerEvent::Attempt(key));
-        let (msg_id, name) = (core.writer.next_call_id(), core.peers[peer.0].name.as_str());
+
+        let msg_id = core.writer.next_call_id();
+        let name = core.peers[peer.0].name.as_str();
         core.writer.send_members(self.out, name, &type_among(&retries.body), &retries.body);
         core.writer.counters.retries += 1;
         calls.add_attempt(key, msg_id, now);
@@ -116,17 +127,28 @@ impl<H> Context<'_, H> {
     pub(super) fn end_call(&mut self, key: CallKey) -> Option<Callback<H>> {
         let call = self.continuations.calls.remove(key);
         self.core.wheel.cancel(call.timer);
+
         if let Some(mut retries) = call.retries
             && retries.body.capacity() <= CAPACITY_KEPT
         {
             retries.clear();
-            self.core.retries.give(retries);
+            self.core.retries.recycle(retries);
         }
         call.callback
     }
 }
 
 impl Core {
+    /// Returns the state for the retries of a call whose body has these members.
+    #[inline(always)]
+    fn new_retries(&mut self, policy: &Policy, members: &[u8]) -> Box<Retries> {
+        let mut retries = self.retries.take().unwrap_or_default();
+        retries.policy = *policy;
+        retries.deadline = self.now + policy.deadline;
+        retries.body.extend_from_slice(members);
+        retries
+    }
+
     #[cold]
     fn ignore_reply(&mut self, envelope: &Envelope<'_>) {
         let counters = &mut self.writer.counters;
@@ -174,9 +196,9 @@ impl Core {
 
     /// Records in the peer's breaker whether a call succeeded.
     #[inline]
-    fn record_outcome(&mut self, peer: PeerId, is_well: bool) {
+    fn record_outcome(&mut self, peer: PeerId, is_success: bool) {
         match &mut self.peers[peer.0].breaker {
-            Some(breaker) if is_well => breaker.succeeded(),
+            Some(breaker) if is_success => breaker.succeeded(),
             Some(breaker) => breaker.failed(self.now, &mut self.rng),
             None => {}
         }
@@ -196,5 +218,6 @@ fn final_error<C>(call: &pending::Call<C>, error: RpcError) -> CallError {
 /// Reads a reply of type `error`. An error without a valid code gets code 13 (crash).
 fn remote_error(body: &Body<'_>) -> RpcError {
     let code = body.integer("code").map_or(ErrorCode::CRASH, ErrorCode);
-    RpcError::new(code, body.string("text").map_or_else(|_| "no text".into(), Cow::into_owned))
+    let text = body.string("text").unwrap_or(Cow::Borrowed("no text"));
+    RpcError::new(code, text.into_owned())
 }

@@ -1,7 +1,7 @@
 //! Allocations that are kept for reuse.
 
 /// Maximum number of kept values.
-const KEPT: usize = 256;
+const VALUES_KEPT: usize = 256;
 
 /// Maximum capacity of a kept buffer, in bytes.
 pub(super) const CAPACITY_KEPT: usize = 4096;
@@ -22,8 +22,8 @@ impl<T> Spare<T> {
 
     /// Keeps the value, or drops it at the limit.
     #[inline(always)]
-    pub(super) fn give(&mut self, value: T) {
-        if self.0.len() < KEPT {
+    pub(super) fn recycle(&mut self, value: T) {
+        if self.0.len() < VALUES_KEPT {
             self.0.push(value);
         }
     }
@@ -36,7 +36,9 @@ mod tests {
     #[test]
     fn values_beyond_the_limit_are_dropped() {
         let mut spare = Spare::new();
-        (0..=KEPT).for_each(|value| spare.give(value));
-        assert_eq!(std::iter::from_fn(|| spare.take()).count(), KEPT);
+        for value in 0..=VALUES_KEPT {
+            spare.recycle(value);
+        }
+        assert_eq!(std::iter::from_fn(|| spare.take()).count(), VALUES_KEPT);
     }
 }

@@ -28,8 +28,12 @@ pub(super) struct Tasks<C> {
 
 pub(super) type Task = Pin<Box<dyn Future<Output = TaskEnd>>>;
 
-/// The request of a task that has ended, and its response. A background task has no request.
-pub(super) type TaskEnd = (Option<Deferred>, Result<Answer, RpcError>);
+/// The result of a task that has ended.
+pub(super) struct TaskEnd {
+    /// `None` for a background task.
+    pub(super) request: Option<Deferred>,
+    pub(super) response: Result<Answer, RpcError>,
+}
 
 /// Commands of tasks, the oldest first.
 pub(super) type Commands<C> = Rc<RefCell<VecDeque<C>>>;
@@ -68,6 +72,7 @@ impl<C> Tasks<C> {
         if self.running.is_empty() {
             return None;
         }
+
         let mut cx = Context::from_waker(&self.waker);
         match catch_unwind(AssertUnwindSafe(|| self.running.poll_next_unpin(&mut cx))) {
             Ok(Poll::Ready(Some(end))) => Some(Ok(end)),

@@ -60,6 +60,7 @@ impl<C> Timers<C> {
     ) -> TimerId {
         let id = TimerId { index: self.running.vacant_key(), started: self.started };
         self.started += 1;
+
         let key = wheel.insert(due, TimerEvent::Handler(id));
         self.running.insert(Timer { id, key, period, is_foreground, callback: Some(callback) });
         id
@@ -75,6 +76,7 @@ impl<C> Timers<C> {
     ) -> Option<C> {
         let timer = self.get_mut(id)?;
         let Some(period) = timer.period else { return self.running.remove(id.index).callback };
+
         // Count from the last deadline, not from now, so the timer does not drift. After a pause, skip the missed periods.
         let next = if due + period > now { due + period } else { now + period };
         timer.key = wheel.insert(next, TimerEvent::Handler(id));

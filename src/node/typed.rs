@@ -165,8 +165,9 @@ impl<H> Context<'_, H> {
         let mut json = self.core.take_buffer();
         write_value(record, &mut json)
             .map_err(|error| RpcError::new(ErrorCode::CRASH, format!("a record is not JSON: {error}")))?;
+
         store(self, &json);
-        self.core.give_buffer(json);
+        self.core.recycle_buffer(json);
         Ok(())
     }
 }
@@ -177,7 +178,8 @@ impl Message<'_> {
         if kind.is_empty() {
             return self.send_whole(|line| write_whole_body(body, line));
         }
-        if self.is_to_be_sent() {
+
+        if self.will_be_sent() {
             write_variant(body, self.out.line()).map_err(|error| unsendable(&error))?;
         }
         self.send()

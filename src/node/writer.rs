@@ -82,9 +82,11 @@ impl MessageWriter {
     /// Sets the node's id. The next message has the `msg_id` 0.
     pub(super) fn identify(&mut self, id: &str) {
         self.trace.identify(id);
+
         self.src = b"{\"src\":".to_vec();
         id.write_json(&mut self.src);
         self.src.extend_from_slice(b",\"dest\":");
+
         self.headers.fill_with(|| None);
         self.numbering = Numbering::new(0);
     }
@@ -113,11 +115,12 @@ impl MessageWriter {
     /// Starts a message. `dest` is UTF-8. Returns where the members of the body begin in the line.
     #[inline(always)]
     pub(super) fn start(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str) -> usize {
-        let place = header_index(dest, kind.as_bytes());
-        match &self.headers[place] {
+        let index = header_index(dest, kind.as_bytes());
+        match &self.headers[index] {
             Some(header) if header.dest.is(dest) && header.kind.is(kind) => {
                 self.peer = header.peer;
                 self.trace.stage_sent(&header.dest, &header.kind);
+
                 let line = out.start_line();
                 let start = line.len();
                 match header.text.first_chunk::<HEADER_USUAL>() {
@@ -126,7 +129,7 @@ impl MessageWriter {
                 }
                 start + header.members
             }
-            _ => self.start_uncached(out, dest, kind, place),
+            _ => self.start_uncached(out, dest, kind, index),
         }
     }
 
@@ -136,10 +139,11 @@ impl MessageWriter {
         self.start(out, dest.as_bytes(), kind)
     }
 
-    /// Starts a message, and stores its header at `place` in the cache if it fits.
+    /// Starts a message, and stores its header at `index` in the cache if it fits.
     #[inline(never)]
-    fn start_uncached(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str, place: usize) -> usize {
-        let (dest, line) = (str::from_utf8(dest).expect("it was a string"), out.start_line());
+    fn start_uncached(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str, index: usize) -> usize {
+        let dest = str::from_utf8(dest).expect("it was a string");
+        let line = out.start_line();
         let start = line.len();
         line.extend_from_slice(&self.src);
         dest.write_json(line);
@@ -147,17 +151,22 @@ impl MessageWriter {
         let members = line.len();
         line.extend_from_slice(b"\"type\":");
         kind.write_json(line);
+
         self.peer = self.peers.get(dest).copied();
         let length = line.len() - start;
         if length > HEADER_MAX {
             self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
             return members;
         }
-        let header = self.headers[place].get_or_insert_with(|| Box::new(Header::new()));
+
+        let header = self.headers[index].get_or_insert_with(|| Box::new(Header::new()));
         header.dest.set(dest);
         header.kind.set(kind);
         header.text[..length].copy_from_slice(&line[start..]);
-        (header.peer, header.length, header.members) = (self.peer, length, members - start);
+        header.peer = self.peer;
+        header.length = length;
+        header.members = members - start;
+
         self.trace.stage_sent(&header.dest, &header.kind);
         members
     }
@@ -174,6 +183,7 @@ impl MessageWriter {
         let line = out.line();
         line.truncate(members);
         let kind = write(line)?;
+
         // Nearly all types are written without escapes.
         let name = &line[kind.start + 1..kind.end - 1];
         if name.contains(&b'\\') {
@@ -202,7 +212,7 @@ impl MessageWriter {
     /// Ends the unfinished message, which is the direct reply to a request.
     #[inline(never)]
     pub(super) fn end_reply(&mut self, out: &mut OutBuffer, request: &Request<'_>, in_reply_to: &str) {
-        request.reply_state.set(ReplyState::Now);
+        request.reply_state.set(ReplyState::Sent);
         self.metrics.answered(request.kind());
         self.end(out, in_reply_to.as_bytes());
     }
@@ -280,8 +290,14 @@ struct Header {
 
 impl Header {
     fn new() -> Self {
-        let (dest, kind) = Default::default();
-        Self { dest, peer: None, kind, text: [0; HEADER_MAX], length: 0, members: 0 }
+        Self {
+            dest: Label::default(),
+            peer: None,
+            kind: Label::default(),
+            text: [0; HEADER_MAX],
+            length: 0,
+            members: 0,
+        }
     }
 }
 
@@ -294,8 +310,8 @@ struct Numbering {
 }
 
 impl Numbering {
-    const BEFORE: &[u8] = b",\"msg_id\":";
-    const AFTER: &[u8] = b"}}";
+    const PREFIX: &[u8] = b",\"msg_id\":";
+    const SUFFIX: &[u8] = b"}}";
 
     /// Maximum length of the text, with a number of 20 digits.
     const TEXT_MAX: usize = 32;
@@ -310,8 +326,9 @@ impl Numbering {
     #[inline(always)]
     fn write_to(&mut self, line: &mut Vec<u8>) {
         append_first(line, &self.text, self.length);
+
         self.next += 1;
-        match self.text.get_mut(self.length - Self::AFTER.len() - 1) {
+        match self.text.get_mut(self.length - Self::SUFFIX.len() - 1) {
             Some(digit @ b'0'..=b'8') => *digit += 1,
             _ => self.carry(),
         }
@@ -320,7 +337,7 @@ impl Numbering {
     /// Increments a text whose last digit is 9.
     #[inline(never)]
     fn carry(&mut self) {
-        match &mut self.text[..self.length - Self::AFTER.len()] {
+        match &mut self.text[..self.length - Self::SUFFIX.len()] {
             [.., tens @ b'0'..=b'8', ones] => {
                 *tens += 1;
                 *ones = b'0';
@@ -332,7 +349,7 @@ impl Numbering {
     #[inline(never)]
     fn format(&mut self) {
         self.length = 0;
-        for piece in [Self::BEFORE, itoa::Buffer::new().format(self.next).as_bytes(), Self::AFTER] {
+        for piece in [Self::PREFIX, itoa::Buffer::new().format(self.next).as_bytes(), Self::SUFFIX] {
             self.text[self.length..self.length + piece.len()].copy_from_slice(piece);
             self.length += piece.len();
         }
