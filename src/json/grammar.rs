@@ -23,6 +23,7 @@ pub(crate) fn check_nested(
     let token_count = tokens.starts.len();
     let room = tape.room(token_count.min(token_count / 2 + MAX_DEPTH));
     let count = Checker::new(tokens, depth, room).nested()?;
+
     let entries = tape.commit(count);
     if escapes {
         check_escapes(tokens, entries)?;
@@ -244,7 +245,8 @@ fn other_scalar(text: &[u8], range: Range<usize>) -> (Option<Tag>, usize) {
 
     let valid_end = scalar_len(rest).map(|length| range.start + length);
     let end = if valid_end == Some(range.end) { range.end } else { trimmed_end(text, range) };
-    ((valid_end == Some(end)).then_some(Tag::Scalar), end)
+    let tag = (valid_end == Some(end)).then_some(Tag::Scalar);
+    (tag, end)
 }
 
 /// The end of a range without its trailing white space.
@@ -350,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_have_the_place_and_the_token() {
+    fn errors_have_the_position_and_the_token() {
         for (text, error) in [
             ("[1,]", "expected a value at byte 4, found `]`"),
             ("[1", "expected `,` or `]` at byte 3, found the end of the line"),

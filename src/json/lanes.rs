@@ -7,9 +7,9 @@ pub(crate) const WIDTH: usize = 16;
 pub(crate) type Bits = u32;
 
 #[cfg(not(target_arch = "x86_64"))]
-pub(crate) use self::portable::{equal, others_than_digits, specials};
+pub(crate) use self::portable::{equal, non_digits, specials};
 #[cfg(target_arch = "x86_64")]
-pub(crate) use self::sse2::{equal, others_than_digits, specials};
+pub(crate) use self::sse2::{equal, non_digits, specials};
 
 #[cfg(target_arch = "x86_64")]
 mod sse2 {
@@ -32,8 +32,8 @@ mod sse2 {
 
     /// Finds the positions at which two texts have the same byte.
     #[inline(always)]
-    pub(crate) fn equal(some: &[u8; WIDTH], others: &[u8; WIDTH]) -> Bits {
-        bits(cmp_eq_mask_i8_m128i(load_unaligned_m128i(some), load_unaligned_m128i(others)))
+    pub(crate) fn equal(left: &[u8; WIDTH], right: &[u8; WIDTH]) -> Bits {
+        bits(cmp_eq_mask_i8_m128i(load_unaligned_m128i(left), load_unaligned_m128i(right)))
     }
 
     /// Finds the bytes that a string has to escape: quotes, backslashes and control characters.
@@ -48,7 +48,7 @@ mod sse2 {
 
     /// Finds the bytes that are not digits.
     #[inline(always)]
-    pub(crate) fn others_than_digits(bytes: &[u8; WIDTH]) -> Bits {
+    pub(crate) fn non_digits(bytes: &[u8; WIDTH]) -> Bits {
         let numbers = sub_i8_m128i(load_unaligned_m128i(bytes), splat(b'0'));
         bits(cmp_eq_mask_i8_m128i(max_u8_m128i(numbers, splat(10)), numbers))
     }
@@ -73,8 +73,8 @@ mod portable {
         gather(zeros as u64) | gather((zeros >> 64) as u64) << 8
     }
 
-    pub(crate) fn equal(some: &[u8; WIDTH], others: &[u8; WIDTH]) -> Bits {
-        zeros(u128::from_le_bytes(*some) ^ u128::from_le_bytes(*others))
+    pub(crate) fn equal(left: &[u8; WIDTH], right: &[u8; WIDTH]) -> Bits {
+        zeros(u128::from_le_bytes(*left) ^ u128::from_le_bytes(*right))
     }
 
     pub(crate) fn specials(bytes: &[u8; WIDTH]) -> Bits {
@@ -82,7 +82,7 @@ mod portable {
         zeros(bytes & splat(0xe0)) | zeros(bytes ^ splat(b'"')) | zeros(bytes ^ splat(b'\\'))
     }
 
-    pub(crate) fn others_than_digits(bytes: &[u8; WIDTH]) -> Bits {
+    pub(crate) fn non_digits(bytes: &[u8; WIDTH]) -> Bits {
         let bytes = u128::from_le_bytes(*bytes);
         let beyond_nine = ((bytes & splat(0x0f)) + splat(6)) & splat(0x10);
         !zeros((bytes & splat(0xf0)) ^ splat(b'0') | beyond_nine) & 0xffff
@@ -104,10 +104,7 @@ mod tests {
             let special = which(|byte| matches!(byte, ..0x20 | b'"' | b'\\'), &bytes);
             assert_eq!((super::specials(&bytes), portable::specials(&bytes)), (special, special));
             let other = which(|byte| !byte.is_ascii_digit(), &bytes);
-            assert_eq!(
-                (super::others_than_digits(&bytes), portable::others_than_digits(&bytes)),
-                (other, other)
-            );
+            assert_eq!((super::non_digits(&bytes), portable::non_digits(&bytes)), (other, other));
             assert_eq!(super::equal(&bytes, &others), portable::equal(&bytes, &others));
             assert_eq!(super::equal(&bytes, &others) & 0b1001, 0b1001);
         }

@@ -31,10 +31,10 @@ pub(crate) struct Slots {
     pub(crate) tape: Tape,
 }
 
-/// The places of a body and its members in all lines of a template.
+/// The spans of a body and its members in all lines of a template.
 #[derive(Debug)]
 pub(crate) struct Layout {
-    pub(crate) body: Place,
+    pub(crate) body: Span,
     pub(crate) members: Box<[Field]>,
     /// The members without `type`, `msg_id` and `in_reply_to`.
     pub(crate) unreserved: Box<[Field]>,
@@ -45,15 +45,15 @@ pub(crate) struct Layout {
 pub(crate) struct Field {
     /// The key, with its quotes.
     pub(crate) name: Box<str>,
-    pub(crate) key: Place,
-    pub(crate) value: Place,
+    pub(crate) key: Span,
+    pub(crate) value: Span,
     /// The tag of the value, or `None` if the value is in the tape.
     pub(crate) tag: Option<Tag>,
 }
 
-/// The place of a key or value in all lines of a template.
+/// Where a key or value is in all lines of a template.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Span {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
 }
@@ -159,7 +159,8 @@ fn as_reserved(name: &[u8]) -> Option<&'static str> {
 
 #[inline(never)]
 fn find_last<'a>(text: Text<'_>, pairs: Pairs<'a>, name: &str) -> Option<Tree<'a>> {
-    pairs.filter(|&(key, _)| is_named(text, key, name)).last().map(|(_, value)| value)
+    let (_, value) = pairs.filter(|&(key, _)| is_named(text, key, name)).last()?;
+    Some(value)
 }
 
 impl Layout {
@@ -175,8 +176,8 @@ impl Layout {
 
 impl Slots {
     #[inline(always)]
-    pub(crate) fn range(&self, place: &Place) -> Range<usize> {
-        self.resolve(&place.start)..self.resolve(&place.end)
+    pub(crate) fn range(&self, span: &Span) -> Range<usize> {
+        self.resolve(&span.start)..self.resolve(&span.end)
     }
 
     #[inline(always)]

@@ -2,7 +2,7 @@
 
 use memchr::memchr_iter;
 
-use super::lanes::{Bits, WIDTH, equal, others_than_digits};
+use super::lanes::{Bits, WIDTH, equal, non_digits};
 use super::scalar::digits_len;
 use super::tape::{Entry, Tag, Tree};
 
@@ -34,31 +34,36 @@ fn non_empty_len(text: &[u8]) -> Option<usize> {
             last[rest.len()..].fill(0);
             &last
         };
-        let digits = !bits(block, others_than_digits);
-        let commas = places(block, b',');
+
+        let digits = !bits(block, non_digits);
+        let commas = positions(block, b',');
         let mut others = !(digits | commas);
         if others != 0 {
-            others &= !(places(block, b' ') & (commas << 1 | 1));
+            others &= !(positions(block, b' ') & (commas << 1 | 1));
         }
-        // The lowest bit. Errors count up to this place.
+
+        // The lowest bit. Errors count up to this position.
         let end = others & others.wrapping_neg();
         let without_number = (commas | end) & !(digits << 1);
-        let after_leading_zero = (places(block, b'0') & !(digits << 1)) << 1 & digits;
+        let after_leading_zero = (positions(block, b'0') & !(digits << 1)) << 1 & digits;
         let seventeenth_digit = [1, 2, 4, 8, 1].iter().fold(digits, |run, more| run & run << more);
-        if (without_number | after_leading_zero | seventeenth_digit) & (end | end.wrapping_sub(1)) != 0 {
+        let errors = without_number | after_leading_zero | seventeenth_digit;
+        if errors & (end | end.wrapping_sub(1)) != 0 {
             return None;
         }
+
         if end != 0 {
             let end = end.trailing_zeros() as usize;
             return (block[end] == b']').then(|| text.len() - rest.len() + end + 1);
         }
-        rest = &rest[commas.checked_ilog2()? as usize + 1..];
+        let last_comma = commas.checked_ilog2()? as usize;
+        rest = &rest[last_comma + 1..];
     }
 }
 
-/// Finds a byte in a block. The first place has the lowest bit.
+/// Finds a byte in a block. The first position has the lowest bit.
 #[inline(always)]
-fn places(block: &[u8; BLOCK], byte: u8) -> u64 {
+fn positions(block: &[u8; BLOCK], byte: u8) -> u64 {
     bits(block, |bytes| equal(bytes, &[byte; WIDTH]))
 }
 
@@ -125,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn each_item_is_checked_at_each_place_of_a_block() {
+    fn each_item_is_checked_at_each_position_of_a_block() {
         let items = "|0|10|00|01| 0| 01|  1|1 |1 1|-1|1.0|1e3|[1]|\n1|\0|1234567890123456|12345678901234567";
         for length in 0..3 * BLOCK {
             let before = ["", "10,"][length % 2].to_owned() + &"7,".repeat(length / 2);

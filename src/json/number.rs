@@ -133,6 +133,7 @@ fn decimal(text: &[u8], range: Range<usize>) -> Option<f64> {
 #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "see the comments")]
 fn quotient(dividend: u64, scale: u64) -> f64 {
     const EXPONENT_BIAS: u32 = 1023;
+
     // Both are exact as doubles, so only the division rounds.
     if dividend < 1 << f64::MANTISSA_DIGITS {
         return dividend as f64 / scale as f64;
@@ -168,18 +169,16 @@ mod tests {
         let mut rng = fastrand::Rng::with_seed(1);
         let random = (0..50_000)
             .map(|_| format!("{}.{:03}", rng.i32(..) >> rng.u8(..32), rng.u64(..) >> rng.u8(..64)));
-        for text in random.chain(
-            [
-                "-0",
-                "-0.0",
-                "999999999999999",
-                "1e2",
-                "9007199254740993",
-                "9007199254740993.001",
-                "4503599627370497.5",
-            ]
-            .map(String::from),
-        ) {
+        let edges = [
+            "-0",
+            "-0.0",
+            "999999999999999",
+            "1e2",
+            "9007199254740993",
+            "9007199254740993.001",
+            "4503599627370497.5",
+        ];
+        for text in random.chain(edges.map(String::from)) {
             assert_eq!(
                 double(&text, 0..text.len()).map(f64::to_bits),
                 text.parse().ok().map(f64::to_bits),

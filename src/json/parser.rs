@@ -21,7 +21,7 @@ pub(crate) fn with_parser<T>(read: impl FnOnce(&mut Parser) -> T) -> T {
     // The access fails while the thread ends.
     let mut parser = PARSER.try_with(Cell::take).ok().flatten().unwrap_or_default();
     let result = read(&mut parser);
-    parser.give_back();
+    parser.shrink();
     let _ = PARSER.try_with(|spare| spare.set(Some(parser)));
     result
 }
@@ -40,7 +40,7 @@ impl Parser {
 
     /// Frees the memory that a long line needed.
     #[inline]
-    pub(crate) fn give_back(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         if self.index.is_large() {
             *self = Self::new();
         }
@@ -59,7 +59,7 @@ impl Parser {
             return Err(SyntaxError::TooLong { length: line.len() });
         }
 
-        self.give_back();
+        self.shrink();
         self.tape.clear();
         let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
         let end = check_nested(&tokens, 0, text.escapes, &mut self.tape)

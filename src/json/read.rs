@@ -53,6 +53,7 @@ impl<'a> Value<'a> {
 
         let text =
             str::from_utf8(bytes).map_err(|error| SyntaxError::NotUtf8 { at: error.valid_up_to() + 1 })?;
+
         // The parser reads arrays and objects only.
         let array = format!("[{text}]");
         let elements = with_parser(|parser| parser.value(array.as_bytes())).ok().and_then(Value::as_array);

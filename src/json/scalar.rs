@@ -2,7 +2,7 @@
 
 use memchr::memchr;
 
-use super::lanes::{WIDTH, others_than_digits};
+use super::lanes::{WIDTH, non_digits};
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
 #[inline(always)]
@@ -51,7 +51,7 @@ fn skip_digits(text: &[u8]) -> Option<&[u8]> {
 /// The number of digits at the start of `text`.
 #[inline(always)]
 pub(crate) fn digits_len(text: &[u8]) -> usize {
-    match text.first_chunk().map(others_than_digits) {
+    match text.first_chunk().map(non_digits) {
         Some(0) => WIDTH + more_digits_len(&text[WIDTH..]),
         Some(others) => others.trailing_zeros() as usize,
         None => more_digits_len(text),
@@ -70,13 +70,13 @@ fn more_digits_len(text: &[u8]) -> usize {
 /// The number of digits at the start of a block.
 #[inline(always)]
 pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
-    (others_than_digits(block) | 1 << WIDTH).trailing_zeros() as usize
+    (non_digits(block) | 1 << WIDTH).trailing_zeros() as usize
 }
 
 /// The length of the sign and the digits at the start of a block, unless they begin with a zero.
 #[inline(always)]
 pub(crate) fn negative_len(block: &[u8; WIDTH]) -> Option<usize> {
-    let length = (others_than_digits(block) & !1 | 1 << WIDTH).trailing_zeros() as usize;
+    let length = (non_digits(block) & !1 | 1 << WIDTH).trailing_zeros() as usize;
     matches!(block, [b'-', b'1'..=b'9', ..]).then_some(length)
 }
 

@@ -8,9 +8,10 @@ use super::lanes::{Bits, WIDTH, equal, specials};
 
 /// Finds the positions at which two texts of 32 bytes have the same byte.
 #[inline(always)]
-pub(crate) fn equal_32(some: &[u8; 2 * WIDTH], others: &[u8; 2 * WIDTH]) -> Bits {
-    let ([some_0, some_1], [others_0, others_1]) = (halves(some), halves(others));
-    equal(some_0, others_0) | equal(some_1, others_1) << WIDTH
+pub(crate) fn equal_32(left: &[u8; 2 * WIDTH], right: &[u8; 2 * WIDTH]) -> Bits {
+    let [left_low, left_high] = halves(left);
+    let [right_low, right_high] = halves(right);
+    equal(left_low, right_low) | equal(left_high, right_high) << WIDTH
 }
 
 #[inline(always)]
@@ -59,6 +60,7 @@ pub(crate) fn find_special_far(text: &[u8]) -> Option<usize> {
     /// Up to this number of blocks, the functions for long texts cost more than they save.
     const NEAR: usize = 12;
     const BLOCK: usize = 4096;
+
     let mut rest = text;
     for _ in 0..NEAR {
         let Some((bytes, after)) = rest.split_first_chunk::<WIDTH>() else { break };
@@ -71,11 +73,13 @@ pub(crate) fn find_special_far(text: &[u8]) -> Option<usize> {
     if rest.len() < WIDTH {
         return Some(text.len() - rest.len() + find_special_at_end(rest)?);
     }
+
     // `memchr2` does not stop at control characters, so search for them separately in each block.
     for block in rest.chunks(BLOCK) {
         let found = memchr2(b'"', b'\\', block);
         let before = &block[..found.unwrap_or(block.len())];
-        let found = if lowest(before) < b' ' { before.iter().position(|byte| *byte < b' ') } else { found };
+        let has_control = lowest_byte(before) < b' ';
+        let found = if has_control { before.iter().position(|byte| *byte < b' ') } else { found };
         if let Some(found) = found {
             return Some(text.len() - rest.len() + found);
         }
@@ -84,13 +88,15 @@ pub(crate) fn find_special_far(text: &[u8]) -> Option<usize> {
     None
 }
 
-fn lowest(text: &[u8]) -> u8 {
+/// The lowest byte of a text. The compiler turns the loop over a block into SIMD instructions.
+fn lowest_byte(text: &[u8]) -> u8 {
     let mut lowest = [u8::MAX; 128];
     let mut add = |block: &[u8; 128]| {
         for (lowest, byte) in lowest.iter_mut().zip(block) {
             *lowest = (*lowest).min(*byte);
         }
     };
+
     text.as_chunks().0.iter().for_each(&mut add);
     match text.last_chunk() {
         Some(last) => add(last),
@@ -122,22 +128,22 @@ const IS_SPECIAL: &[bool; 256] = &{
 pub(crate) fn find_line(text: &[u8]) -> Option<(usize, bool)> {
     /// Most lines end within this many steps.
     const NEAR: usize = 10;
-    let (mut rest, mut backslashes) = (text, 0);
+
+    let mut rest = text;
+    let mut backslashes = 0;
     for _ in 0..NEAR {
         let Some((bytes, after)) = rest.split_first_chunk::<WIDTH>() else { break };
         let newlines = equal(bytes, &[b'\n'; WIDTH]);
-        let here = equal(bytes, &[b'\\'; WIDTH]);
+        let new_backslashes = equal(bytes, &[b'\\'; WIDTH]);
         if newlines != 0 {
-            // Backslashes before the first newline.
-            let within = here & (newlines - 1) & !newlines;
-            return Some((
-                text.len() - rest.len() + newlines.trailing_zeros() as usize,
-                backslashes | within != 0,
-            ));
+            let before_newline = new_backslashes & (newlines - 1) & !newlines;
+            let length = text.len() - rest.len() + newlines.trailing_zeros() as usize;
+            return Some((length, backslashes | before_newline != 0));
         }
-        backslashes |= here;
+        backslashes |= new_backslashes;
         rest = after;
     }
+
     let length = memchr(b'\n', rest)?;
     let has_backslash = backslashes != 0 || memchr(b'\\', &rest[..length]).is_some();
     Some((text.len() - rest.len() + length, has_backslash))

@@ -60,8 +60,7 @@ pub(crate) fn excerpt(text: &str) -> Cow<'_, str> {
 pub(crate) fn beginning(text: &str, count: usize) -> Cow<'_, str> {
     // `Chars::nth` counts many characters at once.
     let mut rest = text.chars();
-    match rest.nth(count) {
-        Some(next) => Cow::Owned([&text[..text.len() - rest.as_str().len() - next.len_utf8()], "…"].concat()),
-        None => Cow::Borrowed(text),
-    }
+    let Some(next) = rest.nth(count) else { return Cow::Borrowed(text) };
+    let end = text.len() - rest.as_str().len() - next.len_utf8();
+    Cow::Owned([&text[..end], "…"].concat())
 }

@@ -52,8 +52,10 @@ fn decode_utf16(text: &[u8]) -> Option<(char, usize)> {
     if let Some(character) = char::from_u32(first.into()) {
         return Some((character, LENGTH));
     }
+
     let second = code_unit(&text[LENGTH..])?;
-    Some((char::decode_utf16([first, second]).next()?.ok()?, 2 * LENGTH))
+    let character = char::decode_utf16([first, second]).next()?.ok()?;
+    Some((character, 2 * LENGTH))
 }
 
 #[inline]

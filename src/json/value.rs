@@ -160,10 +160,9 @@ impl<'a> Value<'a> {
 
     /// The value of the member with this name. If the name is repeated, the last member counts, as in Maelstrom.
     pub fn member(self, name: &str) -> Option<Value<'a>> {
-        self.as_object()?
-            .filter(|(key, _)| key.as_str().is_some_and(|key| key == name))
-            .last()
-            .map(|(_, value)| value)
+        let members = self.as_object()?;
+        let (_, value) = members.filter(|(key, _)| key.as_str().is_some_and(|key| key == name)).last()?;
+        Some(value)
     }
 
     fn elements(self, kind: Kind) -> Option<Elements<'a>> {

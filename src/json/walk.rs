@@ -51,7 +51,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// The place of the next key or value inside brackets, from `at` on. Returns `None` at the closing bracket.
+/// The range of the next key or value inside brackets, from `at` on. Returns `None` at the closing bracket.
 #[inline(always)]
 pub(crate) fn next_inside(text: &[u8], mut at: usize) -> Option<Range<usize>> {
     loop {
@@ -67,7 +67,7 @@ pub(crate) fn next_inside(text: &[u8], mut at: usize) -> Option<Range<usize>> {
     }
 }
 
-/// The places of the next key and value in an object. `at` is at the opening bracket, or at the end of a value.
+/// The ranges of the next key and value in an object. `at` is at the opening bracket, or at the end of a value.
 #[inline(always)]
 pub(crate) fn next_member(text: &[u8], at: usize) -> Option<(Range<usize>, Range<usize>)> {
     if *text.get(at)? == b'}' {
@@ -117,7 +117,9 @@ fn nested_len(text: &[u8]) -> usize {
     {
         return length;
     }
-    let (mut at, mut depth) = (0, 0_usize);
+
+    let mut at = 0;
+    let mut depth = 0_usize;
     while let Some(byte) = text.get(at) {
         match byte {
             b'"' => {

@@ -10,7 +10,7 @@ use super::value::{Integer, OwnedValue, Value};
 use super::write_number::{write_float, write_signed, write_unsigned};
 
 /// Appends exactly one JSON value to `out`.
-pub trait WriteJson {
+pub(crate) trait WriteJson {
     /// Appends the value.
     fn write_json(&self, out: &mut Vec<u8>);
 }
@@ -130,8 +130,10 @@ pub(crate) fn write_member(name: &str, value: &impl WriteJson, out: &mut Vec<u8>
 #[inline(never)]
 fn write_string(text: &[u8], out: &mut Vec<u8>) {
     const HEX: &[u8; 16] = b"0123456789abcdef";
+
     out.reserve(text.len() + 2);
     out.push(b'"');
+
     let mut copied = 0;
     while let Some(at) = find_special_from(text, copied) {
         out.extend_from_slice(&text[copied..at]);
@@ -149,6 +151,7 @@ fn write_string(text: &[u8], out: &mut Vec<u8>) {
         }
         copied = at + 1;
     }
+
     out.extend_from_slice(&text[copied..]);
     out.push(b'"');
 }
@@ -216,14 +219,14 @@ impl<T: WriteJson> WriteJson for Option<T> {
 }
 
 macro_rules! tuples {
-    ($($first:ident $(, $member:ident $place:tt)*;)*) => {$(
+    ($($first:ident $(, $member:ident $index:tt)*;)*) => {$(
         impl<$first: WriteJson, $($member: WriteJson),*> WriteJson for ($first, $($member,)*) {
             fn write_json(&self, out: &mut Vec<u8>) {
                 out.push(b'[');
                 self.0.write_json(out);
                 $(
                     out.push(b',');
-                    self.$place.write_json(out);
+                    self.$index.write_json(out);
                 )*
                 out.push(b']');
             }
@@ -236,8 +239,8 @@ tuples! { A, B 1; A, B 1, C 2; A, B 1, C 2, D 3; A, B 1, C 2, D 3, E 4; }
 impl<T: WriteJson> WriteJson for [T] {
     fn write_json(&self, out: &mut Vec<u8>) {
         out.push(b'[');
-        for (n, element) in self.iter().enumerate() {
-            if n > 0 {
+        for (index, element) in self.iter().enumerate() {
+            if index > 0 {
                 out.push(b',');
             }
             element.write_json(out);
@@ -249,8 +252,8 @@ impl<T: WriteJson> WriteJson for [T] {
 impl<K: AsRef<str>, V: WriteJson> WriteJson for BTreeMap<K, V> {
     fn write_json(&self, out: &mut Vec<u8>) {
         out.push(b'{');
-        for (n, (key, value)) in self.iter().enumerate() {
-            if n > 0 {
+        for (index, (key, value)) in self.iter().enumerate() {
+            if index > 0 {
                 out.push(b',');
             }
             key.as_ref().write_json(out);
@@ -285,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newline_is_found_at_each_place() {
+    fn a_newline_is_found_at_each_position() {
         for (before, after) in (0..140).flat_map(|before| (0..40).map(move |after| (before, after))) {
             let text = format!("[{:before$}\n{:after$}]", "", "");
             assert_eq!(written(Raw(text.as_bytes())), text.replace('\n', " "));

@@ -73,11 +73,13 @@ fn write_long(number: u64, out: &mut Vec<u8>) {
         let [first, second, third, length] = high.digits;
         let high = u64::from(u32::from_le_bytes([first, second, third, 0]));
         let low = u64::from(u32::from_le_bytes(low.padded));
-        return append_first(out, &(high | low << (8 * length)).to_le_bytes(), usize::from(length) + 3);
+        let text = high | low << (8 * length);
+        return append_first(out, &text.to_le_bytes(), usize::from(length) + 3);
     }
     if number >= GROUP {
         return write_groups(number, out);
     }
+
     let digits = eight_digits(number);
     let leading_zeros = digits.trailing_zeros() as usize / 8;
     let text = (digits | ZEROS) >> (8 * leading_zeros);
@@ -99,6 +101,7 @@ pub(crate) fn write_with_comma(number: u64, length: usize, room: &mut [u8]) -> &
     if length >= PADDING {
         return write_long_with_comma(number, room);
     }
+
     let block = &mut room[..PADDING];
     if let Some(Short { digits, .. }) = short(number) {
         block[..4].copy_from_slice(digits);
@@ -165,7 +168,7 @@ fn write_extreme_float(number: &dyn Debug, magnitude: f64, text: &[u8], out: &mu
                 out.extend_from_slice(&text[plus + 1..]);
             }
             None if !needs_exponent => out.extend_from_slice(text),
-            _ => write!(out, "{number:?}").expect("memory takes it"),
+            _ => write!(out, "{number:?}").expect("writing to memory cannot fail"),
         },
     }
 }

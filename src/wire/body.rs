@@ -68,7 +68,8 @@ impl<'a> Body<'a> {
     /// The value of a field, if present.
     #[inline(always)]
     pub fn get(&self, name: &str) -> Option<Value<'a>> {
-        Some(Value::at(self.text, self.members.find(self.text, name)?.root))
+        let tree = self.members.find(self.text, name)?;
+        Some(Value::at(self.text, tree.root))
     }
 
     /// The value of a field.
@@ -161,7 +162,7 @@ impl<'a> Body<'a> {
     /// - A struct has the fields that it needs. Other fields are ignored, unless it has `#[serde(deny_unknown_fields)]`.
     ///   `type`, `msg_id` and `in_reply_to` are visible only to a struct that has them.
     /// - An enum is a whole protocol: the `type` selects its variant. `#[serde(tag = "type")]` works too, but then serde
-    ///   buffers the body. This allocates, loses the places of wrong values, and allows no [`Value`] in the enum. Without
+    ///   buffers the body. This allocates, loses the paths of wrong values, and allows no [`Value`] in the enum. Without
     ///   the tag, a `Value` (with `#[serde(borrow)]`) stays as it arrived.
     /// - An enum with `#[serde(untagged)]` can contain several such enums, with the same limits as for `tag`. An unknown
     ///   `type` is a malformed body then. [`Request::try_parse`](crate::Request::try_parse) has none of these limits.

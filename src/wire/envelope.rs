@@ -27,7 +27,7 @@ pub struct Envelope<'a> {
     /// The content.
     pub body: Body<'a>,
     /// Whether `src`, `dest` and `body` are the only keys of the message.
-    #[cfg_attr(not(feature = "workbench"), expect(dead_code, reason = "the workbench alone asks"))]
+    #[cfg_attr(not(feature = "workbench"), expect(dead_code, reason = "only the workbench reads it"))]
     pub(crate) is_bare: bool,
 }
 
@@ -57,7 +57,7 @@ type Parts = [Option<Entry>; Name::COUNT];
 
 #[cfg_attr(
     not(feature = "cli"),
-    allow(dead_code, reason = "a node checks messages; others only look into them")
+    allow(dead_code, reason = "only the command line reads parts without checking the message")
 )]
 impl<'a> UncheckedEnvelope<'a> {
     /// Reads a line that is an object.
@@ -78,11 +78,12 @@ impl<'a> UncheckedEnvelope<'a> {
             Some(text) if bytes.trim_ascii_start().starts_with(b"{") => text,
             _ => return Err(not_indexed(bytes)),
         };
+
         let message = parser.tree(text)?;
         self.text = text;
 
         for (key, value) in message.pairs() {
-            let name = Name::at(text, key).of_envelope();
+            let name = Name::at(text, key).in_envelope();
             self.parts[name as usize] = Some(value.root);
             match name {
                 Name::Body => self.members = value.inner,
@@ -90,9 +91,11 @@ impl<'a> UncheckedEnvelope<'a> {
                 _ => {}
             }
         }
+
         if let Some(body) = self.object_part() {
             for (key, value) in body.pairs() {
-                self.parts[Name::at(text, key).of_body() as usize] = Some(value.root);
+                let name = Name::at(text, key).in_body();
+                self.parts[name as usize] = Some(value.root);
             }
         }
         Ok(message)
@@ -195,13 +198,14 @@ impl<'a> UncheckedEnvelope<'a> {
     /// If a part is missing or has the wrong type. The error names the first wrong part.
     #[inline(always)]
     pub fn check(&self) -> Result<Envelope<'_>, SchemaError> {
-        self.envelope().ok_or_else(|| self.fault())
+        self.envelope().ok_or_else(|| self.first_error())
     }
 
     /// Returns `None` if a part is invalid. An option is smaller than a result with an error, and faster to return.
     #[inline(always)]
     fn envelope(&self) -> Option<Envelope<'a>> {
-        let (src, dest) = (self.string_part(Name::Src)?, self.string_part(Name::Dest)?);
+        let src = self.string_part(Name::Src)?;
+        let dest = self.string_part(Name::Dest)?;
         let value = self.object_part()?;
         let body = Body {
             kind: self.string_part(Name::Type)?,
@@ -210,15 +214,24 @@ impl<'a> UncheckedEnvelope<'a> {
             text: self.text,
             members: Members::Taped(value),
         };
+
         let is_bare = self.part(Name::Id).is_none() && self.unknown.is_none();
         Some(Envelope { src, dest, body, is_bare })
     }
 
     #[cold]
-    fn fault(&self) -> SchemaError {
-        let names = self.src().err().or_else(|| self.dest().err()).or_else(|| self.object().err());
-        let rest = || self.kind().err().or_else(|| self.msg_id().err()).or_else(|| self.in_reply_to().err());
-        names.or_else(rest).expect("a part is invalid")
+    fn first_error(&self) -> SchemaError {
+        self.check_parts().expect_err("a part is invalid")
+    }
+
+    fn check_parts(&self) -> Result<(), SchemaError> {
+        self.src()?;
+        self.dest()?;
+        self.object()?;
+        self.kind()?;
+        self.msg_id()?;
+        self.in_reply_to()?;
+        Ok(())
     }
 
     #[inline(always)]

@@ -9,10 +9,10 @@ use super::envelope::UncheckedEnvelope;
 use super::lines::Line;
 use super::name::Name;
 use super::template::{
-    ALTERNATIVES_MAX, COST, CREDIT_MAX, Expect, SEGMENT_MAX, SEGMENTS_MAX, Segment, TEMPLATES_MAX, Template,
-    Templates,
+    ALTERNATIVES_MAX, CREDIT_MAX, Expect, SEGMENT_MAX, SEGMENTS_MAX, Segment, TEMPLATE_COST, TEMPLATES_MAX,
+    Template, Templates,
 };
-use crate::json::members::{BOUNDARIES, Field, Layout, Offset, Place, SLOTS_MAX};
+use crate::json::members::{BOUNDARIES, Field, Layout, Offset, SLOTS_MAX, Span};
 use crate::json::parser::Parser;
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
@@ -30,16 +30,18 @@ impl Templates {
     #[inline(never)]
     pub(super) fn learn_parsed(&mut self, line: Line<'_>, text: Text<'_>, message: Tree<'_>) {
         // If there is no room, remove all templates first. This costs more, so it needs many lines without a template.
-        let cost = if self.is_full { CREDIT_MAX } else { COST };
-        if let Some(credit) = self.credit.checked_sub(cost)
-            && line.bytes_and_more().len() - text.line.len() >= SEGMENT_MAX
-        {
-            self.credit = credit;
-            if self.is_full {
-                self.forget();
-            }
-            self.add_template(text, message);
+        let cost = if self.is_full { CREDIT_MAX } else { TEMPLATE_COST };
+        let Some(credit) = self.credit.checked_sub(cost) else { return };
+        let lookahead = line.bytes_with_lookahead().len() - text.line.len();
+        if lookahead < SEGMENT_MAX {
+            return;
         }
+
+        self.credit = credit;
+        if self.is_full {
+            self.remove_all();
+        }
+        self.add_template(text, message);
     }
 
     /// Returns `None` if the message is too unusual for a template.
@@ -55,63 +57,77 @@ impl Templates {
             return None;
         }
 
-        let segments_before = self.segments_known;
+        let segments_before = self.segment_count;
         let end = Expect::End(u8::try_from(self.known.len()).ok()?);
+        let expects = draft.slots.iter().map(|slot| slot.expect).chain([end]);
         let mut last = 0;
-        for (text, expect) in draft.texts().zip(draft.slots.iter().map(|&(_, expect)| expect).chain([end])) {
+        for (text, expect) in draft.texts().zip(expects) {
             let mut segments = text.chunks(SEGMENT_MAX).peekable();
             while let Some(text) = segments.next() {
                 let expect = if segments.peek().is_some() { Expect::More } else { expect };
-                last = self.add(last, text, expect)?;
+                last = self.add_segment(last, text, expect)?;
             }
         }
-        if self.segments_known > segments_before {
+
+        // Without a new segment, the template is known already.
+        if self.segment_count > segments_before {
             self.known.push(template);
         }
         Some(())
     }
 
-    /// Adds a segment after the segment `before`. Returns its place, or `None` if there is no room.
-    fn add(&mut self, before: u16, text: &[u8], expect: Expect) -> Option<u16> {
-        let segments = &mut self.segments;
-        let mut place = segments[usize::from(before)].next;
-        // The last alternative that must come before the new segment, and the number of alternatives.
-        let (mut earlier, mut alternatives) = (0, 0);
-        while place != 0 {
-            let segment = &segments[usize::from(place)];
+    /// Adds a segment after `parent`, unless it is there already. Returns its index, or `None` if there is no room.
+    fn add_segment(&mut self, parent: u16, text: &[u8], expect: Expect) -> Option<u16> {
+        // The last alternative that must come before the new segment.
+        let mut earlier = 0;
+        let mut alternatives = 0;
+        let mut index = self.segments[usize::from(parent)].next;
+        while index != 0 {
+            let segment = &self.segments[usize::from(index)];
             if segment.text() == text && segment.expect.is_like(expect) {
-                return Some(place);
+                return Some(index);
             }
             // Frequent templates are usually learned first, so older segments stay in front.
             if segment.expect.rank() <= expect.rank() {
-                earlier = place;
+                earlier = index;
             }
-            place = segment.alternative;
+            index = segment.alternative;
             alternatives += 1;
         }
-        if alternatives == ALTERNATIVES_MAX || self.segments_known == SEGMENTS_MAX {
+
+        if alternatives == ALTERNATIVES_MAX || self.segment_count == SEGMENTS_MAX {
             self.is_full = true;
             return None;
         }
-        let place = u16::try_from(self.segments_known).ok()?;
-        self.segments_known += 1;
-        let link = match earlier {
-            0 => &mut segments[usize::from(before)].next,
-            earlier => &mut segments[usize::from(earlier)].alternative,
-        };
-        let alternative = mem::replace(link, place);
-        let (unused, length) = (!(u32::MAX >> (SEGMENT_MAX - text.len())), u8::try_from(text.len()).ok()?);
-        let previous = &segments[usize::from(before)];
-        let boundary = previous.boundary + u8::from(previous.expect != Expect::More);
-        let segment = &mut segments[usize::from(place)];
-        *segment = Segment { unused, length, boundary, expect, alternative, ..Segment::NONE };
-        segment.text[..text.len()].copy_from_slice(text);
-        Some(place)
+        self.insert_segment(parent, earlier, text, expect)
     }
 
-    fn forget(&mut self) {
+    /// Inserts a segment after `parent`: behind the alternative `earlier`, or as the first alternative if that is 0.
+    #[inline(always)]
+    fn insert_segment(&mut self, parent: u16, earlier: u16, text: &[u8], expect: Expect) -> Option<u16> {
+        let index = u16::try_from(self.segment_count).ok()?;
+        self.segment_count += 1;
+
+        let link = match earlier {
+            0 => &mut self.segments[usize::from(parent)].next,
+            _ => &mut self.segments[usize::from(earlier)].alternative,
+        };
+        let alternative = mem::replace(link, index);
+
+        let unused = !(u32::MAX >> (SEGMENT_MAX - text.len()));
+        let length = u8::try_from(text.len()).ok()?;
+        let parent = &self.segments[usize::from(parent)];
+        let boundary = parent.boundary + u8::from(parent.expect != Expect::More);
+
+        let segment = &mut self.segments[usize::from(index)];
+        *segment = Segment { unused, length, boundary, expect, alternative, ..Segment::NONE };
+        segment.text[..text.len()].copy_from_slice(text);
+        Some(index)
+    }
+
+    fn remove_all(&mut self) {
         self.segments[0] = Segment::NONE;
-        self.segments_known = 1;
+        self.segment_count = 1;
         self.known.clear();
         self.is_full = false;
         // Keep some credit, so that the most frequent templates are learned again at once.
@@ -124,10 +140,15 @@ struct Draft<'a> {
     text: Text<'a>,
     /// The start of the line, and the end of each slot.
     boundaries: SmallVec<[usize; BOUNDARIES]>,
-    /// The start of each slot, and the kind of its value.
-    slots: SmallVec<[(usize, Expect); BOUNDARIES]>,
+    slots: SmallVec<[Slot; BOUNDARIES]>,
     /// The values without their quotes, indexed by [`Name`].
     parts: [Option<Range<usize>>; Name::COUNT],
+}
+
+/// A value that can differ between the lines of a template.
+struct Slot {
+    start: usize,
+    expect: Expect,
 }
 
 impl<'a> Draft<'a> {
@@ -143,7 +164,7 @@ impl<'a> Draft<'a> {
     fn message(&mut self, message: Tree<'_>) -> Option<Template> {
         let mut layout = None;
         for (key, value) in message.pairs() {
-            match Name::at(self.text, key).of_envelope() {
+            match Name::at(self.text, key).in_envelope() {
                 Name::Body if layout.is_none() && value.root.tag == Tag::Object => {
                     layout = Some(self.body(value)?);
                 }
@@ -152,14 +173,18 @@ impl<'a> Draft<'a> {
             }
         }
 
-        let id = |name| match self.part(name) {
-            Some(digits) => self.place(digits).map(Some),
-            None => Some(None),
+        let msg_id = match self.part(Name::MsgId) {
+            Some(digits) => Some(self.span(digits)?),
+            None => None,
+        };
+        let in_reply_to = match self.part(Name::InReplyTo) {
+            Some(digits) => Some(self.span(digits)?),
+            None => None,
         };
         Some(Template {
-            src: self.place(self.part(Name::Src)?)?,
-            msg_id: id(Name::MsgId)?,
-            in_reply_to: id(Name::InReplyTo)?,
+            src: self.span(self.part(Name::Src)?)?,
+            msg_id,
+            in_reply_to,
             dest: self.text.line[self.part(Name::Dest)?].into(),
             kind: self.text.line[self.part(Name::Type)?].into(),
             layout: layout?,
@@ -174,13 +199,13 @@ impl<'a> Draft<'a> {
             if members.len() == SLOTS_MAX {
                 return None;
             }
-            let name = Name::at(self.text, key).of_body();
+            let name = Name::at(self.text, key).in_body();
             self.value(name, value)?;
 
             let field = Field {
                 name: self.text.line[key.range()].into(),
-                key: self.place(key.range())?,
-                value: self.place(value.range())?,
+                key: self.span(key.range())?,
+                value: self.span(value.range())?,
                 tag: match value.tag {
                     Tag::Array | Tag::Object => None,
                     // The slot takes any scalar.
@@ -193,8 +218,9 @@ impl<'a> Draft<'a> {
             }
             members.push(field);
         }
+
         Some(Layout {
-            body: self.place(body.root.range())?,
+            body: self.span(body.root.range())?,
             members: members.into(),
             unreserved: unreserved.into(),
         })
@@ -208,6 +234,7 @@ impl<'a> Draft<'a> {
             Tag::Negative | Tag::Scalar => (Expect::Scalar, value.range()),
             Tag::Naturals | Tag::Array | Tag::Object => (Expect::Nested, value.range()),
         };
+
         let is_first = self.parts[name as usize].replace(slot.clone()).is_none();
         let is_usual = match name {
             Name::Src | Name::Dest | Name::Type => is_first && expect == Expect::String,
@@ -217,7 +244,7 @@ impl<'a> Draft<'a> {
         };
 
         if !matches!(name, Name::Dest | Name::Type) {
-            self.slots.push((slot.start, expect));
+            self.slots.push(Slot { start: slot.start, expect });
             self.boundaries.push(slot.end);
         }
         (is_usual && self.slots.len() <= SLOTS_MAX).then_some(())
@@ -230,15 +257,16 @@ impl<'a> Draft<'a> {
     /// The texts around the slots.
     fn texts(&self) -> impl Iterator<Item = &'a [u8]> {
         let line = self.text.line.as_bytes();
-        let ends = self.slots.iter().map(|&(start, _)| start).chain([line.len()]);
+        let ends = self.slots.iter().map(|slot| slot.start).chain([line.len()]);
         self.boundaries.iter().zip(ends).map(|(&start, end)| &line[start..end])
     }
 
-    fn place(&self, range: Range<usize>) -> Option<Place> {
+    /// Converts a range of this line to a span, which is valid for all lines of the template.
+    fn span(&self, range: Range<usize>) -> Option<Span> {
         // The slot of an empty string ends where it starts. Its start must not count from that boundary.
         let before_start = self.boundaries.iter().rposition(|&boundary| boundary < range.start)?;
         let before_end = self.boundaries.iter().rposition(|&boundary| boundary <= range.end)?;
-        Some(Place {
+        Some(Span {
             start: self.offset(before_start, range.start)?,
             end: self.offset(before_end, range.end)?,
         })

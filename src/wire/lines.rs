@@ -1,7 +1,5 @@
 //! Cuts a stream of bytes into lines.
 
-use std::ops::Range;
-
 use memchr::memrchr;
 use simdutf8::basic::from_utf8;
 
@@ -73,7 +71,7 @@ impl<'a> Line<'a> {
 
     /// The line and the bytes after it, which can be read but do not belong to it.
     #[inline]
-    pub(super) const fn bytes_and_more(self) -> &'a [u8] {
+    pub(super) const fn bytes_with_lookahead(self) -> &'a [u8] {
         self.bytes
     }
 
@@ -111,10 +109,12 @@ impl LineBuffer {
         } else {
             self.make_room();
         }
+
         let room = self.bytes.len() - MARGIN;
         &mut self.bytes[self.end..room.min(self.end + READ_SIZE)]
     }
 
+    /// Moves the incomplete line to the front, or drops it if it is too long. Then resizes the buffer if necessary.
     fn make_room(&mut self) {
         if self.end - self.start > self.limit || self.skipped.is_some() {
             *self.skipped.get_or_insert(0) += (self.end - self.start) as u64;
@@ -122,21 +122,29 @@ impl LineBuffer {
         } else if self.start > 0 {
             self.bytes.copy_within(self.start..self.end, 0);
             self.end -= self.start;
-            (self.start, self.whole) = (0, 0);
+            self.start = 0;
+            self.whole = 0;
         }
+
         let room = self.bytes.len() - MARGIN;
         if self.end == room {
-            // A long line: double the buffer, up to the size of the longest line.
-            let grown = (room * 2).min(self.limit.saturating_add(1)).max(self.end + 1) + MARGIN;
-            if may_grow(&mut self.bytes, grown) {
-                self.bytes.resize(grown, 0);
-            } else {
-                self.skipped = Some(self.end as u64);
-                self.clear();
-            }
+            self.grow(room);
         } else if room > CAPACITY_KEPT && self.end <= READ_SIZE / 2 {
             self.bytes.truncate(READ_SIZE + MARGIN);
             self.bytes.shrink_to_fit();
+        }
+    }
+
+    /// Doubles the `room` of a full buffer, up to the size of the longest line. Without enough memory, skips the line.
+    #[inline(always)]
+    fn grow(&mut self, room: usize) {
+        let longest = self.limit.saturating_add(1);
+        let size = (room * 2).min(longest).max(self.end + 1) + MARGIN;
+        if try_reserve(&mut self.bytes, size) {
+            self.bytes.resize(size, 0);
+        } else {
+            self.skipped = Some(self.end as u64);
+            self.clear();
         }
     }
 
@@ -145,6 +153,7 @@ impl LineBuffer {
     pub fn filled(&mut self, count: usize) {
         let filled = self.end..self.end + count;
         self.end = filled.end;
+
         if self.bytes[filled.clone()].last() == Some(&b'\n') {
             self.whole = self.end;
         } else if let Some(newline) = memrchr(b'\n', &self.bytes[filled.clone()]) {
@@ -163,31 +172,36 @@ impl LineBuffer {
     /// The last line of a stream that ended without a newline. Call it once, when [`lines`](Self::lines) is
     /// empty.
     pub fn last_line(&mut self) -> Option<NextLine<'_>> {
-        let Range { start, end } = self.start..self.end;
-        let length = end - start;
+        let range = self.start..self.end;
+        let length = range.end - range.start;
         let skipped = self.skipped.take();
         self.clear();
+
         match skipped {
             Some(skipped) => Some(NextLine::TooLong(skipped + length as u64)),
             None if length > self.limit => Some(NextLine::TooLong(length as u64)),
             None if length == 0 => None,
-            None => Some(NextLine::Line(Line::new(&self.bytes[start..end]))),
+            None => Some(NextLine::Line(Line::new(&self.bytes[range]))),
         }
     }
 
     fn clear(&mut self) {
-        (self.start, self.whole, self.end) = (0, 0, 0);
+        self.start = 0;
+        self.whole = 0;
+        self.end = 0;
     }
 }
 
 /// Reserves memory for a line. Returns `false` if there is too little memory for the line, its index and its copy in the
 /// output. Without this check, a failed allocation would abort the process.
-fn may_grow(bytes: &mut Vec<u8>, size: usize) -> bool {
+fn try_reserve(bytes: &mut Vec<u8>, size: usize) -> bool {
     /// Index and tape of a line with short values are this many times as large as the line.
-    const HANDLING: usize = 46;
-    bytes.try_reserve_exact(size - bytes.len()).is_ok()
-        && (size <= CAPACITY_KEPT
-            || Vec::<u8>::new().try_reserve_exact(size.saturating_mul(HANDLING)).is_ok())
+    const OVERHEAD_FACTOR: usize = 46;
+
+    if bytes.try_reserve_exact(size - bytes.len()).is_err() {
+        return false;
+    }
+    size <= CAPACITY_KEPT || Vec::<u8>::new().try_reserve_exact(size.saturating_mul(OVERHEAD_FACTOR)).is_ok()
 }
 
 /// The complete lines of a [`LineBuffer`].
@@ -242,13 +256,17 @@ impl<'a> Iterator for Lines<'a> {
         if self.is_empty() {
             return None;
         }
+
         let start = *self.start;
         let (length, escapes) = find_line(&self.bytes[start..])?;
         *self.start = start + length + 1;
         if self.skipped.is_some() || length > self.limit {
-            return Some(NextLine::TooLong(self.skipped.take().unwrap_or(0) + length as u64));
+            let skipped = self.skipped.take().unwrap_or(0);
+            return Some(NextLine::TooLong(skipped + length as u64));
         }
-        let text = self.text.and_then(|text| text.get(start - self.first..start - self.first + length));
+
+        let offset = start - self.first;
+        let text = self.text.and_then(|text| text.get(offset..offset + length));
         let text = text.map(|line| Text { line, escapes });
         Some(NextLine::Line(Line { bytes: &self.bytes[start..], length, text }))
     }
@@ -281,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn cuts_at_newlines_whatever_the_reads() {
+    fn cuts_at_newlines_for_reads_of_any_size() {
         for step in [1, 2, 3, 5, 1000] {
             assert_eq!(cut(b"ab\n\nc\ndef", step, 10), ["ab", "", "c", "def"], "reads of {step}");
             assert_eq!(cut(b"ab\n", step, 10), ["ab"]);
@@ -326,8 +344,8 @@ mod tests {
         let (seen, grown) = feed(format!("{long}\n").as_bytes());
         assert_eq!(seen, [long.len()]);
         assert!(grown >= long.len());
-        let (_, rested) = feed(b"short\n");
-        assert!(rested < CAPACITY_KEPT, "{rested} bytes kept");
+        let (_, shrunk) = feed(b"short\n");
+        assert!(shrunk < CAPACITY_KEPT, "{shrunk} bytes kept");
     }
 
     #[test]

@@ -22,7 +22,7 @@ impl Name {
 
     /// Returns the name if it is a key next to `body`, and `Other` if not.
     #[inline(always)]
-    pub(super) const fn of_envelope(self) -> Self {
+    pub(super) const fn in_envelope(self) -> Self {
         match self {
             Self::Src | Self::Dest | Self::Body | Self::Id => self,
             _ => Self::Other,
@@ -31,7 +31,7 @@ impl Name {
 
     /// Returns the name if it is a key of a body, and `Other` if not.
     #[inline(always)]
-    pub(super) const fn of_body(self) -> Self {
+    pub(super) const fn in_body(self) -> Self {
         match self {
             Self::Type | Self::MsgId | Self::InReplyTo => self,
             _ => Self::Other,
@@ -42,14 +42,14 @@ impl Name {
     #[inline(always)]
     pub(super) fn at(text: Text<'_>, key: Entry) -> Self {
         if text.escapes {
-            Self::of(name_at(text, key).as_bytes())
+            Self::from_bytes(name_at(text, key).as_bytes())
         } else {
-            Self::of(&text.line.as_bytes()[key.inside()])
+            Self::from_bytes(&text.line.as_bytes()[key.inside()])
         }
     }
 
     #[inline(always)]
-    fn of(name: &[u8]) -> Self {
+    fn from_bytes(name: &[u8]) -> Self {
         match name.len() {
             2 if name == b"id" => Self::Id,
             3 if name == b"src" => Self::Src,

@@ -41,7 +41,11 @@ impl NestedReader {
         if tape.len() == 0 {
             self.is_indexed = false;
         }
-        let bytes = length.map_or(bytes, |length| &bytes[..length.get()]);
+
+        let bytes = match length {
+            Some(length) => &bytes[..length.get()],
+            None => bytes,
+        };
         if let Some(end) = check_flat(bytes, start, tape) {
             return Some(end);
         }
@@ -58,6 +62,7 @@ impl NestedReader {
             self.index.fill(&bytes[..start + rest_length], start)?
         };
         self.is_indexed = true;
+
         check_nested(&tokens, FIELD_DEPTH, *escapes, tape).ok()
     }
 }

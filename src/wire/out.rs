@@ -53,6 +53,7 @@ impl OutBuffer {
     pub fn consume(&mut self, count: usize) {
         assert!(count <= self.len(), "{count} bytes written of {}", self.len());
         self.written += count;
+
         if self.written == self.ended {
             self.bytes.clear();
             self.bytes.shrink_to(CAPACITY_KEPT);
@@ -85,9 +86,7 @@ impl OutBuffer {
         self.ended = self.bytes.len();
         &self.bytes[start..self.ended - 1]
     }
-}
 
-impl OutBuffer {
     /// The end of the last complete line, where the next line begins.
     pub(crate) const fn end(&self) -> usize {
         self.ended
@@ -116,18 +115,19 @@ mod tests {
     fn partial_writes_of_every_size_lose_nothing() {
         for step in 1..40 {
             let mut out = OutBuffer::new();
-            let (mut wanted, mut got) = (Vec::new(), Vec::new());
+            let mut expected = Vec::new();
+            let mut written = Vec::new();
             for n in 0..50 {
                 let line = format!("line {n}");
                 out.start_line().extend_from_slice(line.as_bytes());
                 out.end_line();
-                wanted.extend_from_slice(format!("{line}\n").as_bytes());
+                expected.extend_from_slice(format!("{line}\n").as_bytes());
                 let count = step.min(out.len());
-                got.extend_from_slice(&out.waiting()[..count]);
+                written.extend_from_slice(&out.waiting()[..count]);
                 out.consume(count);
             }
-            got.extend_from_slice(out.waiting());
-            assert_eq!(got, wanted, "writes of {step}");
+            written.extend_from_slice(out.waiting());
+            assert_eq!(written, expected, "writes of {step}");
         }
     }
 
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_given_up_leaves_no_trace() {
+    fn a_line_that_is_not_ended_is_discarded() {
         let mut out = OutBuffer::new();
         out.start_line().extend_from_slice(b"half a li");
         assert!(out.is_empty());

@@ -11,7 +11,7 @@ use crate::json::parser::Parser;
 
 /// Reads lines and reuses its memory.
 #[derive(Debug, Default)]
-pub struct Reader {
+pub(crate) struct Reader {
     templates: Templates,
     parser: Parser,
 }
@@ -19,7 +19,7 @@ pub struct Reader {
 /// The result of reading a line. A separate tag (`repr`) takes fewer instructions to test.
 #[derive(Debug)]
 #[repr(u8)]
-pub enum Read<'r> {
+pub(crate) enum Read<'r> {
     /// A valid message.
     Message(&'r Envelope<'r>),
     /// A JSON object that is not a message: its parts, and the first error.
@@ -32,24 +32,24 @@ pub enum Read<'r> {
 
 impl Reader {
     /// A reader without templates.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::default()
     }
 
     /// Passes each complete line to `take`, until that returns `false`. Returns whether all lines were taken.
     #[inline(never)]
-    pub fn read(&mut self, lines: &mut LineBuffer, mut take: impl FnMut(Read<'_>) -> bool) -> bool {
-        let mut whole = lines.lines();
+    pub(crate) fn read(&mut self, buffer: &mut LineBuffer, mut take: impl FnMut(Read<'_>) -> bool) -> bool {
+        let mut lines = buffer.lines();
         loop {
             while let Some(has_room) =
-                self.templates.take_next(&mut whole, |envelope| take(Read::Message(&envelope)))
+                self.templates.take_next(&mut lines, |envelope| take(Read::Message(&envelope)))
             {
                 if !has_room {
                     return false;
                 }
             }
 
-            let has_room = match whole.next() {
+            let has_room = match lines.next() {
                 Some(NextLine::Line(line)) => self.read_whole(line, &mut take),
                 Some(NextLine::TooLong(length)) => take(Read::TooLong(length)),
                 None => break,
@@ -58,32 +58,34 @@ impl Reader {
                 return false;
             }
         }
-        self.give_back();
+
+        self.shrink();
         true
     }
 
     /// Reads a line that is not in a buffer.
-    pub fn read_line<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
+    pub(crate) fn read_line<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
         let result = if let Some(envelope) = &self.templates.read(line) {
             take(Read::Message(envelope))
         } else {
             self.read_whole(line, take)
         };
-        self.give_back();
+        self.shrink();
         result
     }
 
     /// Reads a line that has no template.
     #[inline(never)]
     fn read_whole<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
-        self.templates.note_miss();
-        self.templates.give_back();
+        self.templates.count_miss();
+        self.templates.shrink();
 
         let mut unchecked = UncheckedEnvelope::default();
         let message = match unchecked.read(&mut self.parser, line) {
             Ok(message) => message,
             Err(error) => return take(Read::NotJson(error)),
         };
+
         match &unchecked.check() {
             Ok(envelope) => {
                 self.templates.learn_parsed(line, unchecked.text, message);
@@ -95,8 +97,8 @@ impl Reader {
 
     /// Frees the memory that a long line needed.
     #[inline]
-    fn give_back(&mut self) {
-        self.templates.give_back();
-        self.parser.give_back();
+    fn shrink(&mut self) {
+        self.templates.shrink();
+        self.parser.shrink();
     }
 }

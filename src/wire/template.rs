@@ -15,7 +15,7 @@ use super::envelope::{Body, Envelope};
 use super::lines::{Line, Lines, MARGIN};
 use super::nested::NestedReader;
 use crate::json::lanes::{WIDTH, specials};
-use crate::json::members::{BOUNDARIES, Layout, Members, Place, Slots};
+use crate::json::members::{BOUNDARIES, Layout, Members, Slots, Span};
 use crate::json::scalar::{escape_len, leading_digits, scalar_len};
 use crate::json::scan::{self, find_special, find_special_far};
 use crate::json::tape::{TEXT_MAX, narrow};
@@ -34,14 +34,14 @@ pub(super) const SEGMENTS_MAX: usize = 1024;
 /// Maximum number of templates. The members of an echo message alone have 144 possible orders.
 pub(super) const TEMPLATES_MAX: usize = 256;
 
-/// Maximum number of alternative segments at one place. They are compared one after the other.
+/// Maximum number of alternatives that can follow a segment. They are compared one after the other.
 pub(super) const ALTERNATIVES_MAX: usize = 32;
 
 /// The credit that a new template costs. Each line adds 1, so on average at most one template is learned in 32 lines.
-pub(super) const COST: u32 = 32;
+pub(super) const TEMPLATE_COST: u32 = 32;
 
 /// Maximum credit. It is enough to learn 128 templates in a row.
-pub(super) const CREDIT_MAX: u32 = 128 * COST;
+pub(super) const CREDIT_MAX: u32 = 128 * TEMPLATE_COST;
 
 /// The known templates.
 #[derive(Debug)]
@@ -49,7 +49,8 @@ pub struct Templates {
     /// The tree. The first segment is a sentinel that matches any text: its `next` is the root, and a search without a
     /// match ends at the sentinel.
     pub(super) segments: Box<[Segment; SEGMENTS_MAX]>,
-    pub(super) segments_known: usize,
+    /// Number of segments in use, the sentinel included.
+    pub(super) segment_count: usize,
     pub(super) known: Vec<Template>,
     /// Whether a template could not be learned because there was no room.
     pub(super) is_full: bool,
@@ -107,13 +108,13 @@ pub(super) enum Expect {
     Stop,
 }
 
-/// The parts of all messages of a template: the text of `dest` and `type`, and the places of the other parts.
+/// The parts of all messages of a template: the text of `dest` and `type`, and the spans of the other parts.
 #[derive(Debug)]
 pub(super) struct Template {
-    /// The place of the value of `src`, without its quotes.
-    pub(super) src: Place,
-    pub(super) msg_id: Option<Place>,
-    pub(super) in_reply_to: Option<Place>,
+    /// The value of `src`, without its quotes.
+    pub(super) src: Span,
+    pub(super) msg_id: Option<Span>,
+    pub(super) in_reply_to: Option<Span>,
     pub(super) dest: Box<str>,
     pub(super) kind: Box<str>,
     pub(super) layout: Layout,
@@ -161,7 +162,7 @@ impl Templates {
         let segments = vec![Segment::NONE; SEGMENTS_MAX].into_boxed_slice();
         Self {
             segments: segments.try_into().unwrap_or_else(|_| unreachable!("there are as many")),
-            segments_known: 1,
+            segment_count: 1,
             known: Vec::with_capacity(TEMPLATES_MAX),
             is_full: false,
             hits: 0,
@@ -176,12 +177,17 @@ impl Templates {
     /// line is invalid.
     #[inline(always)]
     pub fn read<'a>(&'a mut self, line: Line<'a>) -> Option<Envelope<'a>> {
-        let bytes = line.bytes_and_more();
+        let bytes = line.bytes_with_lookahead();
         if bytes.len() - line.bytes().len() < SEGMENT_MAX {
             return None;
         }
-        let text = line.text().map(Text::as_str).or_else(|| from_utf8(line.bytes()).ok())?;
-        let found = self.find(bytes, Some(NonZeroUsize::new(text.len())?))?;
+
+        let text = match line.text() {
+            Some(text) => text.as_str(),
+            None => from_utf8(line.bytes()).ok()?,
+        };
+        let length = NonZeroUsize::new(text.len())?;
+        let found = self.find(bytes, Some(length))?;
         self.envelope(text, found, |envelope| envelope)
     }
 
@@ -193,7 +199,11 @@ impl Templates {
         take: impl FnOnce(Envelope<'a>) -> T,
     ) -> Option<T> {
         let (bytes, text) = lines.ahead()?;
-        let found = self.find(bytes, None).filter(|found| lines.allows(found.length.get()))?;
+        let found = self.find(bytes, None)?;
+        if !lines.allows(found.length.get()) {
+            return None;
+        }
+
         self.envelope(text, found, |envelope| {
             lines.advance(found.length.get());
             take(envelope)
@@ -213,6 +223,7 @@ impl Templates {
         if bytes.len() > TEXT_MAX {
             return None;
         }
+
         let segments = &*self.segments;
         // With an offset of 32 bits, the compiler needs no checks for overflow.
         let mut at = 0_u32;
@@ -220,19 +231,21 @@ impl Templates {
         self.slots.tape.clear();
         let mut next = segments[0].next;
         loop {
+            // Find the first alternative with the text of the line. The remainders avoid bounds checks.
             let ahead = block(bytes, at as usize)?;
             let mut segment = &segments[usize::from(next) % SEGMENTS_MAX];
             while scan::equal_32(ahead, &segment.text) | segment.unused != u32::MAX {
                 segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
             }
+
+            // Find the end of its slot. The two frequent kinds of slots come first.
             let start = at as usize + usize::from(segment.length);
-            // The two frequent kinds of slots come first.
             let end = if segment.expect == Expect::String
-                && let Some(end) = string(bytes, start, &mut self.escapes)
+                && let Some(end) = string_end(bytes, start, &mut self.escapes)
             {
                 end
             } else if segment.expect == Expect::Digits
-                && let Some(end) = digits(bytes, start)
+                && let Some(end) = digits_end(bytes, start)
             {
                 end
             } else if segment.expect == Expect::More {
@@ -240,14 +253,14 @@ impl Templates {
                 next = segment.next;
                 continue;
             } else if let Expect::End(template) = segment.expect
-                && length.map_or_else(|| bytes.get(start) == Some(&b'\n'), |length| start == length.get())
+                && is_line_end(bytes, length, start)
             {
                 return Some(Match { template, length: NonZeroUsize::new(start)? });
             } else if segment.expect == Expect::Nested && matches!(bytes.get(start), Some(b'[' | b'{')) {
                 let Slots { roots, tape, .. } = &mut self.slots;
                 roots[usize::from(segment.boundary) % BOUNDARIES] = narrow(tape.len());
                 self.nested.read(bytes, length, start, &mut self.escapes, tape)?
-            } else if let Some(length) = other_len(segment.expect, &bytes[start..]) {
+            } else if let Some(length) = scalar_slot_len(segment.expect, &bytes[start..]) {
                 start + length
             } else if segment.expect == Expect::Stop {
                 return None;
@@ -255,6 +268,7 @@ impl Templates {
                 next = segment.alternative;
                 continue;
             };
+
             at = narrow(end);
             next = segment.next;
             self.slots.boundaries[usize::from(segment.boundary) % BOUNDARIES] = at;
@@ -272,17 +286,18 @@ impl Templates {
         let Self { ref known, ref mut hits, ref slots, escapes, .. } = *self;
         let template = known.get(usize::from(found.template))?;
         let text = Text { line: text.get(..found.length.get())?, escapes };
-        let integer = |place: &Place| text.get(slots.range(place)).map(Integer::new);
+
         let msg_id = match &template.msg_id {
-            Some(id) => Some(integer(id)?),
+            Some(span) => Some(Integer::new(text.get(slots.range(span))?)),
             None => None,
         };
         let in_reply_to = match &template.in_reply_to {
-            Some(id) => Some(integer(id)?),
+            Some(span) => Some(Integer::new(text.get(slots.range(span))?)),
             None => None,
         };
         let src = text.get(slots.range(&template.src))?;
         let src = if escapes { unescape(src)? } else { Cow::Borrowed(src) };
+
         *hits = hits.wrapping_add(1);
         Some(take(Envelope {
             src,
@@ -299,14 +314,14 @@ impl Templates {
     }
 
     /// Counts a line that matches no template.
-    pub(super) fn note_miss(&mut self) {
+    pub(super) fn count_miss(&mut self) {
         let hits = std::mem::take(&mut self.hits);
         self.credit = CREDIT_MAX.min(self.credit.saturating_add(hits).saturating_add(1));
     }
 
     /// Frees the memory that a long line needed.
     #[inline]
-    pub(super) fn give_back(&mut self) {
+    pub(super) fn shrink(&mut self) {
         if self.nested.index.is_large() {
             self.nested = NestedReader::new();
             self.slots = Slots::default();
@@ -326,23 +341,33 @@ fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
     bytes.get(start..start + SIZE)?.first_chunk()
 }
 
+/// Whether a line ends at the offset `at`. Without a `length`, it ends at a newline.
+#[inline(always)]
+fn is_line_end(bytes: &[u8], length: Option<NonZeroUsize>, at: usize) -> bool {
+    match length {
+        None => bytes.get(at) == Some(&b'\n'),
+        Some(length) => at == length.get(),
+    }
+}
+
 /// The end of a string, before its closing quote.
 #[inline(always)]
-fn string(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
+fn string_end(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
     let length = (specials(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
     if ahead.get(length) == Some(&b'"') {
         return Some(start + length);
     }
+
     let end = start + length + find_special_far(&bytes[start + length..])?;
     match bytes[end] {
         b'"' => Some(end),
-        _ => string_with_escapes(bytes, end, escapes),
+        _ => escaped_string_end(bytes, end, escapes),
     }
 }
 
 #[cold]
-fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
+fn escaped_string_end(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
     *escapes = true;
     loop {
         match bytes.get(end)? {
@@ -357,7 +382,7 @@ fn string_with_escapes(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Opti
 
 /// The end of a short integer without a sign, before a comma or a bracket.
 #[inline(always)]
-fn digits(bytes: &[u8], start: usize) -> Option<usize> {
+fn digits_end(bytes: &[u8], start: usize) -> Option<usize> {
     let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
     let length = leading_digits(ahead.first_chunk()?);
     let is_integer = matches!(ahead[0], b'1'..=b'9') || length == 1;
@@ -367,15 +392,15 @@ fn digits(bytes: &[u8], start: usize) -> Option<usize> {
 /// The length of the value in a slot for any scalar. `None` for other slots.
 #[cold]
 #[inline(never)]
-fn other_len(expect: Expect, text: &[u8]) -> Option<usize> {
+fn scalar_slot_len(expect: Expect, text: &[u8]) -> Option<usize> {
     if expect == Expect::Scalar { scalar_len(text) } else { None }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::lines::LineBuffer;
     use super::*;
     use crate::json::parser::Parser;
+    use crate::wire::lines::LineBuffer;
 
     fn echo(id: &str, echo: &str) -> String {
         format!(
@@ -384,15 +409,18 @@ mod tests {
     }
 
     /// A line with other text after it.
-    struct Among(String, usize);
+    struct Padded {
+        text: String,
+        length: usize,
+    }
 
-    impl Among {
+    impl Padded {
         fn new(line: &str) -> Self {
-            Self(format!("{line}\n{}", "-".repeat(SEGMENT_MAX)), line.len())
+            Self { text: format!("{line}\n{}", "-".repeat(SEGMENT_MAX)), length: line.len() }
         }
 
         fn line(&self) -> Line<'_> {
-            Line::first_of(self.0.as_bytes(), self.1)
+            Line::first_of(self.text.as_bytes(), self.length)
         }
     }
 
@@ -402,7 +430,7 @@ mod tests {
 
     /// Returns the echo in the line, or `None` if no template matches the line.
     fn read(templates: &mut Templates, line: &str) -> Option<String> {
-        let line = Among::new(line);
+        let line = Padded::new(line);
         let envelope = templates.read(line.line())?;
         assert_eq!((&*envelope.src, &*envelope.dest, &*envelope.body.kind), ("c1", "n1", "echo"));
         let id = envelope.body.get("msg_id").unwrap();
@@ -411,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_the_order_of_learning_each_kind_is_read() {
+    fn each_kind_of_value_is_read_after_any_order_of_learning() {
         let values = ["1", "\"x\"", "null", "[1, 2]"];
         // With some of these keys a segment ends where the value begins.
         for key in (1..40).map(|length| "k".repeat(length)) {
@@ -420,21 +448,22 @@ mod tests {
             {
                 let mut templates = Templates::new();
                 for value in order {
-                    learn(&mut templates, Among::new(&line(values[value])).line());
+                    learn(&mut templates, Padded::new(&line(values[value])).line());
                 }
                 for value in values {
                     assert!(read(&mut templates, &line(value)).is_some(), "{} in {order:?}", line(value));
                 }
-                let known = (templates.known.len(), templates.segments_known);
-                learn(&mut templates, Among::new(&line("2")).line());
-                assert_eq!((templates.known.len(), templates.segments_known), known, "nothing was new");
+                let known = (templates.known.len(), templates.segment_count);
+                learn(&mut templates, Padded::new(&line("2")).line());
+                assert_eq!((templates.known.len(), templates.segment_count), known, "nothing was new");
             }
         }
     }
 
     #[test]
     fn an_array_in_a_slot_is_neither_an_integer_nor_a_string() {
-        let (mut templates, line) = (Templates::new(), Among::new(&echo("1", "[2]")));
+        let mut templates = Templates::new();
+        let line = Padded::new(&echo("1", "[2]"));
         learn(&mut templates, line.line());
         let array = templates.read(line.line()).unwrap().body.get("echo").unwrap();
         assert_eq!((array.as_integer(), array.as_str(), array.raw()), (None, None, "[2]"));
@@ -443,7 +472,7 @@ mod tests {
     #[test]
     fn lines_beyond_the_limit_are_left_in_the_buffer() {
         let mut templates = Templates::new();
-        learn(&mut templates, Among::new(&echo("1", "2")).line());
+        learn(&mut templates, Padded::new(&echo("1", "2")).line());
         let line = echo("3", "4");
         for (limit, is_read) in [(line.len(), true), (line.len() - 1, false)] {
             let mut buffer = LineBuffer::new(limit);
@@ -454,13 +483,13 @@ mod tests {
     }
 
     #[test]
-    fn templates_without_end_are_forgotten_and_learned_again() {
-        // The first input reaches the limit of alternatives at one place, and the second the limit of templates.
+    fn at_a_limit_all_templates_are_removed_and_learned_again() {
+        // The first input reaches the limit of alternatives, and the second the limit of templates.
         let many = |n: usize| format!("2,\"key {n}\":3");
         let few = |n: usize| format!("2,\"key {}\":3,\"other {}\":4", n / 16, n % 16);
         for (room, member) in [(ALTERNATIVES_MAX, &many as &dyn Fn(usize) -> String), (TEMPLATES_MAX, &few)] {
             let mut templates = Templates::new();
-            learn(&mut templates, Among::new(&echo("1", "2")).line());
+            learn(&mut templates, Padded::new(&echo("1", "2")).line());
             let mut known = 1;
             for n in 0..100_000 {
                 let line = echo("1", &member(n));
@@ -469,7 +498,7 @@ mod tests {
                     templates.credit = CREDIT_MAX;
                 }
                 let was_full = templates.is_full;
-                learn(&mut templates, Among::new(&line).line());
+                learn(&mut templates, Padded::new(&line).line());
                 if is_paid {
                     known = if was_full { 1 } else { known + 1 };
                     // A template that finds no room sets `is_full`. The next template removes all others, and is learned.
@@ -477,9 +506,9 @@ mod tests {
                     assert_eq!(read(&mut templates, &line).is_some(), !templates.is_full, "{n}");
                 }
             }
-            assert!(templates.known.len() <= TEMPLATES_MAX && templates.segments_known <= SEGMENTS_MAX);
-            let cost = if templates.is_full { CREDIT_MAX } else { COST };
-            assert!(templates.credit < cost, "nothing paid for so many");
+            assert!(templates.known.len() <= TEMPLATES_MAX && templates.segment_count <= SEGMENTS_MAX);
+            let cost = if templates.is_full { CREDIT_MAX } else { TEMPLATE_COST };
+            assert!(templates.credit < cost, "the credit is used up");
         }
     }
 }

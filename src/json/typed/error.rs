@@ -1,4 +1,4 @@
-//! Errors of reading values, with the place of the wrong value.
+//! Errors of reading values, with the location of the wrong value.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -9,17 +9,24 @@ use crate::json::text::{beginning, excerpt};
 
 /// The reason why a value could not be read. The box keeps results small.
 #[derive(Debug)]
-pub(super) struct Error(pub(super) Box<Fault>);
+pub(super) struct Error(pub(super) Box<Details>);
 
 #[derive(Debug)]
-pub(super) struct Fault {
+pub(super) struct Details {
     pub(super) expected: Cow<'static, str>,
     /// The wrong value, if serde reports it.
     pub(super) found: Option<String>,
     /// The field that is missing.
     pub(super) missing: Option<&'static str>,
-    /// The address of the wrong value, and `true` if it is exact. If serde buffered a value, the error can be inside it.
-    pub(super) at: Option<(usize, bool)>,
+    pub(super) location: Option<Location>,
+}
+
+/// Where the wrong value is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Location {
+    pub(super) address: usize,
+    /// `false` if the error can be inside the value, because serde has buffered the value.
+    pub(super) is_exact: bool,
 }
 
 /// Used as the address if the type of the message is the wrong value.
@@ -28,31 +35,30 @@ pub(super) const KIND: usize = 0;
 impl Error {
     #[cold]
     pub(super) fn expected(expected: impl Into<Cow<'static, str>>) -> Self {
-        Self(Box::new(Fault { expected: expected.into(), found: None, missing: None, at: None }))
+        Self(Box::new(Details { expected: expected.into(), found: None, missing: None, location: None }))
     }
 
-    /// Sets the place of the error, unless the place of an inner value is already set.
+    /// Sets the location of the error, unless the location of an inner value is already set.
     #[cold]
-    pub(super) fn at(mut self, at: usize, is_exact: bool) -> Self {
-        self.0.at.get_or_insert((at, is_exact));
+    pub(super) fn at(mut self, address: usize, is_exact: bool) -> Self {
+        self.0.location.get_or_insert(Location { address, is_exact });
         self
     }
 
-    /// For an error in a key, sets the place of the value after the key. The path of that value ends with the key.
+    /// For an error in a key, sets the address of the value after the key. The path of that value ends with the key.
     #[cold]
-    pub(super) fn in_key(mut self, value: usize) -> Self {
-        self.0.at = Some((value, true));
+    pub(super) fn in_key(mut self, address: usize) -> Self {
+        self.0.location = Some(Location { address, is_exact: true });
         self
     }
 
     /// The error for a value that is not one of these names.
     fn among(names: &[&str], before: &'static str, if_empty: &'static str) -> Self {
+        if names.is_empty() {
+            return Self::expected(if_empty);
+        }
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-        Self::expected(if names.is_empty() {
-            if_empty.into()
-        } else {
-            format!("{before} {}", names.join(", "))
-        })
+        Self::expected(format!("{before} {}", names.join(", ")))
     }
 }
 
@@ -119,21 +125,14 @@ pub(super) fn array_of(count: usize) -> String {
 
 /// Translates serde's description of a type into the terms of JSON.
 fn in_json(expected: String) -> Cow<'static, str> {
-    let starts_with = |words: &[&str]| words.iter().any(|word| expected.starts_with(word));
-    if let Some(bits) = expected
-        .strip_prefix(['i', 'u'])
-        .filter(|bits| matches!(*bits, "8" | "16" | "32" | "64" | "128" | "size"))
-    {
-        let sign = if expected.starts_with('u') { ", not negative" } else { "" };
-        return format!("an integer of {} bits{sign}", if bits == "size" { "64" } else { bits }).into();
+    if let Some(integer) = describe_integer(&expected) {
+        return integer.into();
     }
-    // Finds the 2 in `a tuple of size 2`, `an array of length 2`, `struct Point with 2 elements`, `2 elements in sequence`.
-    let end = expected.trim_end_matches(" in sequence").trim_end_matches('s').trim_end_matches(" element");
-    let counts = [" of size ", " of length ", " with "]
-        .map(|before| end.rsplit_once(before).map_or(end, |(_, count)| count));
-    if let Some(count) = counts.iter().find_map(|count| count.parse().ok()) {
+    if let Some(count) = element_count(&expected) {
         return array_of(count).into();
     }
+
+    let starts_with = |words: &[&str]| words.iter().any(|word| expected.starts_with(word));
     match &*expected {
         "f32" | "f64" => "a number".into(),
         "a boolean" => "true or false".into(),
@@ -151,4 +150,24 @@ fn in_json(expected: String) -> Cow<'static, str> {
         }
         _ => expected.into(),
     }
+}
+
+/// Describes a type such as `u32`. Returns `None` for other types than integers.
+fn describe_integer(name: &str) -> Option<String> {
+    let bits = match name.strip_prefix(['i', 'u'])? {
+        "size" => "64",
+        bits @ ("8" | "16" | "32" | "64" | "128") => bits,
+        _ => return None,
+    };
+    let sign = if name.starts_with('u') { ", not negative" } else { "" };
+    Some(format!("an integer of {bits} bits{sign}"))
+}
+
+/// Finds the 2 in `a tuple of size 2`, `an array of length 2`, `struct Point with 2 elements`, `2 elements in sequence`.
+fn element_count(expected: &str) -> Option<usize> {
+    let text = expected.trim_end_matches(" in sequence").trim_end_matches('s').trim_end_matches(" element");
+    [" of size ", " of length ", " with "].into_iter().find_map(|before| match text.rsplit_once(before) {
+        Some((_, count)) => count.parse().ok(),
+        None => text.parse().ok(),
+    })
 }

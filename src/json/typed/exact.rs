@@ -15,7 +15,7 @@ use crate::json::value::{Integer, Kind, OwnedValue, Value};
 
 /// Whether two types have the same name, without lifetimes. The compiler evaluates this function.
 #[inline(always)]
-fn is<A, B>() -> bool {
+fn is_same_type<A, B>() -> bool {
     type_name::<A>() == type_name::<B>()
 }
 
@@ -23,21 +23,14 @@ fn is<A, B>() -> bool {
 impl Serialize for Value<'_> {
     #[inline]
     fn serialize<S: serde_core::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if is::<S, Writer<'_, VALUE>>() {
+        if is_same_type::<S, Writer<'_, VALUE>>() {
             return serializer.serialize_newtype_struct(EXACT, self.raw());
         }
+
         match self.kind() {
             Kind::Null => serializer.serialize_unit(),
             Kind::Boolean => serializer.serialize_bool(self.raw() == "true"),
-            Kind::Integer | Kind::Float => {
-                let integer = self.as_integer().map(|integer| (integer.as_u64(), integer.as_i64()));
-                match (integer, self.as_f64()) {
-                    (Some((Some(integer), _)), _) => serializer.serialize_u64(integer),
-                    (Some((_, Some(integer))), _) => serializer.serialize_i64(integer),
-                    (_, Some(number)) => serializer.serialize_f64(number),
-                    (_, None) => Err(serde_core::ser::Error::custom("a number beyond a double's range")),
-                }
-            }
+            Kind::Integer | Kind::Float => serialize_number(*self, serializer),
             Kind::String => match self.as_str() {
                 Some(text) => serializer.serialize_str(&text),
                 None => Err(serde_core::ser::Error::custom("half of a surrogate pair is not text")),
@@ -57,6 +50,23 @@ impl Serialize for Value<'_> {
                 object.end()
             }
         }
+    }
+}
+
+/// Passes a number as the first of `u64`, `i64` and `f64` that can represent it.
+#[inline(always)]
+fn serialize_number<S: serde_core::Serializer>(number: Value<'_>, serializer: S) -> Result<S::Ok, S::Error> {
+    if let Some(integer) = number.as_integer() {
+        if let Some(unsigned) = integer.as_u64() {
+            return serializer.serialize_u64(unsigned);
+        }
+        if let Some(signed) = integer.as_i64() {
+            return serializer.serialize_i64(signed);
+        }
+    }
+    match number.as_f64() {
+        Some(float) => serializer.serialize_f64(float),
+        None => Err(serde_core::ser::Error::custom("a number beyond a double's range")),
     }
 }
 
@@ -101,7 +111,7 @@ impl<'de> Deserialize<'de> for OwnedValue {
 
 #[inline(always)]
 fn is_our_reader<D>() -> bool {
-    is::<D, Reader<'_, '_>>() || is::<D, BodyReader<'_, '_>>()
+    is_same_type::<D, Reader<'_, '_>>() || is_same_type::<D, BodyReader<'_, '_>>()
 }
 
 const BUFFERED: &str = "a `Value` cannot borrow from another library's reader, or from serde's buffer for `tag`, \

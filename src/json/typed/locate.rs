@@ -1,10 +1,10 @@
-//! Finds the places of errors and of repeated keys.
+//! Finds the paths of errors, and repeated keys.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
-use super::error::{Fault, KIND};
+use super::error::{Details, KIND, Location};
 use crate::json::error::SchemaError;
 use crate::json::text::{beginning, excerpt};
 use crate::json::value::Value;
@@ -14,22 +14,30 @@ use crate::json::walk::Walk;
 const PATH_MAX: usize = 200;
 
 /// Returns the error of a text, with the path of the wrong value. `name` is the path of `text`, `kind` the type of a body.
-pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, fault: Fault) -> SchemaError {
-    let (at, is_exact) = fault.at.unwrap_or((text.as_ptr().addr(), false));
-    let (mut path, mut found) = match kind {
-        Some(kind) if at == KIND => (format!("{name}.type"), format!("{kind:?}")),
-        _ => {
-            let at = at - text.as_ptr().addr();
-            let value = Walk { text, at, escapes: true }.value();
-            (path_of(text, name, at), excerpt(value).into_owned())
-        }
-    };
-    let mut expected = fault.expected;
-    match (fault.found, fault.missing) {
-        (Some(inside), _) if !is_exact => found = inside,
-        (_, Some(field)) if is_exact => {
+pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Details) -> SchemaError {
+    let start = text.as_ptr().addr();
+    let location = details.location.unwrap_or(Location { address: start, is_exact: false });
+
+    let mut path;
+    let mut found;
+    if let Some(kind) = kind
+        && location.address == KIND
+    {
+        path = format!("{name}.type");
+        found = format!("{kind:?}");
+    } else {
+        let at = location.address - start;
+        path = path_of(text, name, at);
+        found = excerpt(Walk { text, at, escapes: true }.value()).into_owned();
+    }
+
+    let mut expected = details.expected;
+    match (details.found, details.missing) {
+        (Some(inside), _) if !location.is_exact => found = inside,
+        (_, Some(field)) if location.is_exact => {
             push_key(&mut path, field);
-            (expected, found) = ("a value".into(), "nothing".to_owned());
+            expected = "a value".into();
+            found = "nothing".to_owned();
         }
         _ => {}
     }
@@ -47,10 +55,18 @@ struct Open<'t> {
     keys: HashMap<Cow<'t, str>, usize>,
 }
 
-/// Walks the tokens before `end`. Returns the arrays and objects that are open at `end`, and the sorted addresses of all
-/// keys that occur again later in their object.
-fn walk(text: &str, end: usize) -> (Vec<Open<'_>>, Vec<usize>) {
-    let (mut open, mut superseded) = (Vec::<Open<'_>>::new(), Vec::new());
+/// The result of a [`scan`].
+struct Scan<'t> {
+    /// The arrays and objects that are open at the end, the outermost first.
+    open: Vec<Open<'t>>,
+    /// The sorted addresses of all keys that occur again later in their object.
+    superseded: Vec<usize>,
+}
+
+/// Walks the tokens before `end`.
+fn scan(text: &str, end: usize) -> Scan<'_> {
+    let mut open = Vec::<Open<'_>>::new();
+    let mut superseded = Vec::new();
     let mut walk = Walk { text, at: 0, escapes: true };
     while walk.peek() != 0 && walk.at < end {
         match walk.peek() {
@@ -75,8 +91,9 @@ fn walk(text: &str, end: usize) -> (Vec<Open<'_>>, Vec<usize>) {
         }
         walk.at += 1;
     }
+
     superseded.sort_unstable();
-    (open, superseded)
+    Scan { open, superseded }
 }
 
 fn name_of(key: &str) -> Cow<'_, str> {
@@ -84,16 +101,16 @@ fn name_of(key: &str) -> Cow<'_, str> {
 }
 
 pub(super) fn superseded(text: &str) -> Vec<usize> {
-    walk(text, text.len()).1
+    scan(text, text.len()).superseded
 }
 
 /// The path of the value that begins at `at`, such as `body.txn[2][0]`.
 fn path_of(text: &str, name: &str, at: usize) -> String {
     let mut path = excerpt(name).into_owned();
-    for Open { index, key, .. } in walk(text, at).0 {
+    for Open { index, key, .. } in scan(text, at).open {
         match key {
             Some(key) => push_key(&mut path, &name_of(key)),
-            None => write!(path, "[{index}]").expect("a string takes it"),
+            None => write!(path, "[{index}]").expect("writing to a string cannot fail"),
         }
         if path.len() > 4 * PATH_MAX {
             break;
@@ -106,5 +123,5 @@ fn push_key(path: &mut String, key: &str) {
     let is_name = !key.is_empty() && key.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'));
     let key = excerpt(key);
     let written = if is_name { write!(path, ".{key}") } else { write!(path, "[{key:?}]") };
-    written.expect("a string takes it");
+    written.expect("writing to a string cannot fail");
 }

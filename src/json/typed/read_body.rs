@@ -1,4 +1,4 @@
-//! Reads bodies of messages by the places of their members.
+//! Reads bodies of messages by the positions of their members.
 
 use std::marker::PhantomData;
 use std::slice;
@@ -202,7 +202,8 @@ impl<'de> EnumAccess<'de> for BodyReader<'de, '_> {
     #[inline]
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
         let variant = seed.deserialize(StrDeserializer::new(self.kind));
-        Ok((variant.map_err(|error: Error| error.at(KIND, true))?, self))
+        let variant = variant.map_err(|error: Error| error.at(KIND, true))?;
+        Ok((variant, self))
     }
 }
 

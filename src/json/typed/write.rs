@@ -352,6 +352,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         if FORM == VALUE && self.end.is_empty() {
             return write_json_text(key, value, self.out);
         }
+
         check_key::<FORM>(key.as_bytes(), &mut self.has_type)?;
         if mem::replace(&mut self.is_first, false) {
             write_name("", key, ":", self.out);
@@ -368,6 +369,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         let start = self.out.len();
         write_key(key, self.out)?;
         let end = self.out.len() - 1;
+
         if FORM != VALUE {
             check_key::<FORM>(&self.out[start + 1..end], &mut self.has_type)?;
         }
@@ -411,10 +413,12 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
                 write_sorted(naturals, self.out);
                 return Ok(());
             }
+
             unsorted.reserve(count);
             self.unsorted_elements(naturals, &mut unsorted)?;
             self.unsorted_elements(first_other, &mut unsorted)?;
         }
+
         self.unsorted_elements(elements, &mut unsorted)?;
         unsorted.sort(self.out);
         Ok(())
@@ -445,6 +449,7 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
 fn write_json_text<T: Serialize + ?Sized>(key: &str, value: &T, out: &mut Vec<u8>) -> Written {
     let start = out.len();
     value.serialize(Writer::<TEXT> { out })?;
+
     let text = &out[start..];
     if key == RAW_VALUE || scalar_len(text) == Some(text.len()) {
         Ok(())
@@ -466,8 +471,8 @@ fn check_key<const FORM: Form>(key: &[u8], has_type: &mut bool) -> Written {
 }
 
 macro_rules! parts {
-    ($($of:ident: $method:ident $write:ident $($key:ident)?;)*) => {$(
-        impl<const FORM: Form> ser::$of for Parts<'_, FORM> {
+    ($($interface:ident: $method:ident $write:ident $($key:ident)?;)*) => {$(
+        impl<const FORM: Form> ser::$interface for Parts<'_, FORM> {
             type Ok = ();
             type Error = Unwritable;
 

@@ -26,6 +26,7 @@ pub(crate) fn write_body<T: Serialize + ?Sized>(
             write_variant(body, out)?;
         }
     }
+
     find_type(out, start).ok_or_else(|| {
         Unwritable::new(
             "expected a `type` that is a string: use an enum, whose variants are the types, or a struct with \
@@ -36,16 +37,17 @@ pub(crate) fn write_body<T: Serialize + ?Sized>(
 
 /// Finds the value of `type` among the members that begin at `start`. Returns `None` if it is not a string.
 fn find_type(out: &[u8], start: usize) -> Option<Range<usize>> {
-    let mut rest = start;
-    loop {
-        let key = value_len(out.get(rest..).filter(|rest| !rest.is_empty())?);
-        let value = rest + key + 1;
-        let end = value + value_len(&out[value..]);
-        if out[rest..].starts_with(b"\"type\"") {
-            return (out[value] == b'"').then_some(value..end);
+    let mut key_start = start;
+    while key_start < out.len() {
+        let member = &out[key_start..];
+        let value_start = key_start + value_len(member) + 1;
+        let value_end = value_start + value_len(&out[value_start..]);
+        if member.starts_with(b"\"type\"") {
+            return (out[value_start] == b'"').then_some(value_start..value_end);
         }
-        rest = end + 1;
+        key_start = value_end + 1;
     }
+    None
 }
 
 /// Appends fields of a body, each after a comma.
