@@ -25,7 +25,7 @@ const ORIGINAL: &str = "log.redb.created";
 
 /// The name of the log's file until the database is complete. If the node is killed before that, this file remains. It has
 /// no acknowledged records.
-const BEGUN: &str = "log.redb.begun";
+const UNFINISHED: &str = "log.redb.begun";
 
 /// The file is compacted if it exceeds the log's length times this factor, plus [`SPARE_BYTES`]. redb doubles a full file.
 const GROWTH_MAX: u64 = 3;
@@ -53,24 +53,28 @@ impl Folder {
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         let mut folder = Self { path: path.to_owned(), database: None, is_migrated: false };
         create_folder(path, |parent| File::open(parent)?.sync_all()).map_err(|error| folder.io(error))?;
+
+        let file = path.join(FILE);
         // `exists` returns `false` after an error, and the node would start without its data.
-        if path.join(FILE).try_exists().map_err(|error| folder.io(error))? {
-            let file = path.join(FILE);
-            folder.database = folder.reading(|| {
-                let database = Database::builder().set_cache_size(CACHE_BYTES).open(file);
-                let mut database = database.map_err(|error| folder.refusal(error))?;
-                match database.check_integrity() {
-                    Ok(true) => Ok(Some(database)),
-                    Ok(false) => Err(folder.damaged("its checksums are wrong".to_owned())),
-                    Err(error) => Err(folder.refusal(error)),
-                }
-            })?;
+        if file.try_exists().map_err(|error| folder.io(error))? {
+            folder.database = Some(folder.catch_damage(|| folder.open_database(&file))?);
         }
         Ok(folder)
     }
 
+    /// Opens an existing database, and verifies its checksums.
+    fn open_database(&self, file: &Path) -> Result<Database, StoreError> {
+        let database = Database::builder().set_cache_size(CACHE_BYTES).open(file);
+        let mut database = database.map_err(|error| self.open_error(error))?;
+        match database.check_integrity() {
+            Ok(true) => Ok(database),
+            Ok(false) => Err(self.damaged("its checksums are wrong".to_owned())),
+            Err(error) => Err(self.open_error(error)),
+        }
+    }
+
     /// Runs code that reads the database, which can panic if the file is damaged.
-    fn reading<T>(&self, read: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
+    fn catch_damage<T>(&self, read: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
         catch_unwind(AssertUnwindSafe(read))
             .unwrap_or_else(|_| Err(self.damaged("log.redb is not a valid database".to_owned())))
     }
@@ -87,7 +91,7 @@ impl Folder {
         StoreError::Record { folder: self.path.clone(), number, error }
     }
 
-    fn unreadable(&self, error: ReadError) -> StoreError {
+    fn read_error(&self, error: ReadError) -> StoreError {
         match error {
             ReadError::Database(error) => self.database_error(error),
             ReadError::UnknownVersion(version) => {
@@ -107,7 +111,7 @@ impl Folder {
     }
 
     /// Converts an error from opening the database.
-    fn refusal(&self, error: DatabaseError) -> StoreError {
+    fn open_error(&self, error: DatabaseError) -> StoreError {
         match error {
             DatabaseError::DatabaseAlreadyOpen => self.io("another process has its log open"),
             DatabaseError::Storage(redb::StorageError::Corrupted(what)) => self.damaged(what),
@@ -132,6 +136,7 @@ impl Folder {
         let created = fs::metadata(self.path.join(FILE)).and_then(|file| file.created());
         let Ok(created) = created else { return Ok(()) };
         let created = created.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+
         let mark = self.path.join(ORIGINAL);
         let marked = fs::read_to_string(&mark).ok().and_then(|text| text.trim().parse().ok());
         if marked == Some(created) {
@@ -145,8 +150,13 @@ impl Folder {
 
     /// Rewrites a log of an earlier version, and shrinks its file.
     fn migrate(&mut self) -> Result<(), StoreError> {
-        let Some(database) = self.database.as_ref().filter(|_| !self.is_migrated) else { return Ok(()) };
-        let length = self.reading(|| tables::migrate(database).map_err(|error| self.unreadable(error)))?;
+        if self.is_migrated {
+            return Ok(());
+        }
+        let Some(database) = &self.database else { return Ok(()) };
+
+        let length =
+            self.catch_damage(|| tables::migrate(database).map_err(|error| self.read_error(error)))?;
         self.is_migrated = true;
         self.shrink(length);
         Ok(())
@@ -165,15 +175,19 @@ impl Folder {
 
     /// Creates the database under another name, and renames the complete file. So a kill leaves no damaged log.
     fn create(&self) -> Result<Database, redb::Error> {
-        let (begun, log) = (self.path.join(BEGUN), self.path.join(FILE));
-        let file = File::options().create(true).truncate(false).read(true).write(true).open(&begun)?;
+        let unfinished = self.path.join(UNFINISHED);
+        let log = self.path.join(FILE);
+
+        let file = File::options().create(true).truncate(false).read(true).write(true).open(&unfinished)?;
         // The lock stays with the file when it is renamed.
         if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || log.try_exists()? {
             return Err(redb::Error::DatabaseAlreadyOpen);
         }
+
         file.set_len(0)?;
         let database = Database::builder().set_cache_size(CACHE_BYTES).create_file(file)?;
-        fs::rename(begun, log)?;
+
+        fs::rename(unfinished, log)?;
         File::open(&self.path)?.sync_all()?;
         Ok(database)
     }
@@ -195,17 +209,19 @@ impl Folder {
 fn create_folder(path: &Path, sync: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
     let new: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     fs::create_dir_all(path)?;
-    // The parent of a relative path can be empty.
-    let parents = new.iter().filter_map(|folder| folder.parent());
-    parents
-        .map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent })
-        .try_for_each(sync)
+
+    for parent in new.iter().filter_map(|folder| folder.parent()) {
+        // The parent of a relative path can be empty.
+        let parent = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
+        sync(parent)?;
+    }
+    Ok(())
 }
 
 impl Store for Folder {
     fn recover(&mut self, take: TakeRecord<'_>) -> Result<(), StoreError> {
         let Some(database) = &self.database else { return Ok(()) };
-        self.reading(|| tables::read(database, take).map_err(|error| self.unreadable(error)))?;
+        self.catch_damage(|| tables::read(database, take).map_err(|error| self.read_error(error)))?;
         self.migrate()
     }
 

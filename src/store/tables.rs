@@ -57,8 +57,9 @@ pub(super) fn migrate(database: &Database) -> Result<u64, ReadError> {
     let transaction = database.begin_read()?;
     if version(&transaction)? == VERSION {
         let blocks = transaction.open_table(BLOCKS)?;
-        let last = blocks.last()?;
-        return Ok(last.map_or(0, |(number, block)| length(number.value(), block.value().1)));
+        let Some((number, sealed)) = blocks.last()? else { return Ok(0) };
+        let (_checksum, block) = sealed.value();
+        return Ok(length(number.value(), block));
     }
     drop(transaction);
 
@@ -133,6 +134,7 @@ fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result
         Err(TableError::TableDoesNotExist(_)) => return Ok(()),
         Err(error) => return Err(error.into()),
     };
+
     for (entry, next) in records.iter()?.zip(1..) {
         let (number, sealed) = entry?;
         let (checksum, record) = sealed.value().split_at_checked(4).unwrap_or_default();
@@ -144,9 +146,11 @@ fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result
 
 /// Returns an error for the record with this number unless it is present and intact.
 fn check(number: u64, is_present: bool, is_intact: bool) -> Result<(), ReadError> {
-    match (is_present, is_intact) {
-        (false, _) => Err(ReadError::Damaged(format!("record {number} is missing"))),
-        (_, false) => Err(ReadError::Damaged(format!("record {number} has a wrong checksum"))),
-        _ => Ok(()),
+    if !is_present {
+        return Err(ReadError::Damaged(format!("record {number} is missing")));
     }
+    if !is_intact {
+        return Err(ReadError::Damaged(format!("record {number} has a wrong checksum")));
+    }
+    Ok(())
 }
