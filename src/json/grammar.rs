@@ -369,4 +369,74 @@ mod tests {
             assert_eq!(Parser::new().value(text.as_bytes()).unwrap_err().to_string(), error);
         }
     }
+
+    fn check(text: &str) -> Result<(), SyntaxError> {
+        Parser::new().value(text.as_bytes()).map(drop).map_err(|error| *error)
+    }
+
+    #[track_caller]
+    fn assert_grammar(valid: &[&str], invalid: &[&str]) {
+        for text in valid {
+            assert_eq!(check(text), Ok(()), "{text}");
+        }
+        for text in invalid {
+            assert!(check(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn exactly_one_comma_separates_elements() {
+        assert_grammar(&["[]", "[1]", "[1,[],{}]"], &["[,]", "[,1]", "[1 2]", "[1,,2]", "[1:2]"]);
+    }
+
+    #[test]
+    fn a_member_is_a_string_a_colon_and_a_value() {
+        assert_grammar(
+            &["{}", r#"{"":0,"":{}}"#],
+            &["{a:1}", "{1:1}", r#"{"a"}"#, r#"{"a":}"#, r#"{"a",1}"#],
+        );
+    }
+
+    #[test]
+    fn each_bracket_is_closed_by_its_own_kind() {
+        assert_grammar(&[r#"[{"a":[]}]"#], &["[}", "{]", "[[]", "[]]", r#"[{"a":1]}"#]);
+    }
+
+    #[test]
+    fn literals_are_whole_words_in_lower_case() {
+        assert_grammar(&["[true,false,null]"], &["[tru]", "[truex]", "[True]", "[NaN]"]);
+    }
+
+    #[test]
+    fn a_number_has_any_length_and_no_leading_zero() {
+        assert_grammar(
+            &["[0,-0,0.01,1e01,1e999,123456789012345678901234567890]"],
+            &["[00]", "[-01]", "[0x1]", "[1-]"],
+        );
+    }
+
+    #[test]
+    fn only_space_tab_return_and_newline_are_white_space() {
+        assert_grammar(&[" [\t1\r,\n\"a\" ] "], &["[1\x0c]", "[\"a\"\x0c]", "[]\x0c", "[\u{a0}]"]);
+    }
+
+    #[test]
+    fn a_string_ends_with_a_quote_and_has_no_control_characters() {
+        for text in [r#"{"a":"b}"#, r#"{"a":"b\"}"#, "{\"a\":\"\t\"}"] {
+            assert_eq!(check(text), Err(SyntaxError::BrokenString), "{text}");
+        }
+    }
+
+    #[test]
+    fn nesting_is_limited() {
+        let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
+        assert_eq!(check(&nested(MAX_DEPTH)), Ok(()));
+        assert_eq!(check(&nested(MAX_DEPTH + 1)), Err(SyntaxError::TooDeep { at: MAX_DEPTH + 1 }));
+    }
+
+    #[test]
+    fn a_text_has_to_be_utf_8() {
+        let error = Parser::new().value(b"[\"\xff\"]").unwrap_err();
+        assert_eq!(*error, SyntaxError::NotUtf8 { at: 3 });
+    }
 }

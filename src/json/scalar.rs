@@ -125,4 +125,33 @@ mod tests {
         assert_eq!(find_invalid_escape(br"\\x"), None);
         assert_eq!(find_invalid_escape(br"\\\x"), Some(2));
     }
+
+    #[test]
+    fn a_literal_is_true_false_or_null() {
+        let lengths = ["true,", "false]", "null", "nul", "None"].map(|text| scalar_len(text.as_bytes()));
+        assert_eq!(lengths, [Some(4), Some(5), Some(4), None, None]);
+    }
+
+    #[test]
+    fn digits_are_counted_across_blocks() {
+        for length in 0..3 * WIDTH {
+            for after in ["", ",", ",1234567890123456"] {
+                let text = "7".repeat(length) + after;
+                assert_eq!(digits_len(text.as_bytes()), length, "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn eight_characters_have_a_short_escape() {
+        let escaped: Vec<u8> = (0..=u8::MAX).filter(|&byte| escape_len(&[b'\\', byte]) == Some(2)).collect();
+        assert_eq!(escaped, br#""/\bfnrt"#);
+    }
+
+    #[test]
+    fn a_unicode_escape_has_four_hexadecimal_digits() {
+        let lengths =
+            [r"\u09aF", r"\ud800", r"\u123", r"\u123g", r"\U1234"].map(|text| escape_len(text.as_bytes()));
+        assert_eq!(lengths, [Some(6), Some(6), None, None, None]);
+    }
 }

@@ -148,3 +148,31 @@ pub(crate) fn find_line(text: &[u8]) -> Option<(usize, bool)> {
     let has_backslash = backslashes != 0 || memchr(b'\\', &rest[..length]).is_some();
     Some((text.len() - rest.len() + length, has_backslash))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quotes_backslashes_and_control_characters_are_found_at_any_distance() {
+        for distance in (0..400).chain([4095, 4096, 5000]) {
+            let plain = " ".repeat(distance);
+            assert_eq!(find_special(plain.as_bytes()), None);
+            for special in ['"', '\\', '\x1f'] {
+                let text = format!("{plain}{special}{plain}\"");
+                assert_eq!(find_special(text.as_bytes()), Some(distance), "{special:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_backslashes_before_the_newline_belong_to_a_line() {
+        for length in 0..200 {
+            let plain = "x".repeat(length);
+            assert_eq!(find_line(plain.as_bytes()), None);
+            assert_eq!(find_line(format!("{plain}\n\\{plain}").as_bytes()), Some((length, false)));
+            assert_eq!(find_line(format!("\\{plain}\n{plain}").as_bytes()), Some((length + 1, true)));
+            assert_eq!(find_line(format!("{plain}\\\n{plain}").as_bytes()), Some((length + 1, true)));
+        }
+    }
+}

@@ -106,4 +106,9 @@ mod tests {
             assert_eq!(unescape(text), None, "{text}");
         }
     }
+
+    #[test]
+    fn a_string_without_escapes_is_borrowed() {
+        assert!(matches!(unescape("plain é"), Some(Cow::Borrowed("plain é"))));
+    }
 }

@@ -221,3 +221,104 @@ impl OwnedBody {
         Body::new(Cow::Borrowed(""), None, None, self.text.text(), Members::Taped(tree))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::json::parser::Parser;
+    use crate::wire::lines::Line;
+    use crate::wire::reader::{Read, Reader};
+    use crate::wire::template::{SEGMENT_MAX, Templates};
+
+    /// Runs `check` on a body that is parsed whole, read by a template, and detached from either.
+    fn for_each_reader(body: &str, check: impl Fn(&Body<'_>)) {
+        let message = format!(r#"{{"src":"c1","dest":"n1","body":{body}}}"#);
+        let padded = format!("{message}{:SEGMENT_MAX$}", "");
+        let line = Line::first_of(padded.as_bytes(), message.len());
+
+        Reader::new().read_line(line, |read| {
+            let Read::Message(envelope) = read else { panic!("expected a message, found {read:?}") };
+            check(&envelope.body);
+            check(&envelope.body.detach().body());
+        });
+
+        let mut templates = Templates::new();
+        templates.learn(&mut Parser::new(), line);
+        let envelope = templates.read(line).unwrap();
+        check(&envelope.body);
+        check(&envelope.body.detach().body());
+    }
+
+    #[test]
+    fn a_body_has_its_type_and_ids() {
+        for_each_reader(r#"{"msg_id":1,"type":"t","in_reply_to":2}"#, |body| {
+            assert_eq!(body.kind, "t");
+            assert_eq!(body.msg_id, Some(Integer::new("1")));
+            assert_eq!(body.in_reply_to, Some(Integer::new("2")));
+        });
+    }
+
+    #[test]
+    fn a_body_keeps_its_text_and_the_order_of_its_fields() {
+        let text = r#"{"b": 1.0, "type":"t", "a":[ {"c":2} ]}"#;
+        for_each_reader(text, |body| {
+            assert_eq!(body.value().raw(), text);
+            assert_eq!(body.names().collect::<Vec<_>>(), ["b", "type", "a"]);
+        });
+    }
+
+    #[test]
+    fn the_last_field_of_a_name_counts() {
+        for_each_reader(r#"{"type":"t","a":1,"a":2}"#, |body| {
+            assert_eq!(body.required("a").unwrap().raw(), "2");
+            assert_eq!(body.parse::<BTreeMap<String, Value<'_>>>().unwrap()["a"].raw(), "2");
+        });
+    }
+
+    #[test]
+    fn each_accessor_reads_its_kind_of_value() {
+        for_each_reader(r#"{"type":"t","s":"a\n","i":-7,"n":2.5,"a":[3,4],"o":{"b":5}}"#, |body| {
+            assert_eq!(body.string("s").unwrap(), "a\n");
+            assert_eq!(body.integer("i"), Ok(-7));
+            assert_eq!(body.number("n"), Ok(2.5));
+            assert_eq!(body.array("a").unwrap().raw(), "[3,4]");
+            assert_eq!(body.object("o").unwrap().raw(), r#"{"b":5}"#);
+            assert_eq!(body.field("a"), Ok([3, 4]));
+        });
+    }
+
+    #[test]
+    fn an_error_has_the_field_the_expected_kind_and_the_value() {
+        for_each_reader(r#"{"type":"t","x":true}"#, |body| {
+            for (error, expected) in [
+                (body.string("x").unwrap_err(), "a string"),
+                (body.integer("x").unwrap_err(), "an integer of 64 bits"),
+                (body.number("x").unwrap_err(), "a number"),
+                (body.array("x").unwrap_err(), "an array"),
+                (body.object("x").unwrap_err(), "an object"),
+            ] {
+                assert_eq!(error.to_string(), format!("x: expected {expected}, found true"));
+            }
+        });
+    }
+
+    #[test]
+    fn a_missing_field_is_an_error() {
+        for_each_reader(r#"{"type":"t","keys":1}"#, |body| {
+            assert_eq!(body.get("key"), None);
+            assert_eq!(body.required("key").unwrap_err().to_string(), "key: expected a value, found nothing");
+            assert_eq!(body.field::<u8>("key").unwrap_err().found, "nothing");
+        });
+    }
+
+    #[cfg(feature = "workbench")]
+    #[test]
+    fn reserved_fields_are_never_unknown() {
+        for_each_reader(r#"{"type":"t","msg_id":1,"key":2,"other":3}"#, |body| {
+            assert_eq!(body.unknown_name(|name| name == "key").unwrap(), "other");
+            assert_eq!(body.unknown_name(|name| name == "key" || name == "other"), None);
+        });
+    }
+}

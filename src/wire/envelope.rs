@@ -311,4 +311,81 @@ mod tests {
             assert_eq!(found, error, "{line}");
         }
     }
+
+    fn parse<'a>(parser: &'a mut Parser, line: &'a str) -> UncheckedEnvelope<'a> {
+        UncheckedEnvelope::parse(parser, Line::new(line.as_bytes())).unwrap()
+    }
+
+    #[test]
+    fn the_parts_of_a_message_can_have_any_order() {
+        let line = r#" {"body":{"in_reply_to":-2,"msg_id":1,"type":"ok"},"dest":"n1","src":"c1"}"#;
+        let mut parser = Parser::new();
+        let unchecked = parse(&mut parser, line);
+        let envelope = unchecked.check().unwrap();
+        assert_eq!([&*envelope.src, &envelope.dest, &envelope.body.kind], ["c1", "n1", "ok"]);
+        assert_eq!(envelope.body.msg_id.unwrap().as_str(), "1");
+        assert_eq!(envelope.body.in_reply_to.unwrap().as_str(), "-2");
+        assert_eq!(envelope.line(), line);
+    }
+
+    #[test]
+    fn the_last_of_two_equal_keys_counts() {
+        let mut parser = Parser::new();
+        let unchecked =
+            parse(&mut parser, r#"{"src":"a","src":"b","body":{"msg_id":1},"body":{"type":"t"}}"#);
+        assert_eq!(unchecked.src().unwrap(), "b");
+        assert_eq!(unchecked.body().unwrap().raw(), r#"{"type":"t"}"#);
+        assert_eq!(unchecked.msg_id(), Ok(None));
+    }
+
+    #[test]
+    fn keys_and_strings_are_decoded() {
+        assert_eq!(parse(&mut Parser::new(), r#"{"sr\u0063":"c\u0031"}"#).src().unwrap(), "c1");
+    }
+
+    #[test]
+    fn a_key_of_the_schema_counts_only_at_its_own_level() {
+        let mut parser = Parser::new();
+        let unchecked = parse(&mut parser, r#"{"type":"t","body":{"src":"c1"}}"#);
+        assert!(!unchecked.has_kind());
+        assert!(unchecked.src().is_err());
+        assert_eq!(unchecked.unknown_key().unwrap(), "type");
+    }
+
+    #[test]
+    fn a_message_with_an_id_or_an_unknown_key_is_not_bare() {
+        for (member, is_bare) in [("", true), (r#""id":1,"#, false), (r#""other":1,"#, false)] {
+            let line = format!(r#"{{{member}"src":"c1","dest":"n1","body":{{"type":"t"}}}}"#);
+            assert_eq!(parse(&mut Parser::new(), &line).check().unwrap().is_bare, is_bare, "{line}");
+        }
+    }
+
+    #[test]
+    fn the_id_is_an_optional_integer() {
+        assert_eq!(parse(&mut Parser::new(), "{}").id(), Ok(None));
+        assert_eq!(parse(&mut Parser::new(), r#"{"id":7}"#).id(), Ok(Some(Integer::new("7"))));
+        assert!(parse(&mut Parser::new(), r#"{"id":"7"}"#).id().is_err());
+    }
+
+    #[test]
+    fn any_in_reply_to_but_null_marks_a_reply() {
+        for (body, is_reply) in
+            [("{}", false), (r#"{"in_reply_to":null}"#, false), (r#"{"in_reply_to":"x"}"#, true)]
+        {
+            let line = format!(r#"{{"body":{body}}}"#);
+            assert_eq!(parse(&mut Parser::new(), &line).claims_to_be_a_reply(), is_reply, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_loose_body_treats_wrong_parts_as_missing() {
+        let mut parser = Parser::new();
+        let unchecked = parse(&mut parser, r#"{"body":{"type":1,"msg_id":"2","in_reply_to":3}}"#);
+        assert!(unchecked.has_kind());
+
+        let body = unchecked.loose_body().unwrap();
+        assert_eq!(body.kind, "");
+        assert_eq!(body.msg_id, None);
+        assert_eq!(body.in_reply_to, Some(Integer::new("3")));
+    }
 }

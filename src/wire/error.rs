@@ -171,4 +171,48 @@ mod tests {
         let definite: Vec<i64> = (-1..2000).filter(|&code| ErrorCode(code).is_definite()).collect();
         assert_eq!(definite, [1, 10, 11, 12, 14, 20, 21, 22, 30]);
     }
+
+    #[test]
+    fn a_code_is_shown_with_its_name_in_maelstrom() {
+        let shown =
+            [0, 1, 10, 11, 12, 13, 14, 20, 21, 22, 30, 1000].map(|code| format!("{:?}", ErrorCode(code)));
+        let expected = [
+            "0 timeout",
+            "1 node-not-found",
+            "10 not-supported",
+            "11 temporarily-unavailable",
+            "12 malformed-request",
+            "13 crash",
+            "14 abort",
+            "20 key-does-not-exist",
+            "21 key-already-exists",
+            "22 precondition-failed",
+            "30 txn-conflict",
+            "1000",
+        ];
+        assert_eq!(shown, expected);
+    }
+
+    #[test]
+    fn each_constructor_sets_its_code() {
+        assert_eq!(RpcError::not_supported("").code, ErrorCode(10));
+        assert_eq!(RpcError::temporarily_unavailable("").code, ErrorCode(11));
+        assert_eq!(RpcError::malformed("").code, ErrorCode(12));
+        assert_eq!(RpcError::precondition_failed("").code, ErrorCode(22));
+    }
+
+    #[test]
+    fn a_wrong_field_makes_a_request_malformed() {
+        let error = RpcError::from(SchemaError::new("key", "a string", Some("7")));
+        assert_eq!(error.to_string(), "error 12 malformed-request: key: expected a string, found 7");
+    }
+
+    #[test]
+    fn a_foreign_error_keeps_its_text() {
+        assert_eq!(Ok::<_, &str>(7).or_code(ErrorCode::ABORT), Ok(7));
+        assert_eq!(
+            Err::<(), _>("full").or_code(ErrorCode::ABORT),
+            Err(RpcError::new(ErrorCode::ABORT, "full"))
+        );
+    }
 }

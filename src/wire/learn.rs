@@ -277,3 +277,193 @@ impl<'a> Draft<'a> {
         Some(Offset { boundary: u8::try_from(boundary).ok()?, bytes })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const READ: &str = r#"{"src":"c1","dest":"n1","body":{"type":"read"}}"#;
+
+    fn learn_with_lookahead(templates: &mut Templates, line: &str, lookahead: usize) {
+        let text = format!("{line}{:lookahead$}", "");
+        templates.learn(&mut Parser::new(), Line::first_of(text.as_bytes(), line.len()));
+    }
+
+    fn learn(templates: &mut Templates, line: &str) {
+        learn_with_lookahead(templates, line, SEGMENT_MAX);
+    }
+
+    fn is_learned(line: &str) -> bool {
+        let mut templates = Templates::new();
+        learn(&mut templates, line);
+        !templates.known.is_empty()
+    }
+
+    /// A message with these members after its `type`.
+    fn with_members(members: &str) -> String {
+        format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"t",{members}}}}}"#)
+    }
+
+    #[test]
+    fn learning_needs_a_whole_segment_after_the_line() {
+        let mut templates = Templates::new();
+        learn_with_lookahead(&mut templates, READ, SEGMENT_MAX - 1);
+        assert!(templates.known.is_empty());
+        assert_eq!(templates.credit, CREDIT_MAX);
+
+        learn_with_lookahead(&mut templates, READ, SEGMENT_MAX);
+        assert_eq!(templates.known.len(), 1);
+    }
+
+    #[test]
+    fn a_template_costs_credit() {
+        let mut templates = Templates::new();
+        templates.credit = TEMPLATE_COST - 1;
+        learn(&mut templates, READ);
+        assert!(templates.known.is_empty());
+
+        templates.credit = TEMPLATE_COST;
+        learn(&mut templates, READ);
+        assert_eq!(templates.known.len(), 1);
+        assert_eq!(templates.credit, 0);
+    }
+
+    #[test]
+    fn the_first_credit_pays_for_128_templates() {
+        let mut templates = Templates::new();
+        for number in 0..200 {
+            learn(&mut templates, &with_members(&format!(r#""a{}":1,"b{}":1"#, number / 16, number % 16)));
+        }
+        assert_eq!(templates.known.len(), 128);
+    }
+
+    #[test]
+    fn removing_all_templates_needs_the_maximum_credit_and_keeps_a_quarter() {
+        let mut templates = Templates::new();
+        learn(&mut templates, READ);
+        templates.is_full = true;
+
+        templates.credit = CREDIT_MAX - 1;
+        learn(&mut templates, &with_members(r#""a":1"#));
+        assert!(templates.is_full);
+
+        templates.credit = CREDIT_MAX;
+        learn(&mut templates, &with_members(r#""a":1"#));
+        assert!(!templates.is_full);
+        assert_eq!(templates.known.len(), 1);
+        assert_eq!(&*templates.known[0].kind, "t");
+        assert_eq!(templates.credit, CREDIT_MAX / 4);
+    }
+
+    #[test]
+    fn lines_that_differ_only_in_values_have_one_template() {
+        let mut templates = Templates::new();
+        learn(&mut templates, &with_members(r#""a":1,"b":"x""#));
+        learn(&mut templates, &with_members(r#""a":23,"b":"""#));
+        assert_eq!(templates.known.len(), 1);
+    }
+
+    #[test]
+    fn templates_share_their_equal_beginning() {
+        let mut templates = Templates::new();
+        learn(&mut templates, &with_members(r#""a":1,"b":2"#));
+        let before = templates.segment_count;
+
+        learn(&mut templates, &with_members(r#""a":1,"c":2"#));
+        assert_eq!(templates.segment_count, before + [r#","c":"#, "}}"].len());
+    }
+
+    #[test]
+    fn alternatives_are_ordered_by_rank_and_then_by_age() {
+        let mut templates = Templates::new();
+        templates.add_segment(0, b"more", Expect::More);
+        templates.add_segment(0, b"scalar", Expect::Scalar);
+        templates.add_segment(0, b"older", Expect::String);
+        templates.add_segment(0, b"newer", Expect::Digits);
+
+        let mut index = templates.segments[0].next;
+        for text in ["older", "newer", "scalar", "more"] {
+            let segment = &templates.segments[usize::from(index)];
+            assert_eq!(segment.text(), text.as_bytes());
+            index = segment.alternative;
+        }
+        assert_eq!(index, 0);
+    }
+
+    #[test]
+    fn the_number_of_segments_is_limited() {
+        let mut templates = Templates::new();
+        let mut last = 0;
+        for _ in 1..SEGMENTS_MAX {
+            last = templates.add_segment(last, b"x", Expect::More).unwrap();
+        }
+        assert!(!templates.is_full);
+
+        assert_eq!(templates.add_segment(last, b"x", Expect::More), None);
+        assert!(templates.is_full);
+    }
+
+    #[test]
+    fn the_number_of_slots_is_limited() {
+        let with_fields = |count| with_members(&vec![r#""a":1"#; count].join(","));
+        // `src` takes one slot.
+        assert!(is_learned(&with_fields(SLOTS_MAX - 1)));
+        assert!(!is_learned(&with_fields(SLOTS_MAX)));
+        assert!(!is_learned(&with_fields(SLOTS_MAX - 1).replacen('{', r#"{"id":1,"#, 1)));
+    }
+
+    #[test]
+    fn a_value_begins_at_most_255_bytes_after_the_previous_slot() {
+        let with_key = |length| with_members(&format!(r#""a":1,"{}":2"#, "k".repeat(length)));
+        let longest = 255 - r#","":"#.len();
+        assert!(is_learned(&with_key(longest)));
+        assert!(!is_learned(&with_key(longest + 1)));
+    }
+
+    #[test]
+    fn a_message_without_a_required_part_is_not_learned() {
+        assert!(is_learned(READ));
+        for line in [
+            r#"{"dest":"n1","body":{"type":"t"}}"#,
+            r#"{"src":"c1","body":{"type":"t"}}"#,
+            r#"{"src":"c1","dest":"n1"}"#,
+            r#"{"src":"c1","dest":"n1","body":{}}"#,
+        ] {
+            assert!(!is_learned(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_part_with_an_unusual_value_is_not_learned() {
+        for line in [
+            r#"{"src":1,"dest":"n1","body":{"type":"t"}}"#,
+            r#"{"src":"c1","dest":"n1","body":["type","t"]}"#,
+            r#"{"src":"c1","dest":"n1","body":{"type":"t","msg_id":-1}}"#,
+            r#"{"src":"c1","dest":"n1","body":{"type":"t","in_reply_to":null}}"#,
+            r#"{"id":[1],"src":"c1","dest":"n1","body":{"type":"t"}}"#,
+        ] {
+            assert!(!is_learned(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_or_unknown_part_is_not_learned() {
+        for line in [
+            r#"{"src":"c1","src":"c2","dest":"n1","body":{"type":"t"}}"#,
+            r#"{"id":1,"id":2,"src":"c1","dest":"n1","body":{"type":"t"}}"#,
+            r#"{"src":"c1","dest":"n1","body":{"type":"t"},"body":{}}"#,
+            r#"{"src":"c1","dest":"n1","body":{"type":"t","msg_id":1,"msg_id":2}}"#,
+            r#"{"src":"c1","dest":"n1","body":{"type":"t"},"other":1}"#,
+        ] {
+            assert!(!is_learned(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn escapes_and_newlines_are_learned_only_inside_slots() {
+        assert!(is_learned(&with_members(r#""a":"\u0061""#)));
+        assert!(!is_learned(&with_members(r#""\u0061":"a""#)));
+        assert!(is_learned(&with_members("\"a\":[\n1]")));
+        assert!(!is_learned(&with_members("\"a\":\n[1]")));
+    }
+}

@@ -359,4 +359,142 @@ mod tests {
         assert!(buffer.bytes.capacity() <= READ_SIZE + MARGIN);
         assert!(matches!(buffer.last_line(), Some(NextLine::TooLong(length)) if length > 600_000_000));
     }
+
+    /// Adds `bytes` in one read.
+    fn fill(buffer: &mut LineBuffer, bytes: &[u8]) {
+        buffer.space()[..bytes.len()].copy_from_slice(bytes);
+        buffer.filled(bytes.len());
+    }
+
+    fn next_line<'a>(lines: &mut Lines<'a>) -> Line<'a> {
+        match lines.next() {
+            Some(NextLine::Line(line)) => line,
+            other => panic!("expected a line, found {other:?}"),
+        }
+    }
+
+    /// Reads `length` bytes of a line, without a newline.
+    fn fill_long_line(buffer: &mut LineBuffer, mut length: usize) {
+        while length > 0 {
+            let count = length.min(buffer.space().len());
+            fill(buffer, &vec![b'x'; count]);
+            length -= count;
+        }
+    }
+
+    #[test]
+    fn a_line_is_complete_only_with_its_newline() {
+        let mut buffer = LineBuffer::new(10);
+        fill(&mut buffer, b"ab");
+        assert!(buffer.lines().next().is_none());
+
+        fill(&mut buffer, b"c\nd");
+        assert_eq!(next_line(&mut buffer.lines()).bytes(), b"abc");
+        assert!(buffer.lines().next().is_none());
+    }
+
+    #[test]
+    fn a_line_has_its_text_and_shows_whether_it_has_a_backslash() {
+        let mut buffer = LineBuffer::new(10);
+        fill(&mut buffer, b"first\nab\nc\\d\n");
+        next_line(&mut buffer.lines());
+
+        let mut lines = buffer.lines();
+        for expected in [("ab", false), ("c\\d", true)] {
+            let text = next_line(&mut lines).text().unwrap();
+            assert_eq!((text.line, text.escapes), expected);
+        }
+    }
+
+    #[test]
+    fn lines_that_are_not_utf_8_have_only_bytes() {
+        let mut buffer = LineBuffer::new(10);
+        fill(&mut buffer, b"\xff\n");
+        let mut lines = buffer.lines();
+        assert!(lines.ahead().is_none());
+
+        let line = next_line(&mut lines);
+        assert_eq!(line.bytes(), b"\xff");
+        assert!(line.text().is_none());
+    }
+
+    #[test]
+    fn the_text_ahead_has_the_complete_lines_that_are_left() {
+        let mut buffer = LineBuffer::new(10);
+        fill(&mut buffer, b"first\nab\ncde\nf");
+        next_line(&mut buffer.lines());
+
+        let mut lines = buffer.lines();
+        assert_eq!(lines.ahead().unwrap().1, "ab\ncde\n");
+        lines.advance(2);
+        assert_eq!(lines.ahead().unwrap().1, "cde\n");
+        lines.advance(3);
+        assert!(lines.ahead().is_none());
+    }
+
+    #[test]
+    fn the_rest_of_a_skipped_line_is_not_ahead() {
+        let mut buffer = LineBuffer::new(2);
+        fill(&mut buffer, b"abc");
+        fill(&mut buffer, b"d\n");
+        assert!(buffer.lines().ahead().is_none());
+    }
+
+    #[test]
+    fn a_margin_follows_a_line_at_the_end_of_the_buffer() {
+        let mut buffer = LineBuffer::new(READ_SIZE);
+        assert_eq!(buffer.space().len(), 64 * 1024);
+        fill_long_line(&mut buffer, READ_SIZE - 1);
+        fill(&mut buffer, b"\n");
+        assert_eq!(next_line(&mut buffer.lines()).bytes_with_lookahead().len(), READ_SIZE + MARGIN);
+    }
+
+    #[test]
+    fn a_full_buffer_doubles_up_to_the_longest_line_and_its_newline() {
+        for (limit, room) in
+            [(usize::MAX, 2 * READ_SIZE), (READ_SIZE + 9, READ_SIZE + 10), (READ_SIZE, READ_SIZE + 1)]
+        {
+            let mut buffer = LineBuffer::new(limit);
+            fill_long_line(&mut buffer, READ_SIZE);
+            buffer.space();
+            assert_eq!(buffer.bytes.len(), room + MARGIN, "limit {limit}");
+        }
+    }
+
+    #[test]
+    fn a_read_is_limited_in_a_large_buffer() {
+        let mut buffer = LineBuffer::new(usize::MAX);
+        fill_long_line(&mut buffer, 2 * READ_SIZE);
+        assert_eq!(buffer.space().len(), READ_SIZE);
+    }
+
+    #[test]
+    fn only_a_buffer_beyond_one_mebibyte_with_a_short_rest_shrinks() {
+        const MEBIBYTE: usize = 1 << 20;
+        for (length, rest, shrinks) in [
+            (MEBIBYTE - 1, 0, false),
+            (MEBIBYTE, 0, true),
+            (MEBIBYTE, READ_SIZE / 2, true),
+            (MEBIBYTE, READ_SIZE / 2 + 1, false),
+        ] {
+            let mut buffer = LineBuffer::new(usize::MAX);
+            fill_long_line(&mut buffer, length);
+            fill(&mut buffer, format!("\n{:rest$}", "").as_bytes());
+            next_line(&mut buffer.lines());
+
+            buffer.space();
+            assert_eq!(buffer.bytes.len() == READ_SIZE + MARGIN, shrinks, "{length} and {rest} bytes");
+        }
+    }
+
+    #[test]
+    fn a_size_that_cannot_be_allocated_is_refused() {
+        assert!(!try_reserve(&mut Vec::new(), usize::MAX));
+    }
+
+    #[test]
+    #[should_panic(expected = "3 bytes of 2")]
+    fn a_line_cannot_be_longer_than_its_bytes() {
+        Line::first_of(b"ab", 3);
+    }
 }

@@ -62,3 +62,24 @@ impl Name {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_exact_spelling_is_a_name() {
+        for (key, name) in [
+            ("src", Name::Src),
+            ("dest", Name::Dest),
+            ("body", Name::Body),
+            ("id", Name::Id),
+            ("type", Name::Type),
+            ("msg_id", Name::MsgId),
+            ("in_reply_to", Name::InReplyTo),
+        ] {
+            assert_eq!(Name::from_bytes(key.as_bytes()), name);
+            assert_eq!(Name::from_bytes(key.to_uppercase().as_bytes()), Name::Other);
+        }
+    }
+}

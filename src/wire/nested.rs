@@ -66,3 +66,67 @@ impl NestedReader {
         check_nested(&tokens, FIELD_DEPTH, *escapes, tape).ok()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::text::MAX_DEPTH;
+
+    /// Returns the end of the value at `start`, in a line that ends at a newline.
+    fn value_end(text: &str, start: usize) -> Option<usize> {
+        NestedReader::new().read(text.as_bytes(), None, start, &mut false, &mut Tape::default())
+    }
+
+    #[test]
+    fn a_value_ends_at_its_closing_bracket() {
+        assert_eq!(value_end("\"a\":[1,2],\"b\":3}}\n", 4), Some(9));
+        assert_eq!(value_end("\"a\":{\"b\":\"}\"}}}\n", 4), Some(13));
+    }
+
+    #[test]
+    fn a_value_has_to_end_within_its_line() {
+        assert_eq!(value_end("[[1\n]]\n", 0), None);
+        for (length, end) in [(4, None), (5, Some(5))] {
+            let length = NonZeroUsize::new(length);
+            assert_eq!(NestedReader::new().read(b"[[1]]", length, 0, &mut false, &mut Tape::default()), end);
+        }
+    }
+
+    #[test]
+    fn the_envelope_and_the_body_count_as_levels_of_nesting() {
+        let nested = |depth| format!("{}{}\n", "[".repeat(depth), "]".repeat(depth));
+        assert!(value_end(&nested(MAX_DEPTH - 2), 0).is_some());
+        assert!(value_end(&nested(MAX_DEPTH - 1), 0).is_none());
+    }
+
+    #[test]
+    fn a_backslash_sets_escapes_and_nothing_clears_it() {
+        for (line, before, after) in [
+            (r#"["n"]"#, false, false),
+            (r#"["\n"]"#, false, true),
+            (r#"["n"]"#, true, true),
+            (r#"["\n"]"#, true, true),
+        ] {
+            for length in [None, NonZeroUsize::new(line.len())] {
+                let text = format!("{line}\n\\");
+                let mut escapes = before;
+                NestedReader::new()
+                    .read(text.as_bytes(), length, 0, &mut escapes, &mut Tape::default())
+                    .unwrap();
+                assert_eq!(escapes, after, "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_index_serves_all_values_of_one_line() {
+        let mut reader = NestedReader::new();
+        let mut tape = Tape::default();
+        let line = b"[[1]],[[2,3]]\n";
+        assert_eq!(reader.read(line, None, 0, &mut false, &mut tape), Some(5));
+        assert_eq!(reader.read(line, None, 6, &mut false, &mut tape), Some(13));
+
+        tape.clear();
+        assert_eq!(reader.read(b"[[456]]\n", None, 0, &mut false, &mut tape), Some(7));
+    }
+}

@@ -157,4 +157,70 @@ mod tests {
         out.consume(6);
         assert!(out.is_empty());
     }
+
+    /// A buffer in which `length` bytes wait.
+    fn with_output(length: usize) -> OutBuffer {
+        let mut out = OutBuffer::new();
+        out.start_line().resize(length - 1, b'x');
+        out.end_line();
+        out
+    }
+
+    #[test]
+    fn the_water_marks_are_256_and_64_kibibytes() {
+        assert_eq!(HIGH_WATER, 256 << 10);
+        assert_eq!(LOW_WATER, 64 << 10);
+    }
+
+    #[test]
+    fn an_ended_line_is_returned_without_its_newline() {
+        let mut out = with_output(2);
+        out.start_line().push(b'a');
+        out.line().push(b'b');
+        assert_eq!(out.end_line(), b"ab");
+        assert_eq!(out.waiting(), b"x\nab\n");
+        assert!(!out.is_empty());
+    }
+
+    #[test]
+    fn lines_can_be_taken_out_and_appended_later() {
+        let mut out = with_output(2);
+        let start = out.end();
+        out.give(b"a\nb\n");
+
+        let mut held = b"earlier\n".to_vec();
+        out.take_from(start, &mut held);
+        assert_eq!(out.waiting(), b"x\n");
+
+        out.give(&held);
+        assert_eq!(out.waiting(), b"x\nearlier\na\nb\n");
+    }
+
+    #[test]
+    fn bytes_move_only_after_the_high_water_mark_and_half_of_the_output_are_written() {
+        for (written, rest, is_moved) in [
+            (HIGH_WATER - 1, 1, false),
+            (HIGH_WATER, 1, true),
+            (HIGH_WATER, HIGH_WATER, true),
+            (HIGH_WATER, HIGH_WATER + 1, false),
+        ] {
+            let mut out = with_output(written + rest);
+            out.consume(written);
+            assert_eq!(out.written == 0, is_moved, "{written} and {rest} bytes");
+            assert_eq!(out.waiting().len(), rest);
+        }
+    }
+
+    #[test]
+    fn an_empty_buffer_keeps_at_most_one_mebibyte() {
+        let mut out = with_output(3 << 20);
+        out.consume(3 << 20);
+        assert_eq!(out.bytes.capacity(), 1 << 20);
+    }
+
+    #[test]
+    #[should_panic(expected = "3 bytes written of 2")]
+    fn only_waiting_bytes_can_be_consumed() {
+        with_output(2).consume(3);
+    }
 }

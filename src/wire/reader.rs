@@ -102,3 +102,75 @@ impl Reader {
         self.parser.shrink();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::template::{CREDIT_MAX, TEMPLATE_COST};
+
+    fn message(src: &str) -> String {
+        format!(r#"{{"src":"{src}","dest":"n1","body":{{"type":"read"}}}}"#)
+    }
+
+    fn buffer(lines: &[&str]) -> LineBuffer {
+        let text = lines.join("\n") + "\n";
+        let mut buffer = LineBuffer::new(100);
+        buffer.space()[..text.len()].copy_from_slice(text.as_bytes());
+        buffer.filled(text.len());
+        buffer
+    }
+
+    fn describe(read: Read<'_>) -> String {
+        match read {
+            Read::Message(envelope) => format!("message from {}", envelope.src),
+            Read::NotMessage(_, error) => format!("wrong {}", error.field),
+            Read::NotJson(_) => "not JSON".to_owned(),
+            Read::TooLong(length) => format!("{length} bytes"),
+        }
+    }
+
+    /// Reads up to `count` lines. Also returns the result of [`Reader::read`].
+    fn read(reader: &mut Reader, buffer: &mut LineBuffer, count: usize) -> (Vec<String>, bool) {
+        let mut results = Vec::new();
+        let is_complete = reader.read(buffer, |read| {
+            results.push(describe(read));
+            results.len() < count
+        });
+        (results, is_complete)
+    }
+
+    #[test]
+    fn each_line_has_one_result_in_the_order_of_the_input() {
+        let mut buffer = buffer(&[&message("c1"), "{}", "[]", &"x".repeat(101), &message("c2")]);
+        let (results, is_complete) = read(&mut Reader::new(), &mut buffer, usize::MAX);
+        assert_eq!(results, ["message from c1", "wrong src", "not JSON", "101 bytes", "message from c2"]);
+        assert!(is_complete);
+    }
+
+    #[test]
+    fn lines_after_a_stop_stay_in_the_buffer() {
+        let mut reader = Reader::new();
+        let mut buffer = buffer(&[&message("c1"), &message("c2"), &message("c3")]);
+        // The first line is parsed whole, and the others match its template.
+        for src in ["c1", "c2", "c3"] {
+            let (results, is_complete) = read(&mut reader, &mut buffer, 1);
+            assert_eq!(results, [format!("message from {src}")]);
+            assert!(!is_complete);
+        }
+        assert_eq!(read(&mut reader, &mut buffer, 1), (Vec::new(), true));
+    }
+
+    #[test]
+    fn a_similar_message_is_read_by_the_template_of_the_first() {
+        let mut reader = Reader::new();
+        read(&mut reader, &mut buffer(&[&message("c1"), &message("c2")]), usize::MAX);
+        assert_eq!(reader.templates.known.len(), 1);
+        assert_eq!(reader.templates.credit, CREDIT_MAX - TEMPLATE_COST);
+    }
+
+    #[test]
+    fn a_line_outside_a_buffer_is_read_whole() {
+        let line = message("c1");
+        assert_eq!(Reader::new().read_line(Line::new(line.as_bytes()), describe), "message from c1");
+    }
+}

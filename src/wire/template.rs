@@ -511,4 +511,142 @@ mod tests {
             assert!(templates.credit < cost, "the credit is used up");
         }
     }
+
+    fn trained(line: &str) -> Templates {
+        let mut templates = Templates::new();
+        learn(&mut templates, Padded::new(line).line());
+        templates
+    }
+
+    /// Checks which values fit the slot that was learned from the value `learned`.
+    #[track_caller]
+    fn assert_slot(learned: &str, accepted: &[&str], refused: &[&str]) {
+        let mut templates = trained(&echo("1", learned));
+        for &value in accepted {
+            assert_eq!(read(&mut templates, &echo("1", value)).as_deref(), Some(value));
+        }
+        for &value in refused {
+            assert_eq!(read(&mut templates, &echo("1", value)), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_slot_for_digits_takes_up_to_16_digits_without_a_leading_zero() {
+        let refused = ["", "01", "-1", "1.5", "1e3", "x", "12345678901234567", "\"1\""];
+        assert_slot("2", &["0", "90", "1234567890123456"], &refused);
+    }
+
+    #[test]
+    fn a_slot_for_scalars_takes_numbers_and_literals() {
+        let accepted = ["7", "-1", "1.5e3", "12345678901234567", "true", "false"];
+        assert_slot("null", &accepted, &["01", "1.", "nul", "\"x\"", "[]"]);
+    }
+
+    #[test]
+    fn a_slot_for_strings_takes_any_length() {
+        for length in [0, WIDTH - 1, WIDTH, WIDTH + 1, 5000] {
+            let string = format!("{:?}", "x".repeat(length));
+            assert_slot("\"x\"", &[&string], &[]);
+        }
+    }
+
+    #[test]
+    fn a_slot_for_strings_takes_only_valid_escapes() {
+        let accepted = [r#""\"""#, r#""a\\""#, r#""a\nb\u00e9c""#];
+        assert_slot("\"x\"", &accepted, &[r#""\x""#, r#""\u00e""#, "\"a\tb\"", "\"\\n\n\""]);
+    }
+
+    #[test]
+    fn a_nested_slot_takes_valid_arrays_and_objects() {
+        assert_slot(
+            "[]",
+            &["[1,2]", "[-1]", r#"{"a":["\n"]}"#],
+            &["[1,]", r#"{"a"}"#, r#"["\x"]"#, "1", "\"[]\""],
+        );
+    }
+
+    #[test]
+    fn dest_type_keys_and_white_space_have_to_be_equal() {
+        let line = echo("1", "2");
+        let mut templates = trained(&line);
+        for (old, new) in [("n1", "n2"), (":\"echo\"", ":\"ohce\""), ("msg_id", "msg_di"), ("}}", "} }")] {
+            assert_eq!(read(&mut templates, &line.replace(old, new)), None, "{new}");
+        }
+    }
+
+    #[test]
+    fn the_line_has_to_end_where_the_template_ends() {
+        let line = echo("1", "2");
+        let mut templates = trained(&line);
+        assert_eq!(read(&mut templates, &format!("{line}x")), None);
+
+        let mut buffer = LineBuffer::new(1000);
+        let text = format!("{line}x\n");
+        buffer.space()[..text.len()].copy_from_slice(text.as_bytes());
+        buffer.filled(text.len());
+        assert!(templates.read_next(&mut buffer.lines()).is_none());
+    }
+
+    #[test]
+    fn reading_needs_a_whole_segment_after_the_line() {
+        let line = echo("1", "2");
+        let mut templates = trained(&line);
+        for (lookahead, is_read) in [(SEGMENT_MAX - 1, false), (SEGMENT_MAX, true)] {
+            let text = format!("{line}{:lookahead$}", "");
+            assert_eq!(templates.read(Line::first_of(text.as_bytes(), line.len())).is_some(), is_read);
+        }
+    }
+
+    #[test]
+    fn a_line_has_to_be_utf_8() {
+        let mut templates = trained(&echo("1", "\"x\""));
+        let line = Padded::new(&echo("1", "\"x\""));
+        let bytes: Vec<u8> = line.text.bytes().map(|byte| if byte == b'x' { 0xff } else { byte }).collect();
+        assert!(templates.read(Line::first_of(&bytes, line.length)).is_none());
+    }
+
+    #[test]
+    fn src_and_ids_come_from_the_new_line() {
+        let mut templates =
+            trained(r#"{"src":"","dest":"n1","body":{"type":"ok","in_reply_to":1,"msg_id":2}}"#);
+        let line =
+            Padded::new(r#"{"src":"n\u0032","dest":"n1","body":{"type":"ok","in_reply_to":34,"msg_id":5}}"#);
+        let envelope = templates.read(line.line()).unwrap();
+        assert_eq!(envelope.src, "n2");
+        assert_eq!(envelope.body.in_reply_to.unwrap().as_str(), "34");
+        assert_eq!(envelope.body.msg_id.unwrap().as_str(), "5");
+        assert!(envelope.is_bare);
+    }
+
+    #[test]
+    fn a_message_with_an_id_is_not_bare() {
+        let line = echo("1", "2");
+        assert!(!trained(&line).read(Padded::new(&line).line()).unwrap().is_bare);
+    }
+
+    #[test]
+    fn each_line_adds_one_credit_up_to_the_maximum() {
+        let line = echo("1", "2");
+        let mut templates = trained(&line);
+        templates.credit = 0;
+        read(&mut templates, &line).unwrap();
+        read(&mut templates, &line).unwrap();
+        templates.count_miss();
+        templates.count_miss();
+        assert_eq!(templates.credit, 4);
+
+        templates.credit = CREDIT_MAX;
+        templates.count_miss();
+        assert_eq!(templates.credit, CREDIT_MAX);
+    }
+
+    #[test]
+    fn the_memory_for_a_long_nested_value_is_freed() {
+        let mut templates = trained(&echo("1", "[]"));
+        read(&mut templates, &echo("1", &format!("[{:?}]", "x".repeat(2 << 20)))).unwrap();
+        assert!(templates.nested.index.is_large());
+
+        templates.shrink();
+        assert!(!templates.nested.index.is_large());
+    }
 }
