@@ -113,7 +113,7 @@ impl Core {
 
         match response {
             Err(error) | Ok(Answer(NewBody { kind: Err(error), .. })) => {
-                self.answer_error(deferred, &error, out)
+                self.answer_error(deferred, &error, out);
             }
             Ok(Answer(body)) => {
                 let sent = self.answer(deferred, "", out).send_whole(|line| body.append_to(line));
