@@ -82,40 +82,16 @@ impl Recording {
     /// If the line is not a record. Earlier records are kept.
     pub fn add(&mut self, line: Line<'_>) -> Result<(), RecordError> {
         let record = self.parser.value(line.bytes())?;
-        if let Some(version) = record.member("version").filter(|version| version.raw() != "1") {
-            return Err(
-                SchemaError::new("version", "version 1 of traces and journals", Some(version.raw())).into()
-            );
-        }
+        check_version(record)?;
+
         if record.member("sent_us").is_some() {
             let (at, transfer) = journal_entry(record)?;
             self.keep(at, Record { identity: None, transfer });
-            return Ok(());
+        } else {
+            let TraceEntry { at, node, record } = trace_entry(record)?;
+            self.nodes.insert(node);
+            self.keep(at, record);
         }
-        let at = field(record, "ts_us", "a time in microseconds", |time| time.as_integer()?.as_u64())?;
-        let at = Instant::from_micros(at);
-        let node = field(record, "node", "a string", Value::as_str)?;
-        let is_sent = field(record, "dir", r#""RECV" or "SENT""#, |dir| match &*dir.as_str()? {
-            "SENT" => Some(true),
-            "RECV" => Some(false),
-            _ => None,
-        })?;
-        let message = field(record, "message", "an object", object)?;
-        let body = field(message, "message.body", "an object", object)?;
-        let transfer = Transfer {
-            sent_at: is_sent.then_some(at),
-            received_at: if is_sent { Vec::new() } else { vec![at] },
-            ..transfer(message, body)?
-        };
-        let mut identity = DefaultHasher::new();
-        (&transfer.src, &transfer.dest, transfer.msg_id).hash(&mut identity);
-        if transfer.msg_id.is_none() {
-            // Parse the body, because the receiver may format the same JSON in another way.
-            let body = serde_json::from_str::<Json>(body.raw()).map(|body| body.to_string());
-            body.unwrap_or_default().hash(&mut identity);
-        }
-        self.nodes.insert(node.into_owned());
-        self.keep(at, Record { identity: Some(identity.finish()), transfer });
         Ok(())
     }
 
@@ -138,28 +114,12 @@ impl Recording {
         let mut transfers: Vec<Transfer> = Vec::new();
         let mut pairings: HashMap<u64, Pairing> = HashMap::new();
         for Record { identity, transfer } in self.records.into_values() {
-            let Some(identity) = identity else {
-                transfers.push(transfer);
-                continue;
-            };
-            let Pairing { open, paired } = pairings.entry(identity).or_default();
-            // The clocks of the nodes differ, so a message can have an earlier time at its receiver than at its sender.
-            let other_end = open
-                .front()
-                .copied()
-                .filter(|&other| transfers[other].sent_at.is_some() != transfer.sent_at.is_some());
-            if let Some(other) = other_end {
-                open.pop_front();
-                *paired = Some(other);
-                transfers[other].sent_at = transfers[other].sent_at.or(transfer.sent_at);
-                transfers[other].received_at.extend(transfer.received_at);
-            } else if let (Some(original), None) = (*paired, transfer.sent_at) {
-                transfers[original].received_at.extend(transfer.received_at);
-            } else {
-                open.push_back(transfers.len());
-                transfers.push(transfer);
+            match identity {
+                Some(identity) => pairings.entry(identity).or_default().add(transfer, &mut transfers),
+                None => transfers.push(transfer),
             }
         }
+
         for transfer in &mut transfers {
             transfer.lost |= transfer.received_at.is_empty() && self.nodes.contains(&transfer.dest);
         }
@@ -168,41 +128,7 @@ impl Recording {
     }
 }
 
-fn object(value: Value<'_>) -> Option<Value<'_>> {
-    (value.kind() == Kind::Object).then_some(value)
-}
-
-/// Reads a message. Its times are not set.
-fn transfer(message: Value<'_>, body: Value<'_>) -> Result<Transfer, SchemaError> {
-    let string = |of, path| field(of, path, "a string", |value| Some(value.as_str()?.into_owned()));
-    let integer = |name, path| {
-        let is_there = body.member(name).is_some();
-        is_there.then(|| field(body, path, "an integer of 64 bits", Value::as_i64)).transpose()
-    };
-    Ok(Transfer {
-        src: string(message, "message.src")?,
-        dest: string(message, "message.dest")?,
-        kind: string(body, "message.body.type")?,
-        msg_id: integer("msg_id", "message.body.msg_id")?,
-        in_reply_to: integer("in_reply_to", "message.body.in_reply_to")?,
-        body: beginning(body.raw(), BODY_KEPT).into_owned(),
-        ..Transfer::default()
-    })
-}
-
-/// Reads a line of a journal. Returns the time at which the message was sent, and the message.
-fn journal_entry(entry: Value<'_>) -> Result<(Instant, Transfer), SchemaError> {
-    let time = |value: Value<'_>| Some(Instant::from_micros(value.as_integer()?.as_u64()?));
-    let sent = field(entry, "sent_us", "a time in microseconds", time)?;
-    let received = field(entry, "received_us", "an array of times in microseconds", |times| {
-        times.as_array()?.map(time).collect::<Option<Vec<_>>>()
-    })?;
-    let lost = field(entry, "lost", "true or false", Value::as_bool)?;
-    let body = field(entry, "body", "an object", object)?;
-    Ok((sent, Transfer { sent_at: Some(sent), received_at: received, lost, ..transfer(entry, body)? }))
-}
-
-/// The messages with the same identity, as places in the list of transfers.
+/// The messages with the same identity, as indices into the list of transfers.
 #[derive(Default)]
 struct Pairing {
     /// Messages with only one record. Either all these records are from the sender, or all are from the receiver.
@@ -211,14 +137,137 @@ struct Pairing {
     paired: Option<usize>,
 }
 
+impl Pairing {
+    /// Adds the time of a record to the message that it belongs to, or adds the record as a new message.
+    fn add(&mut self, record: Transfer, transfers: &mut Vec<Transfer>) {
+        let is_sent = record.sent_at.is_some();
+
+        // The clocks of the nodes differ, so a message can have an earlier time at its receiver than at its sender.
+        if let Some(&oldest) = self.open.front()
+            && transfers[oldest].sent_at.is_some() != is_sent
+        {
+            self.open.pop_front();
+            self.paired = Some(oldest);
+            let transfer = &mut transfers[oldest];
+            transfer.sent_at = transfer.sent_at.or(record.sent_at);
+            transfer.received_at.extend(record.received_at);
+        } else if let Some(original) = self.paired
+            && !is_sent
+        {
+            transfers[original].received_at.extend(record.received_at);
+        } else {
+            self.open.push_back(transfers.len());
+            transfers.push(record);
+        }
+    }
+}
+
+fn check_version(record: Value<'_>) -> Result<(), SchemaError> {
+    match record.member("version") {
+        Some(version) if version.raw() != "1" => {
+            Err(SchemaError::new("version", "version 1 of traces and journals", Some(version.raw())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A line of a trace file.
+struct TraceEntry {
+    at: Instant,
+    node: String,
+    record: Record,
+}
+
+fn trace_entry(entry: Value<'_>) -> Result<TraceEntry, SchemaError> {
+    let at = field(entry, "ts_us", "a time in microseconds", time)?;
+    let node = string_field(entry, "node")?;
+    let is_sent = field(entry, "dir", r#""RECV" or "SENT""#, |dir| match &*dir.as_str()? {
+        "SENT" => Some(true),
+        "RECV" => Some(false),
+        _ => None,
+    })?;
+    let message = field(entry, "message", "an object", object)?;
+    let body = field(message, "message.body", "an object", object)?;
+
+    let mut transfer = transfer(message, body)?;
+    if is_sent {
+        transfer.sent_at = Some(at);
+    } else {
+        transfer.received_at = vec![at];
+    }
+
+    let identity = Some(identity(&transfer, body));
+    Ok(TraceEntry { at, node, record: Record { identity, transfer } })
+}
+
+/// Returns the hash that the records of a message's sender and receiver share.
+fn identity(transfer: &Transfer, body: Value<'_>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (&transfer.src, &transfer.dest, transfer.msg_id).hash(&mut hasher);
+    if transfer.msg_id.is_none() {
+        // Parse the body, because the receiver may format the same JSON in another way.
+        let body = serde_json::from_str::<Json>(body.raw()).map(|body| body.to_string());
+        body.unwrap_or_default().hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+/// Reads a line of a journal. Returns the time at which the message was sent, and the message.
+fn journal_entry(entry: Value<'_>) -> Result<(Instant, Transfer), SchemaError> {
+    let sent_at = field(entry, "sent_us", "a time in microseconds", time)?;
+    let received_at = field(entry, "received_us", "an array of times in microseconds", |times| {
+        times.as_array()?.map(time).collect::<Option<Vec<_>>>()
+    })?;
+    let lost = field(entry, "lost", "true or false", Value::as_bool)?;
+    let body = field(entry, "body", "an object", object)?;
+
+    Ok((sent_at, Transfer { sent_at: Some(sent_at), received_at, lost, ..transfer(entry, body)? }))
+}
+
+/// Reads a message. Its times are not set.
+fn transfer(message: Value<'_>, body: Value<'_>) -> Result<Transfer, SchemaError> {
+    Ok(Transfer {
+        src: string_field(message, "message.src")?,
+        dest: string_field(message, "message.dest")?,
+        kind: string_field(body, "message.body.type")?,
+        msg_id: optional_integer_field(body, "message.body.msg_id")?,
+        in_reply_to: optional_integer_field(body, "message.body.in_reply_to")?,
+        body: beginning(body.raw(), BODY_KEPT).into_owned(),
+        ..Transfer::default()
+    })
+}
+
+fn string_field(parent: Value<'_>, path: &'static str) -> Result<String, SchemaError> {
+    Ok(field(parent, path, "a string", Value::as_str)?.into_owned())
+}
+
+fn optional_integer_field(parent: Value<'_>, path: &'static str) -> Result<Option<i64>, SchemaError> {
+    if parent.member(last_name(path)).is_none() {
+        return Ok(None);
+    }
+    field(parent, path, "an integer of 64 bits", Value::as_i64).map(Some)
+}
+
 /// Reads the member whose name is the last part of `path`. `read` returns `None` if the value is not `expected`.
 fn field<'a, T>(
-    of: Value<'a>,
+    parent: Value<'a>,
     path: &'static str,
     expected: &'static str,
     read: impl FnOnce(Value<'a>) -> Option<T>,
 ) -> Result<T, SchemaError> {
-    let name = path.rsplit_once('.').map_or(path, |(_, name)| name);
-    let found = of.member(name);
+    let found = parent.member(last_name(path));
     found.and_then(read).ok_or_else(|| SchemaError::new(path, expected, found.map(Value::raw)))
+}
+
+/// Returns `type` for `message.body.type`.
+fn last_name(path: &str) -> &str {
+    path.rsplit_once('.').map_or(path, |(_, name)| name)
+}
+
+fn object(value: Value<'_>) -> Option<Value<'_>> {
+    (value.kind() == Kind::Object).then_some(value)
+}
+
+fn time(value: Value<'_>) -> Option<Instant> {
+    Some(Instant::from_micros(value.as_integer()?.as_u64()?))
 }

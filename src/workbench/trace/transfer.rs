@@ -41,13 +41,16 @@ impl Transfer {
 
 /// Marks requests that have no response, and requests whose response was lost.
 pub fn mark_unanswered(transfers: &mut [Transfer]) {
-    let arrived = transfers.iter().filter(|transfer| !transfer.lost);
-    let answered: HashSet<_> = arrived
-        .filter_map(|reply| Some((reply.dest.clone(), reply.src.clone(), reply.in_reply_to?)))
-        .collect();
+    let mut responses = HashSet::new();
+    for response in transfers.iter().filter(|transfer| !transfer.lost) {
+        if let Some(id) = response.in_reply_to {
+            responses.insert((response.dest.clone(), response.src.clone(), id));
+        }
+    }
+
     for request in transfers.iter_mut().filter(|transfer| transfer.is_request()) {
         let id = request.msg_id.unwrap_or_default();
-        request.unanswered = !answered.contains(&(request.src.clone(), request.dest.clone(), id));
+        request.unanswered = !responses.contains(&(request.src.clone(), request.dest.clone(), id));
     }
 }
 
@@ -60,7 +63,7 @@ pub fn start(transfers: &[Transfer]) -> Instant {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Event {
     pub at: Instant,
-    /// The place of the transfer in the list.
+    /// The index of the transfer in the list.
     pub transfer: usize,
     /// The number of the arrival, from 0. `None` if this event is the sending of the message.
     pub arrival: Option<usize>,
@@ -71,9 +74,13 @@ pub(super) struct Event {
 pub(super) fn events(transfers: &[Transfer]) -> Vec<Event> {
     let mut events = Vec::with_capacity(2 * transfers.len());
     for (transfer, Transfer { sent_at, received_at, .. }) in transfers.iter().enumerate() {
-        let arrivals = received_at.iter().enumerate().map(|(arrival, at)| (at, Some(arrival)));
-        let ends = sent_at.iter().map(|at| (at, None)).chain(arrivals).enumerate();
-        events.extend(ends.map(|(end, (&at, arrival))| Event { at, transfer, arrival, is_first: end == 0 }));
+        if let Some(at) = *sent_at {
+            events.push(Event { at, transfer, arrival: None, is_first: true });
+        }
+        for (arrival, &at) in received_at.iter().enumerate() {
+            let is_first = sent_at.is_none() && arrival == 0;
+            events.push(Event { at, transfer, arrival: Some(arrival), is_first });
+        }
     }
     events.sort_unstable();
     events
@@ -93,11 +100,17 @@ pub struct Filter {
 impl Filter {
     /// Whether the filter selects a message.
     pub fn matches(&self, transfer: &Transfer) -> bool {
-        let listed = |list: &[String], name| list.is_empty() || list.contains(name);
-        let between = |a, b| listed(&self.nodes, a) && listed(&self.peers, b);
         let Transfer { src, dest, kind, .. } = transfer;
-        listed(&self.kinds, kind) && (between(src, dest) || between(dest, src))
+        allows(&self.kinds, kind) && (self.matches_ends(src, dest) || self.matches_ends(dest, src))
     }
+
+    fn matches_ends(&self, node: &str, peer: &str) -> bool {
+        allows(&self.nodes, node) && allows(&self.peers, peer)
+    }
+}
+
+fn allows(list: &[String], name: &str) -> bool {
+    list.is_empty() || list.iter().any(|listed| listed == name)
 }
 
 /// A log with a line for each event of these messages, in columns.
@@ -118,27 +131,26 @@ pub struct Log<'a> {
 impl fmt::Display for Log<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let events = events(self.transfers);
-        let mut widths = [0; COLUMNS];
+        let widths = self.widths(&events);
         for event in &events {
-            for (width, cell) in widths.iter_mut().zip(self.cells(event)) {
-                *width = cell.chars().count().min(WIDTH_MAX).max(*width);
-            }
-        }
-        for event in &events {
-            let cells = self.cells(event);
-            let filled = cells.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1);
-            for (index, (cell, width)) in cells[..filled].iter().zip(widths).enumerate() {
-                match index {
-                    0 => write!(f, "{cell:>width$}")?,
-                    _ if width == 0 => {}
-                    _ if index + 1 == filled => write!(f, "  {cell}")?,
-                    _ => write!(f, "  {cell:width$}")?,
-                }
-            }
-            writeln!(f)?;
+            write_row(f, &self.cells(event), widths)?;
         }
         Ok(())
     }
+}
+
+/// Writes a line without trailing spaces. A column of width 0 is left out.
+fn write_row(f: &mut fmt::Formatter<'_>, cells: &[String; COLUMNS], widths: [usize; COLUMNS]) -> fmt::Result {
+    let last = cells.iter().rposition(|cell| !cell.is_empty()).unwrap_or(0);
+    for (column, (cell, width)) in cells[..=last].iter().zip(widths).enumerate() {
+        match column {
+            0 => write!(f, "{cell:>width$}")?,
+            _ if width == 0 => {}
+            _ if column == last => write!(f, "  {cell}")?,
+            _ => write!(f, "  {cell:width$}")?,
+        }
+    }
+    writeln!(f)
 }
 
 const COLUMNS: usize = 8;
@@ -147,16 +159,32 @@ const COLUMNS: usize = 8;
 const WIDTH_MAX: usize = 32;
 
 impl Log<'_> {
+    fn widths(&self, events: &[Event]) -> [usize; COLUMNS] {
+        let mut widths = [0; COLUMNS];
+        for event in events {
+            for (width, cell) in widths.iter_mut().zip(self.cells(event)) {
+                *width = cell.chars().count().min(WIDTH_MAX).max(*width);
+            }
+        }
+        widths
+    }
+
     fn cells(&self, event: &Event) -> [String; COLUMNS] {
         let transfer = &self.transfers[event.transfer];
         let Transfer { src, dest, kind, .. } = transfer;
         let (node, direction) = if event.arrival.is_none() { (src, "SENT") } else { (dest, "RECV") };
-        let marks = [
-            (transfer.lost, "lost"),
-            (event.arrival > Some(0), "duplicate"),
-            (transfer.unanswered && event.is_first, "unanswered"),
-        ];
-        let marks: Vec<_> = marks.into_iter().filter(|(holds, _)| *holds).map(|(_, mark)| mark).collect();
+
+        let mut marks = Vec::new();
+        if transfer.lost {
+            marks.push("lost");
+        }
+        if event.arrival.is_some_and(|arrival| arrival > 0) {
+            marks.push("duplicate");
+        }
+        if transfer.unanswered && event.is_first {
+            marks.push("unanswered");
+        }
+
         [
             seconds(event.at - self.start),
             printable(node).into_owned(),
