@@ -16,7 +16,8 @@ pub(crate) fn thousands(number: usize) -> String {
 
 /// Returns a text such as `1 message` or `1,234 messages`.
 pub(crate) fn counted(number: usize, what: &str) -> String {
-    format!("{} {what}{}", thousands(number), if number == 1 { "" } else { "s" })
+    let plural = if number == 1 { "" } else { "s" };
+    format!("{} {what}{plural}", thousands(number))
 }
 
 /// Formats a number with about three digits: `0.005`, `12.3`, `5,000`.
@@ -29,6 +30,7 @@ pub(crate) fn brief(value: f64) -> String {
     if value >= 1_000.0 {
         return thousands(value.round() as usize);
     }
+
     let decimals = match value {
         0.0 | 100.0.. => 0,
         10.0.. => 1,
@@ -92,10 +94,21 @@ impl fmt::Display for Escaped<'_> {
 
 /// Escapes control characters, and the two noncharacters that XML 1.0 forbids.
 pub(crate) fn printable(text: &str) -> Cow<'_, str> {
-    let is_bad = |c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}');
-    if !text.contains(is_bad) {
+    if !text.contains(needs_escape) {
         return text.into();
     }
-    let shown = |c: char| if is_bad(c) { c.escape_default().to_string() } else { c.to_string() };
-    text.chars().map(shown).collect()
+
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        if needs_escape(c) {
+            escaped.extend(c.escape_default());
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped.into()
+}
+
+fn needs_escape(c: char) -> bool {
+    c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}')
 }

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
+const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
+
 type Input<'a> = Box<dyn BufRead + 'a>;
 
 /// Opens a file, or stdin if the path is `-`. See [`decoded`].
@@ -13,7 +15,7 @@ type Input<'a> = Box<dyn BufRead + 'a>;
 /// # Errors
 /// If the file cannot be read.
 #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the command line opens files"))]
-pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
+pub(crate) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     if path == Path::new("-") {
         return decoded(io::stdin().lock());
     }
@@ -24,32 +26,40 @@ pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
 ///
 /// # Errors
 /// If the file cannot be read. Later reads fail with [`io::ErrorKind::InvalidData`] if the file is not valid gzip or UTF-16.
-pub fn decoded<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
-    let (head, file) = with_head(Box::new(file))?;
+pub(crate) fn decoded<'a>(file: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+    let (head, mut file) = with_head(Box::new(file))?;
     // Decompress only once: a gzip file may contain itself.
-    text(if head.starts_with(&[0x1F, 0x8B]) {
-        Box::new(BufReader::new(MultiGzDecoder::new(file)))
-    } else {
-        file
-    })
+    if head.starts_with(&GZIP_MAGIC) {
+        file = Box::new(BufReader::new(MultiGzDecoder::new(file)));
+    }
+    to_utf8(file)
 }
 
-fn text(file: Input<'_>) -> io::Result<Input<'_>> {
+fn to_utf8(file: Input<'_>) -> io::Result<Input<'_>> {
     let (head, mut file) = with_head(file)?;
-    let (mark, is_big) = match head[..] {
-        [0xEF, 0xBB, 0xBF, ..] => (3, None),
-        [0xFF, 0xFE, ..] => (2, Some(false)),
-        [0xFE, 0xFF, ..] => (2, Some(true)),
+    let (encoding, mark_length) = match head[..] {
+        [0xEF, 0xBB, 0xBF, ..] => (Encoding::Utf8, 3),
+        [0xFF, 0xFE, ..] => (Encoding::Utf16Le, 2),
+        [0xFE, 0xFF, ..] => (Encoding::Utf16Be, 2),
         // Without a byte order mark, the first character is ASCII in all formats of this program.
-        [1..=255, 0, ..] => (0, Some(false)),
-        [0, 1..=255, ..] => (0, Some(true)),
-        _ => (0, None),
+        [1..=255, 0, ..] => (Encoding::Utf16Le, 0),
+        [0, 1..=255, ..] => (Encoding::Utf16Be, 0),
+        _ => (Encoding::Utf8, 0),
     };
-    file.consume(mark);
-    Ok(match is_big {
-        None => file,
-        Some(is_big) => Box::new(BufReader::new(Utf16 { file, is_big, high: None, text: Cursor::default() })),
-    })
+    file.consume(mark_length);
+
+    let read_unit = match encoding {
+        Encoding::Utf8 => return Ok(file),
+        Encoding::Utf16Le => u16::from_le_bytes,
+        Encoding::Utf16Be => u16::from_be_bytes,
+    };
+    Ok(Box::new(BufReader::new(Utf16 { file, read_unit, high_surrogate: None, text: Cursor::default() })))
+}
+
+enum Encoding {
+    Utf8,
+    Utf16Le,
+    Utf16Be,
 }
 
 /// Returns the first four bytes of a file, and a reader of the whole file.
@@ -62,29 +72,39 @@ fn with_head(mut file: Input<'_>) -> io::Result<(Vec<u8>, Input<'_>)> {
 /// Converts UTF-16 to UTF-8.
 struct Utf16<R> {
     file: R,
-    is_big: bool,
+    read_unit: fn([u8; 2]) -> u16,
     /// The first half of a surrogate pair whose second half is in the next block.
-    high: Option<u16>,
+    high_surrogate: Option<u16>,
+    /// The current block.
     text: Cursor<String>,
+}
+
+impl<R: Read> Utf16<R> {
+    /// Converts the next block of the file. Returns an empty text at the end of the file.
+    fn read_block(&mut self) -> io::Result<String> {
+        const BLOCK: usize = 1 << 14;
+
+        let mut bytes = Vec::with_capacity(BLOCK);
+        self.file.by_ref().take(BLOCK as u64).read_to_end(&mut bytes)?;
+
+        let (pairs, odd_byte) = bytes.as_chunks();
+        let mut units = Vec::from_iter(self.high_surrogate.take());
+        units.extend(pairs.iter().copied().map(self.read_unit));
+        if bytes.len() == BLOCK {
+            self.high_surrogate = units.pop_if(|last| (0xD800..0xDC00).contains(last));
+        }
+
+        match String::from_utf16(&units) {
+            Ok(text) if odd_byte.is_empty() => Ok(text),
+            _ => Err(io::Error::new(io::ErrorKind::InvalidData, "invalid UTF-16: half of a character")),
+        }
+    }
 }
 
 impl<R: Read> Read for Utf16<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        const BLOCK: usize = 1 << 14;
         if self.text.position() == self.text.get_ref().len() as u64 {
-            let mut bytes = Vec::with_capacity(BLOCK);
-            self.file.by_ref().take(BLOCK as u64).read_to_end(&mut bytes)?;
-            let unit = if self.is_big { u16::from_be_bytes } else { u16::from_le_bytes };
-            let (pairs, rest) = bytes.as_chunks();
-            let mut units: Vec<u16> =
-                self.high.take().into_iter().chain(pairs.iter().copied().map(unit)).collect();
-            if bytes.len() == BLOCK {
-                self.high = units.pop_if(|last| (0xD800..0xDC00).contains(last));
-            }
-            let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-            let invalid =
-                || io::Error::new(io::ErrorKind::InvalidData, "invalid UTF-16: half of a character");
-            self.text = Cursor::new(text.ok_or_else(invalid)?);
+            self.text = Cursor::new(self.read_block()?);
         }
         self.text.read(buffer)
     }
@@ -105,8 +125,10 @@ mod tests {
         let text = "{".to_owned() + &"é😀\n".repeat(10_000);
         let units =
             |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes).collect::<Vec<u8>>();
-        let (little, big) = (units(u16::to_le_bytes), units(u16::to_be_bytes));
+        let little = units(u16::to_le_bytes);
+        let big = units(u16::to_be_bytes);
         let marked = |mark: &[u8], text: &[u8]| [mark, text].concat();
+
         for file in [
             text.clone().into_bytes(),
             marked(b"\xEF\xBB\xBF", text.as_bytes()),
@@ -121,6 +143,7 @@ mod tests {
                 assert!(io::read_to_string(decoded(&file[..]).unwrap()).unwrap() == text, "{:?}", &file[..4]);
             }
         }
+
         let cut = decoded(&little[..little.len() - 1]).and_then(io::read_to_string);
         assert_eq!(cut.unwrap_err().to_string(), "invalid UTF-16: half of a character");
         assert_eq!(io::read_to_string(decoded(&b""[..]).unwrap()).unwrap(), "");
