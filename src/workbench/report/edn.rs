@@ -15,57 +15,85 @@ pub const fn last_line(verdict: Verdict) -> &'static str {
 
 /// Converts the contents of `results.json` to EDN, with the names that Jepsen uses.
 pub(super) fn results(results: &Value) -> String {
-    let (stats, messages, workload) = (&results["stats"], &results["messages"], &results["workload"]);
-    let count =
-        |counts: &Value| -> u64 { ["ok", "fail", "info"].iter().filter_map(|of| counts[of].as_u64()).sum() };
-    let total = count(&stats["all"]);
-    let traffic = |names: &[&str]| {
-        let sum = |member: &str| names.iter().filter_map(|name| messages[name][member].as_u64()).sum::<u64>();
-        let (sent, received) = (sum("sent"), sum("received"));
-        let mut traffic = json!({"send-count": sent, "recv-count": received, "msg-count": sent});
-        if total > 0 && names != ["clients"] {
-            #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-            let each = sent as f64 / total as f64;
-            traffic["msgs-per-op"] = each.into();
-        }
-        traffic
-    };
-    let counted = |counts: &Value| {
-        let (ok, fail, info) = (&counts["ok"], &counts["fail"], &counts["info"]);
-        json!({"valid?": *ok != 0, "count": count(counts), "ok-count": ok, "fail-count": fail, "info-count": info})
-    };
-    let by_f = stats["by_kind"].as_object().into_iter().flatten();
-    let by_f: Map<_, _> = by_f.map(|(f, counts)| (f.clone(), counted(counts))).collect();
-    let mut all = counted(&stats["all"]);
-    (all["valid?"], all["by-f"]) = (stats["valid"].clone(), by_f.into());
-    let details = workload["details"].as_object().into_iter().flatten().map(detail);
-    let details: Map<_, _> = details.chain([("valid?".to_owned(), workload["valid"].clone())]).collect();
     let availability = &results["availability"];
-    let whole = json!({
-        "stats": all,
+    let operations = operation_count(&results["stats"]["all"]);
+    let converted = json!({
+        "stats": stats(&results["stats"]),
         "availability": {"valid?": availability["valid"], "ok-fraction": availability["ok_fraction"]},
-        "net": {
-            "all": traffic(&["clients", "servers"]),
-            "clients": traffic(&["clients"]),
-            "servers": traffic(&["servers"]),
-            "valid?": true,
-        },
-        "workload": details,
+        "net": net(&results["messages"], operations),
+        "workload": workload(&results["workload"]),
         "valid?": results["valid"],
     });
-    edn(&whole, 0) + "\n"
+    edn(&converted, 0) + "\n"
+}
+
+fn stats(stats: &Value) -> Value {
+    let kinds = members(&stats["by_kind"]);
+    let by_f: Map<_, _> = kinds.map(|(f, counts)| (f.clone(), operation_counts(counts))).collect();
+
+    let mut converted = operation_counts(&stats["all"]);
+    converted["valid?"] = stats["valid"].clone();
+    converted["by-f"] = by_f.into();
+    converted
+}
+
+fn operation_counts(counts: &Value) -> Value {
+    json!({
+        "valid?": counts["ok"] != 0,
+        "count": operation_count(counts),
+        "ok-count": counts["ok"],
+        "fail-count": counts["fail"],
+        "info-count": counts["info"],
+    })
+}
+
+fn operation_count(counts: &Value) -> u64 {
+    ["ok", "fail", "info"].iter().filter_map(|completion| counts[completion].as_u64()).sum()
+}
+
+fn net(messages: &Value, operations: u64) -> Value {
+    let clients = &messages["clients"];
+    let servers = &messages["servers"];
+    json!({
+        "all": traffic(&[clients, servers], Some(operations)),
+        "clients": traffic(&[clients], None),
+        "servers": traffic(&[servers], Some(operations)),
+        "valid?": true,
+    })
+}
+
+/// Adds the counts of some groups of messages. With `operations`, also returns the messages per operation.
+#[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+fn traffic(groups: &[&Value], operations: Option<u64>) -> Value {
+    let sent: u64 = groups.iter().filter_map(|group| group["sent"].as_u64()).sum();
+    let received: u64 = groups.iter().filter_map(|group| group["received"].as_u64()).sum();
+
+    let mut traffic = json!({"send-count": sent, "recv-count": received, "msg-count": sent});
+    if let Some(operations @ 1..) = operations {
+        traffic["msgs-per-op"] = (sent as f64 / operations as f64).into();
+    }
+    traffic
+}
+
+fn workload(workload: &Value) -> Value {
+    let mut details: Map<_, _> =
+        members(&workload["details"]).map(|(name, value)| detail(name, value)).collect();
+    details.insert("valid?".to_owned(), workload["valid"].clone());
+    details.into()
 }
 
 /// Converts a result of a checker: `stale` becomes `:stale-count`, `stable_latencies_ms` becomes `:stable-latencies`.
-fn detail((name, value): (&String, &Value)) -> (String, Value) {
+fn detail(name: &str, value: &Value) -> (String, Value) {
     let name = name.replace('_', "-");
     if let Some(name) = name.strip_suffix("-latencies-ms") {
         // Jepsen rounds down to milliseconds.
-        let floor = |ms: &Value| ms.as_f64().unwrap_or_default().floor().into();
-        let quantiles = value.as_object().into_iter().flatten();
-        let quantiles = quantiles.map(|(quantile, ms)| (quantile.clone(), floor(ms)));
-        return (format!("{name}-latencies"), Value::Object(quantiles.collect()));
+        let mut quantiles = Map::new();
+        for (quantile, millis) in members(value) {
+            quantiles.insert(quantile.clone(), millis.as_f64().unwrap_or_default().floor().into());
+        }
+        return (format!("{name}-latencies"), quantiles.into());
     }
+
     let name = match value {
         Value::Number(_) if name == "attempts" => "attempt-count".to_owned(),
         Value::Number(_) => name + "-count",
@@ -74,32 +102,49 @@ fn detail((name, value): (&String, &Value)) -> (String, Value) {
     (name, value.clone())
 }
 
-/// Converts a value to EDN text that starts at this column. A map that is longer than a line has one member per line.
+/// Returns the members of an object, and nothing for any other value.
+fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}
+
+/// Converts a value to EDN text that starts at this column.
 fn edn(value: &Value, column: usize) -> String {
-    const WIDTH: usize = 80;
     match value {
         Value::Null => "nil".to_owned(),
         Value::Number(number) => number.to_string().trim_end_matches(".0").to_owned(),
         Value::Array(items) => {
-            format!("[{}]", items.iter().map(|item| edn(item, 0)).collect::<Vec<_>>().join(" "))
+            let items: Vec<_> = items.iter().map(|item| edn(item, 0)).collect();
+            format!("[{}]", items.join(" "))
         }
-        Value::Object(members) => {
-            let member = |(name, value): (&String, &Value)| match (&**name, value) {
-                ("valid?", Value::String(verdict)) => format!(":valid? :{verdict}"),
-                (name, value) if name.starts_with(|c: char| c.is_ascii_digit()) => {
-                    format!("{name} {}", edn(value, column + name.len() + 2))
-                }
-                (name, value) => format!(":{name} {}", edn(value, column + name.len() + 3)),
-            };
-            let mut members: Vec<_> = members.iter().map(member).collect();
-            // The verdict comes last, as in Jepsen.
-            members.sort_by_key(|member| member.starts_with(":valid? "));
-            let flat = format!("{{{}}}", members.join(", "));
-            if column + flat.len() <= WIDTH && !flat.contains('\n') {
-                return flat;
-            }
-            format!("{{{}}}", members.join(&format!(",\n{:1$}", "", column + 1)))
-        }
+        Value::Object(members) => edn_map(members, column),
         value => value.to_string(),
     }
+}
+
+/// Converts an object to a map. A map that is longer than a line has one member per line.
+fn edn_map(members: &Map<String, Value>, column: usize) -> String {
+    const LINE_WIDTH: usize = 80;
+
+    let mut members: Vec<_> = members.iter().collect();
+    // The verdict comes last, as in Jepsen.
+    members.sort_by_key(|(name, _)| *name == "valid?");
+    let members: Vec<_> =
+        members.into_iter().map(|(name, value)| edn_member(name, value, column + 1)).collect();
+
+    let one_line = format!("{{{}}}", members.join(", "));
+    if column + one_line.len() <= LINE_WIDTH && !one_line.contains('\n') {
+        return one_line;
+    }
+    let separator = format!(",\n{}", " ".repeat(column + 1));
+    format!("{{{}}}", members.join(&separator))
+}
+
+fn edn_member(name: &str, value: &Value, column: usize) -> String {
+    if let ("valid?", Value::String(verdict)) = (name, value) {
+        return format!(":valid? :{verdict}");
+    }
+
+    let is_number = name.starts_with(|c: char| c.is_ascii_digit());
+    let key = if is_number { name.to_owned() } else { format!(":{name}") };
+    format!("{key} {}", edn(value, column + key.len() + 1))
 }

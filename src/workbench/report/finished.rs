@@ -33,6 +33,7 @@ impl<'a> Report<'a> {
         if let Some(reason) = self.cut_short {
             return vec![format!("the test ended early and has no verdict: {reason}")];
         }
+
         let mut sentences = self.results.explain();
         sentences.extend_from_slice(self.hints);
         sentences

@@ -1,45 +1,40 @@
 //! The results of a test as JSON.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::finished::Report;
 use crate::time::Instant;
-use crate::workbench::checker::{Quantiles, Verdict, stats};
+use crate::workbench::checker::stats::{Counts, Stats};
+use crate::workbench::checker::{Quantiles, Verdict};
 use crate::workbench::environment::journal::Traffic;
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::millis;
 use crate::workbench::world::Failure;
 
-pub fn results(report: &Report<'_>) -> Value {
-    let Report { world, results, hints, last_words, .. } = report;
+pub(super) fn results(report: &Report<'_>) -> Value {
+    let Report { world, results, .. } = report;
     let settings = world.settings();
-    let failure = results.failure.as_ref().map(|Failure { node, at, reason, line, .. }| {
-        json!({"node": format!("n{node}"), "at_us": at.as_micros(), "reason": reason, "line": line, "hints": hints, "last_words": last_words})
-    });
-    let breach = |Failure { node, at, reason, line, unnoticed, count, .. }: &Failure| json!({"node": format!("n{node}"), "at_us": at.as_micros(), "reason": reason, "line": line, "count": count, "maelstrom_would_not_have_noticed": unnoticed});
-    let traffic = |of: Traffic| json!({"sent": of.sent, "received": of.received});
-    let faults: Vec<_> = world
-        .faults()
-        .iter()
-        .map(|window| {
-            let (from, to) = (window.from.as_micros(), window.to.map(Instant::as_micros));
-            json!({"fault": window.fault.name(), "target": window.target, "from_us": from, "to_us": to})
-        })
-        .collect();
+    let verdict = if report.cut_short.is_some() { Verdict::Unknown } else { results.verdict };
+
     json!({
         "version": 1,
-        "valid": if report.cut_short.is_some() { json!("unknown") } else { verdict_json(results.verdict) },
+        "valid": verdict_json(verdict),
         "verdict": report.verdict(),
         "program": report.program,
         "cut_short": report.cut_short,
         "explanations": report.explain(),
-        "failure": failure,
-        "protocol_errors": results.breaches.iter().map(breach).collect::<Vec<_>>(),
-        "workload": {"name": world.workload().name(), "valid": verdict_json(results.finding.verdict()), "details": results.finding.json()},
+        "failure": results.failure.as_ref().map(|failure| failure_json(report, failure)),
+        "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
+        "workload": {
+            "name": world.workload().name(),
+            "valid": verdict_json(results.finding.verdict()),
+            "details": results.finding.json(),
+        },
         "stats": stats_json(&results.stats),
         "availability": {"valid": results.stats.is_available, "ok_fraction": results.stats.all.ok_fraction()},
         "messages": {
-            "clients": traffic(results.clients),
-            "servers": traffic(results.servers),
+            "clients": traffic_json(results.clients),
+            "servers": traffic_json(results.servers),
             "servers_per_operation": results.messages_per_operation,
         },
         "operations_per_second": results.operations_per_second,
@@ -47,7 +42,7 @@ pub fn results(report: &Report<'_>) -> Value {
         "repeated_answers": results.repeated_answers.count,
         "stray_answers": results.stray_answers.count,
         "ended_at_bound": results.cut_short.as_ref().map(|(bound, _)| bound),
-        "faults": faults,
+        "faults": world.faults().iter().map(fault_json).collect::<Vec<_>>(),
         "seed": settings.seed,
         "nodes": settings.nodes,
         "concurrency": settings.workers,
@@ -70,17 +65,53 @@ fn verdict_json(verdict: Verdict) -> Value {
     }
 }
 
-fn stats_json(report: &stats::Stats) -> Value {
-    let counts = |counts: &stats::Counts| {
-        json!({
-            "ok": counts.ok,
-            "fail": counts.fail,
-            "info": counts.info,
-            "rate": counts.rate,
-            "latencies_ms": counts.latencies.as_ref().map(Quantiles::json),
-        })
-    };
-    let kinds: serde_json::Map<_, _> =
-        report.kinds.iter().map(|(kind, counted)| (kind.clone(), counts(counted))).collect();
-    json!({"valid": verdict_json(report.verdict), "all": counts(&report.all), "by_kind": kinds})
+fn failure_json(report: &Report<'_>, failure: &Failure) -> Value {
+    json!({
+        "node": format!("n{}", failure.node),
+        "at_us": failure.at.as_micros(),
+        "reason": failure.reason,
+        "line": failure.line,
+        "hints": report.hints,
+        "last_words": report.last_words,
+    })
+}
+
+fn protocol_error_json(error: &Failure) -> Value {
+    json!({
+        "node": format!("n{}", error.node),
+        "at_us": error.at.as_micros(),
+        "reason": error.reason,
+        "line": error.line,
+        "count": error.count,
+        "maelstrom_would_not_have_noticed": error.unnoticed,
+    })
+}
+
+fn stats_json(stats: &Stats) -> Value {
+    let by_kind: Map<_, _> =
+        stats.kinds.iter().map(|(kind, counts)| (kind.clone(), counts_json(counts))).collect();
+    json!({"valid": verdict_json(stats.verdict), "all": counts_json(&stats.all), "by_kind": by_kind})
+}
+
+fn counts_json(counts: &Counts) -> Value {
+    json!({
+        "ok": counts.ok,
+        "fail": counts.fail,
+        "info": counts.info,
+        "rate": counts.rate,
+        "latencies_ms": counts.latencies.as_ref().map(Quantiles::json),
+    })
+}
+
+fn traffic_json(traffic: Traffic) -> Value {
+    json!({"sent": traffic.sent, "received": traffic.received})
+}
+
+fn fault_json(window: &Window) -> Value {
+    json!({
+        "fault": window.fault.name(),
+        "target": window.target,
+        "from_us": window.from.as_micros(),
+        "to_us": window.to.map(Instant::as_micros),
+    })
 }

@@ -33,26 +33,39 @@ pub enum CaseOutcome {
 /// # Errors
 /// No error is known, because the text is written to memory.
 pub fn junit(suite: &str, cases: &[Case]) -> io::Result<String> {
-    let count = |is: fn(&CaseOutcome) -> bool| cases.iter().filter(|case| is(&case.outcome)).count();
-    let failures = count(|outcome| matches!(outcome, CaseOutcome::Failed(_)));
-    let errors = count(|outcome| matches!(outcome, CaseOutcome::Error(_)));
+    let failures = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Failed(_))).count();
+    let errors = cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Error(_))).count();
     let counts = format!(r#"tests="{}" skipped="0" failures="{failures}" errors="{errors}""#, cases.len());
-    let (suite, mut xml) = (escaped(suite), Vec::new());
+
+    let mut xml = Vec::new();
     writeln!(xml, r#"<?xml version="1.0" encoding="UTF-8"?>"#)?;
     writeln!(xml, r#"<testsuites name="messenger" {counts}>"#)?;
-    writeln!(xml, r#"    <testsuite name="{suite}" {counts}>"#)?;
-    for Case { name, took, outcome } in cases {
-        let (name, time) = (escaped(name), took.as_secs_f64());
-        writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#)?;
-        if let CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) = outcome {
-            let element = if matches!(outcome, CaseOutcome::Failed(_)) { "failure" } else { "error" };
-            let reason = escaped(reason);
-            writeln!(xml, r#"            <{element} message="{reason}">{reason}</{element}>"#)?;
-        }
-        writeln!(xml, "        </testcase>")?;
+    writeln!(xml, r#"    <testsuite name="{}" {counts}>"#, escaped(suite))?;
+    for case in cases {
+        write_case(&mut xml, suite, case)?;
     }
     writeln!(xml, "    </testsuite>\n</testsuites>")?;
+
     String::from_utf8(xml).map_err(io::Error::other)
+}
+
+fn write_case(xml: &mut Vec<u8>, suite: &str, case: &Case) -> io::Result<()> {
+    let name = escaped(&case.name);
+    let suite = escaped(suite);
+    let time = case.took.as_secs_f64();
+
+    writeln!(xml, r#"        <testcase name="{name}" classname="{suite}" time="{time:.3}">"#)?;
+    match &case.outcome {
+        CaseOutcome::Passed => {}
+        CaseOutcome::Failed(reason) => write_reason(xml, "failure", reason)?,
+        CaseOutcome::Error(reason) => write_reason(xml, "error", reason)?,
+    }
+    writeln!(xml, "        </testcase>")
+}
+
+fn write_reason(xml: &mut Vec<u8>, element: &str, reason: &str) -> io::Result<()> {
+    let reason = escaped(reason);
+    writeln!(xml, r#"            <{element} message="{reason}">{reason}</{element}>"#)
 }
 
 /// Escapes a text for an attribute or an element, and keeps its line breaks.

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;
-use crate::workbench::text::drawing::{COLOURS, Chart, Scale, float, micros};
+use crate::workbench::text::chart::{COLOURS, Chart, Scale, Series, float, micros};
+use crate::workbench::text::format::millis;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
 
@@ -13,24 +14,27 @@ use crate::workbench::world::World;
 const OPERATIONS_MIN: usize = 200;
 
 /// Latencies up to this count as zero. In virtual time without latency, an operation takes a few microseconds.
-const INSTANT: Duration = Duration::from_micros(10);
+const NEGLIGIBLE_LATENCY: Duration = Duration::from_micros(10);
 
 /// Number of intervals for which operations are counted.
 const SPANS: usize = 50;
 
-const FAILED: (&str, &str) = ("failed", "#dc2626");
-const INDETERMINATE: (&str, &str) = ("indeterminate", "#d97706");
+const FAILED_COLOUR: &str = "#dc2626";
+const INDETERMINATE_COLOUR: &str = "#d97706";
 
 /// The charts of a test, if it had enough operations.
-pub fn draw(world: &World) -> Vec<Picture> {
-    let completed: Vec<&Invocation> = world.history().iter().filter(|of| of.is_complete()).collect();
+pub(super) fn draw(world: &World) -> Vec<Picture> {
+    let completed: Vec<&Invocation> =
+        world.history().iter().filter(|invocation| invocation.is_complete()).collect();
     if completed.len() < OPERATIONS_MIN {
         return Vec::new();
     }
-    let kinds: BTreeSet<&str> = completed.iter().map(|of| of.operation.f).collect();
-    let kinds: BTreeMap<&str, &str> = kinds.into_iter().zip(COLOURS).collect();
-    let end = completed.iter().map(|of| of.interval.completed).max().unwrap_or_default();
-    let charts = Charts { world, completed, kinds, end };
+
+    let kinds: BTreeSet<&str> = completed.iter().map(|invocation| invocation.operation.f).collect();
+    let colours = kinds.into_iter().zip(COLOURS).collect();
+    let end = completed.iter().map(|invocation| invocation.interval.completed).max().unwrap_or_default();
+    let charts = Charts { world, completed, colours, end };
+
     charts.latency().into_iter().chain([charts.rate()]).collect()
 }
 
@@ -38,75 +42,102 @@ struct Charts<'a> {
     world: &'a World,
     completed: Vec<&'a Invocation>,
     /// The colour of each kind of operation.
-    kinds: BTreeMap<&'a str, &'static str>,
+    colours: BTreeMap<&'a str, &'static str>,
     end: Instant,
 }
 
 impl Charts<'_> {
-    fn chart(&self, title: &str, unit: &str, scale: Scale) -> Chart {
-        let ends = [FAILED, INDETERMINATE];
-        let series = self.kinds.iter().map(|(kind, colour)| (*kind, *colour)).chain(ends);
-        let series: Vec<_> = series.map(|(name, colour)| (name.to_owned(), colour)).collect();
-        let mut chart = Chart::new(title, unit, scale, self.end, &series);
+    /// Draws the latency of each operation. `None` if no operation had a latency.
+    fn latency(&self) -> Option<Picture> {
+        let latencies = self.completed.iter().map(|invocation| latency(invocation));
+        let shortest = latencies.clone().min()?;
+        let longest = latencies.max()?;
+        if longest <= NEGLIGIBLE_LATENCY {
+            return None;
+        }
+
+        let scale = decades(positive_millis(shortest), positive_millis(longest));
+        let mut chart = self.empty_chart("latency of operations", " ms", scale);
+
+        let mut dots = BTreeSet::new();
+        for invocation in &self.completed {
+            let cell = chart.cell(invocation.interval.invoked, positive_millis(latency(invocation)));
+            dots.insert((self.colour(invocation), cell));
+        }
+        for (colour, cell) in dots {
+            chart.dot(cell, colour);
+        }
+
+        Some(Picture {
+            file: "latency.svg".to_owned(),
+            caption: "A dot is an operation, at the time of its request. Faults are shaded".to_owned(),
+            svg: chart.finish(),
+        })
+    }
+
+    /// Draws the completed operations per second, with a line for each colour.
+    fn rate(&self) -> Picture {
+        let end = self.end.as_micros().max(1);
+        let last_span = SPANS as u64 - 1;
+        let span_seconds = micros(self.end) / 1e6 / float(SPANS);
+
+        let mut counts_by_colour: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for invocation in &self.completed {
+            let span = invocation.interval.completed.as_micros() * last_span / end;
+            let counts = counts_by_colour.entry(self.colour(invocation)).or_insert_with(|| vec![0; SPANS]);
+            counts[usize::try_from(span).unwrap_or_default()] += 1;
+        }
+
+        let count_max = counts_by_colour.values().flatten().copied().max().unwrap_or(1);
+        let scale = Scale::up_to(float(count_max) / span_seconds);
+        let mut chart = self.empty_chart("operations per second", "", scale);
+        for (colour, counts) in counts_by_colour {
+            let times = (0..).map(|span| Instant::from_micros(end * span / last_span));
+            let rates = counts.into_iter().map(|count| float(count) / span_seconds);
+            chart.line(times.zip(rates), colour);
+        }
+
+        Picture {
+            file: "rate.svg".to_owned(),
+            caption: "Operations by kind and result. Faults are shaded".to_owned(),
+            svg: chart.finish(),
+        }
+    }
+
+    /// Returns a chart with its legend and the faults.
+    fn empty_chart(&self, title: &str, unit: &str, scale: Scale) -> Chart {
+        let kinds = self.colours.iter().map(|(kind, colour)| (*kind, *colour));
+        let series = kinds.chain([("failed", FAILED_COLOUR), ("indeterminate", INDETERMINATE_COLOUR)]);
+        let legend: Vec<_> = series.map(|(name, colour)| Series { name: name.to_owned(), colour }).collect();
+
+        let mut chart = Chart::new(title, unit, scale, self.end, &legend);
         for window in self.world.faults() {
             chart.shade(window.from, window.to, &format!("{} {}", window.fault.name(), window.target));
         }
         chart
     }
 
-    fn colour(&self, of: &Invocation) -> &'static str {
-        match of.outcome.completion() {
-            Completion::Ok => self.kinds.get(of.operation.f).copied().unwrap_or(COLOURS[0]),
-            Completion::Fail => FAILED.1,
-            Completion::Info => INDETERMINATE.1,
+    fn colour(&self, invocation: &Invocation) -> &'static str {
+        match invocation.outcome.completion() {
+            Completion::Ok => self.colours.get(invocation.operation.f).copied().unwrap_or(COLOURS[0]),
+            Completion::Fail => FAILED_COLOUR,
+            Completion::Info => INDETERMINATE_COLOUR,
         }
     }
+}
 
-    /// Draws the latency of each operation. `None` if no operation had a latency.
-    fn latency(&self) -> Option<Picture> {
-        let took = |of: &Invocation| of.interval.completed - of.interval.invoked;
-        if self.completed.iter().all(|of| took(of) <= INSTANT) {
-            return None;
-        }
-        let millis = |took: Duration| micros(Instant::START + took).max(1.0) / 1e3;
-        let of_all = || self.completed.iter().map(|of| millis(took(of)));
-        let (low, high) = (of_all().fold(f64::MAX, f64::min), of_all().fold(0.0, f64::max));
-        let power = (-3..12).filter(|power| 10_f64.powi(*power) <= low).max().unwrap_or(-3);
-        let highest = (power + 1..12).find(|power| 10_f64.powi(*power) >= high).unwrap_or(12);
-        let mut chart = self.chart("latency of operations", " ms", Scale::Decades(power, highest));
-        let dot = |of: &&Invocation| (self.colour(of), chart.cell(of.interval.invoked, millis(took(of))));
-        let dots: BTreeSet<_> = self.completed.iter().map(dot).collect();
-        for (colour, cell) in dots {
-            chart.dot(cell, colour);
-        }
-        Some(Picture {
-            file: "latency.svg".to_owned(),
-            caption: "A dot is an operation, at the time of its request. Faults are shaded".to_owned(),
-            svg: chart.svg(),
-        })
-    }
+fn latency(invocation: &Invocation) -> Duration {
+    invocation.interval.completed - invocation.interval.invoked
+}
 
-    fn rate(&self) -> Picture {
-        let (end, spans) = (self.end.as_micros().max(1), SPANS as u64 - 1);
-        let mut counts: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for of in &self.completed {
-            let span = of.interval.completed.as_micros() * spans / end;
-            let counts = counts.entry(self.colour(of)).or_insert_with(|| vec![0; SPANS]);
-            counts[usize::try_from(span).unwrap_or_default()] += 1;
-        }
-        let seconds = micros(self.end) / 1e6 / float(SPANS);
-        let most = counts.values().flatten().copied().max().unwrap_or(1);
-        let mut chart = self.chart("operations per second", "", Scale::up_to(float(most) / seconds));
-        for (colour, counts) in counts {
-            let points = (0..).zip(counts);
-            let points = points
-                .map(|(span, count)| (Instant::from_micros(end * span / spans), float(count) / seconds));
-            chart.line(points, colour, false);
-        }
-        Picture {
-            file: "rate.svg".to_owned(),
-            caption: "Operations by kind and result. Faults are shaded".to_owned(),
-            svg: chart.svg(),
-        }
-    }
+/// Returns at least one microsecond, because a logarithmic scale has no zero.
+fn positive_millis(latency: Duration) -> f64 {
+    millis(latency).max(1e-3)
+}
+
+/// Returns the smallest logarithmic scale that contains both values.
+fn decades(low: f64, high: f64) -> Scale {
+    let lowest = (-3..12).filter(|power| 10_f64.powi(*power) <= low).max().unwrap_or(-3);
+    let highest = (lowest + 1..12).find(|power| 10_f64.powi(*power) >= high).unwrap_or(12);
+    Scale::Decades(lowest, highest)
 }

@@ -1,25 +1,30 @@
 //! `store/index.html`: the list of all tests in a store.
 
 use std::cmp::Reverse;
-use std::fmt::Write as _;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::{Value, json};
 
-use super::page::write_head;
+use super::html::head;
 use crate::json::text::beginning;
-use crate::workbench::text::format::{Escaped, brief, counted, thousands, with_path};
+use crate::workbench::text::format::{brief, counted, printable, thousands, with_path};
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;
 
 /// Maximum characters of a reason in the list.
-const REASON: usize = 240;
+const REASON_MAX: usize = 240;
+
+/// Maximum characters of a program in the list.
+const PROGRAM_MAX: usize = 80;
 
 /// Maximum bytes of a `results.json`. A test with a larger file is listed without its results.
 const RESULTS_MAX: u64 = 4 << 20;
+
+const LINE_BREAK: PreEscaped<&str> = PreEscaped("<br/>");
 
 /// Writes the list of tests in a store. A store has a folder for each workload, which has a folder for each test. The name of a
 /// test's folder is its time. Other files are ignored.
@@ -28,14 +33,16 @@ const RESULTS_MAX: u64 = 4 << 20;
 /// If the store cannot be read or the list cannot be written.
 pub fn write_index(store: &Path) -> io::Result<()> {
     let workloads = folders(store)?;
-    let mut tests: Vec<_> = workloads.iter().flat_map(|of| folders(of).unwrap_or_default()).collect();
-    tests.sort_by_key(|folder| Reverse(order(folder)));
-    let mut rows = tests.iter().filter_map(|folder| row(store, folder));
-    let listed: Vec<String> = rows.by_ref().take(RUNS_MAX).collect();
-    let more = if listed.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
+    let mut tests: Vec<_> =
+        workloads.iter().flat_map(|workload| folders(workload).unwrap_or_default()).collect();
+    tests.sort_by_cached_key(|folder| Reverse(sort_key(folder)));
+
+    let rows: Vec<Markup> = tests.iter().filter_map(|folder| row(store, folder)).take(RUNS_MAX).collect();
+    let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
+
     // Replace the page atomically, so that a browser never loads an incomplete page.
     let unfinished = store.join(format!(".index-{}.html", std::process::id()));
-    fs::write(&unfinished, page(&listed, more)).map_err(with_path(&unfinished))?;
+    fs::write(&unfinished, page(&rows, unlisted).into_string()).map_err(with_path(&unfinished))?;
     fs::rename(&unfinished, store.join("index.html"))
 }
 
@@ -48,93 +55,127 @@ fn folders(folder: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Returns the sort key of a test's folder: its time, its number and its path. The number distinguishes folders of the same
 /// millisecond: `20261122T142536.123-2`.
-fn order(folder: &Path) -> (String, u64, PathBuf) {
+fn sort_key(folder: &Path) -> (String, u64, PathBuf) {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let (time, number) = name.split_once('-').unwrap_or((&name, "1"));
     (time.to_owned(), number.parse().unwrap_or_default(), folder.to_owned())
 }
 
 /// Returns the row of a test, if the folder has its report.
-fn row(store: &Path, folder: &Path) -> Option<String> {
-    let began = folder.file_name()?.to_str()?;
+fn row(store: &Path, folder: &Path) -> Option<Markup> {
+    let name = folder.file_name()?.to_str()?;
     let page = folder.join("index.html");
-    let is_time = began.len() > 8 && began.bytes().take(8).all(|byte| byte.is_ascii_digit());
+    let is_time = name.len() > 8 && name.bytes().take(8).all(|byte| byte.is_ascii_digit());
     if !is_time || !page.is_file() {
         return None;
     }
+
+    let link = page.strip_prefix(store).ok()?.to_str()?;
+    let results = read_results(folder)?;
+    let workload = results["workload"]["name"].as_str()?;
+    let verdict = printable(results["verdict"].as_str()?);
+    let reason =
+        if verdict == "valid" { "" } else { results["explanations"][0].as_str().unwrap_or_default() };
+
+    Some(html! {
+        tr class=(verdict) {
+            th { a href=(printable(link)) { (date_and_time(name)) } }
+            td { (printable(workload)) }
+            td { span.verdict { (verdict) } }
+            td {
+                (printable(&beginning(reason, REASON_MAX)))
+                (LINE_BREAK)
+                span.note { (printable(&settings(&results))) }
+            }
+        }
+    })
+}
+
+/// Reads the `results.json` of a test, or returns a placeholder if the file is too large.
+fn read_results(folder: &Path) -> Option<Value> {
     let file = folder.join("results.json");
-    let results: Value = if fs::metadata(&file).ok()?.len() > RESULTS_MAX {
+    if fs::metadata(&file).ok()?.len() > RESULTS_MAX {
         let workload = folder.parent()?.file_name()?.to_str()?;
         let reason = "results.json is too large for this list";
-        json!({"workload": {"name": workload}, "verdict": "", "explanations": [reason]})
-    } else {
-        serde_json::from_slice(&fs::read(file).ok()?).ok()?
-    };
-    let verdict = results["verdict"].as_str()?;
-    let reason = results["explanations"][0].as_str().filter(|_| verdict != "valid").unwrap_or_default();
-    Some(format!(
-        r#"<tr class="{verdict}"><th><a href="{}">{}</a></th><td>{}</td><td><span class="verdict">{verdict}</span></td><td>{}<br/><span class="note">{}</span></td></tr>"#,
-        Escaped(page.strip_prefix(store).ok()?.to_str()?),
-        Escaped(&spoken(began)),
-        Escaped(results["workload"]["name"].as_str()?),
-        Escaped(&beginning(reason, REASON)),
-        Escaped(&settings(&results)),
-        verdict = Escaped(verdict),
-    ))
+        return Some(json!({"workload": {"name": workload}, "verdict": "", "explanations": [reason]}));
+    }
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
 /// Describes the settings: `5 nodes, 10 clients, 100 a second, 60 s, 100 ms latency, partition, seed 7, ./node`.
 fn settings(results: &Value) -> String {
-    let numbers = [
+    let mut parts = Vec::new();
+    if let Some(kind) = results["kind"].as_str() {
+        parts.push(kind.to_owned());
+    }
+
+    for (key, divisor, unit) in [
         ("nodes", 1.0, "nodes"),
         ("concurrency", 1.0, "clients"),
         ("rate", 1.0, "a second"),
         ("time_limit_ms", 1e3, "s"),
         ("latency_ms", 1.0, "ms latency"),
-    ];
-    let numbers = numbers.into_iter().filter_map(|(name, unit, what)| {
-        let value = results[name].as_f64().filter(|value| *value > 0.0)? / unit;
-        let value = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
-        Some(format!("{value} {what}"))
-    });
-    let faults = results["nemesis"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let seed = results["seed"].as_u64().map(|seed| format!("seed {seed}"));
-    let program = results["program"].as_str().map(|program| beginning(program, 80).into_owned());
-    let kind = results["kind"].as_str().map(str::to_owned);
-    let parts = kind.into_iter().chain(numbers).chain(faults.map(str::to_owned)).chain(seed).chain(program);
-    parts.collect::<Vec<_>>().join(", ")
+    ] {
+        let value = results[key].as_f64().unwrap_or_default() / divisor;
+        if value > 0.0 {
+            let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
+            parts.push(format!("{number} {unit}"));
+        }
+    }
+
+    if let Some(faults) = results["nemesis"].as_array() {
+        parts.extend(faults.iter().filter_map(Value::as_str).map(str::to_owned));
+    }
+    if let Some(seed) = results["seed"].as_u64() {
+        parts.push(format!("seed {seed}"));
+    }
+    if let Some(program) = results["program"].as_str() {
+        parts.push(beginning(program, PROGRAM_MAX).into_owned());
+    }
+    parts.join(", ")
 }
 
-fn page(rows: &[String], more: usize) -> String {
-    let mut html = String::new();
-    // Writing to a string cannot fail.
-    let _ = write_head(&mut html, &"Runs", "");
-    let _ = write!(
-        html,
-        r#"<body>
-<main class="runs">
-<h1>Runs</h1>
-<p class="note">{}, the newest first.</p>
-<div class="wide"><table>
-<thead><tr><th>began</th><th>workload</th><th>verdict</th><th>reason and settings</th></tr></thead>
-<tbody>
-{}
-</tbody>
-</table></div>
-"#,
-        counted(rows.len(), "run"),
-        rows.join("\n"),
-    );
-    if more > 0 {
-        let _ = writeln!(html, "<p class=\"note\">Up to {} older runs are not listed.</p>", thousands(more));
+fn page(rows: &[Markup], unlisted: usize) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            (head("Runs", ""))
+            body {
+                main.runs {
+                    h1 { "Runs" }
+                    p.note { (counted(rows.len(), "run")) ", the newest first." }
+                    (table(rows))
+                    @if unlisted > 0 {
+                        p.note { "Up to " (thousands(unlisted)) " older runs are not listed." }
+                    }
+                }
+            }
+        }
+        "\n"
     }
-    html + "</main>\n</body>\n</html>\n"
+}
+
+fn table(rows: &[Markup]) -> Markup {
+    html! {
+        div.wide {
+            table {
+                thead {
+                    tr { th { "began" } th { "workload" } th { "verdict" } th { "reason and settings" } }
+                }
+                tbody {
+                    @for row in rows {
+                        (row) "\n"
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Returns `2026-11-22 14:25:36` for `20261122T142536.123`. Both times are in UTC.
-fn spoken(began: &str) -> String {
-    let digits: String = began.chars().filter(char::is_ascii_digit).collect();
-    let part = |from: usize, to: usize| digits.get(from..to).unwrap_or("??");
-    let (date, time) = ([part(0, 4), part(4, 6), part(6, 8)], [part(8, 10), part(10, 12), part(12, 14)]);
+fn date_and_time(folder_name: &str) -> String {
+    let digits: String = folder_name.chars().filter(char::is_ascii_digit).collect();
+    let date = [0..4, 4..6, 6..8].map(|range| digits.get(range).unwrap_or("??"));
+    let time = [8..10, 10..12, 12..14].map(|range| digits.get(range).unwrap_or("??"));
     format!("{} {}", date.join("-"), time.join(":"))
 }

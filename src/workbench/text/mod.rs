@@ -1,5 +1,6 @@
 //! Numbers, escapes, encodings and SVG.
 
-pub(crate) mod drawing;
+pub(crate) mod chart;
 pub(crate) mod format;
+pub(crate) mod svg;
 pub(crate) mod text_file;

@@ -7,23 +7,17 @@
 //! logarithm, and a very long pause is cut and shows its length.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Write};
 
-use super::transfer::{Transfer, events};
+use super::transfer::{Event, Transfer, events};
 use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
-use crate::workbench::text::drawing::open;
-use crate::workbench::text::format::{Escaped, counted, printable, seconds, thousands};
+use crate::workbench::text::format::{counted, printable, seconds, thousands};
+use crate::workbench::text::svg::{Anchor, Svg};
 
 /// Draws the first `limit` messages, and writes the number of the other messages below. Times are seconds from `start`.
-///
-/// # Panics
-/// Never: writing to a string cannot fail.
 pub fn diagram(transfers: &[Transfer], start: Instant, limit: usize) -> String {
     let (drawn, rest) = transfers.split_at(limit.min(transfers.len()));
-    let mut svg = String::new();
-    Diagram::new(drawn, start).draw(&mut svg, rest.len()).expect("writing to a string cannot fail");
-    svg
+    Diagram::new(drawn, start, rest.len()).draw()
 }
 
 // All lengths are in pixels.
@@ -49,164 +43,201 @@ const BREAK_HEIGHT: usize = 52;
 struct Diagram<'a> {
     transfers: &'a [Transfer],
     start: Instant,
+    /// Number of messages beyond the limit.
+    omitted: usize,
     /// The x of each participant's lifeline.
     columns: BTreeMap<Participant<'a>, usize>,
     column_width: usize,
     width: usize,
-    arrows: Vec<Arrow>,
-    /// The y and the length of each long pause.
-    breaks: Vec<(usize, Duration)>,
-    /// The y at which lifelines end.
-    bottom: usize,
+    rows: Rows,
 }
 
-/// The y coordinates of the ends of a message.
-#[derive(Default)]
-struct Arrow {
-    sent: Option<usize>,
-    received: Vec<usize>,
-    at: Instant,
+#[derive(Clone, Copy)]
+struct Point {
+    x: usize,
+    y: usize,
 }
 
 impl<'a> Diagram<'a> {
-    fn new(transfers: &'a [Transfer], start: Instant) -> Self {
+    fn new(transfers: &'a [Transfer], start: Instant, omitted: usize) -> Self {
         let names = transfers.iter().flat_map(|Transfer { src, dest, .. }| [src, dest]);
-        let mut columns: BTreeMap<_, _> = names.map(|name| (participant(name), 0)).collect();
-        let spaces = columns.len().saturating_sub(1);
-        let column_width = (WIDTH_MIN / spaces.max(1)).clamp(88, 260);
-        let needed = TIMES_WIDTH + 2 * MARGIN + spaces * column_width;
-        let width = needed.max(WIDTH_MIN);
-        let left = TIMES_WIDTH + MARGIN + (width - needed) / 2;
-        for (index, column) in columns.values_mut().enumerate() {
-            *column = left + index * column_width;
+        let mut columns: BTreeMap<_, _> = names.map(|name| (Participant::new(name), 0)).collect();
+
+        let gaps = columns.len().saturating_sub(1);
+        let column_width = (WIDTH_MIN / gaps.max(1)).clamp(88, 260);
+        let needed_width = TIMES_WIDTH + 2 * MARGIN + gaps * column_width;
+        let width = needed_width.max(WIDTH_MIN);
+
+        let left = TIMES_WIDTH + MARGIN + (width - needed_width) / 2;
+        for (index, x) in columns.values_mut().enumerate() {
+            *x = left + index * column_width;
         }
-        let (arrows, breaks, bottom) = lay_out(transfers);
-        Self { transfers, start, columns, column_width, width, arrows, breaks, bottom }
+        Self { transfers, start, omitted, columns, column_width, width, rows: Rows::new(transfers) }
     }
 
-    fn draw(&self, svg: &mut String, not_drawn: usize) -> fmt::Result {
-        *svg += &open(self.width, self.bottom + BOX_HEIGHT + 40);
-        *svg += STYLE;
-        self.draw_header(svg, not_drawn)?;
-        for (top, pause) in &self.breaks {
-            let (top, width, pause) = (top + 14, self.width - TIMES_WIDTH - 16, span(*pause));
-            write!(svg, r#"<rect class="break" x="{TIMES_WIDTH}" y="{top}" width="{width}" height="16"/>"#)?;
-            let (x, y) = (TIMES_WIDTH - 10, top + 12);
-            writeln!(svg, r#"<text class="pause" x="{x}" y="{y}">+ {pause}</text>"#)?;
-        }
-        self.draw_lifelines(svg)?;
-        for (transfer, arrow) in self.transfers.iter().zip(&self.arrows) {
-            self.draw_message(svg, transfer, arrow)?;
-        }
-        if not_drawn > 0 {
-            let (y, more) = (self.bottom + BOX_HEIGHT + 26, counted(not_drawn, "more message"));
-            writeln!(svg, r#"<text class="note" x="{TIMES_WIDTH}" y="{y}">… {more} not drawn</text>"#)?;
-        }
-        *svg += "</g></svg>\n";
-        Ok(())
+    fn draw(&self) -> String {
+        let mut svg = Svg::new(self.width, self.rows.bottom + BOX_HEIGHT + 40);
+        svg.constant(STYLE);
+        svg.element("g").class("messages").children(|svg| {
+            svg.newline();
+            self.draw_title(svg);
+            self.draw_legend(svg);
+            self.draw_breaks(svg);
+            for (participant, &x) in &self.columns {
+                svg.element("g").children(|svg| self.draw_lifeline(svg, participant.name, x));
+                svg.newline();
+            }
+            for (transfer, arrow) in self.transfers.iter().zip(&self.rows.arrows) {
+                self.draw_message(svg, transfer, arrow);
+            }
+            self.draw_footer(svg);
+        });
+        svg.finish() + "\n"
     }
 
-    fn draw_header(&self, svg: &mut String, not_drawn: usize) -> fmt::Result {
-        let first = if not_drawn > 0 { "The first " } else { "" };
+    fn draw_title(&self, svg: &mut Svg) {
+        let first = if self.omitted > 0 { "The first " } else { "" };
         let messages = counted(self.transfers.len(), "message");
         let participants = counted(self.columns.len(), "participant");
-        writeln!(svg, r#"<text class="title" x="16" y="26">{first}{messages}, {participants}</text>"#)?;
-        let count = |what, is: fn(&&Transfer) -> bool| {
-            format!("{what}: {}", thousands(self.transfers.iter().filter(is).count()))
-        };
-        let line = |class: &str| format!(r#"<path class="line{class}" d="M0 0H30"/>"#);
-        let cross = r#"<path class="line lost" d="M0 0H26m-4-4l8 8m0-8l-8 8"/>"#.to_owned();
-        let dot = r#"<circle class="amber" cx="22" r="5"/>"#.to_owned();
-        let mut x = 16;
-        for (sign, text) in [
-            (line(""), "message".to_owned()),
-            (line(" reply"), "reply".to_owned()),
-            (line(" half"), "one end seen".to_owned()),
-            (cross, count("lost", |transfer| transfer.lost)),
-            (line(" again"), count("duplicated", |transfer| transfer.received_at.len() > 1)),
-            (dot, count("unanswered", |transfer| transfer.unanswered)),
-        ] {
-            writeln!(
-                svg,
-                r#"<g transform="translate({x} 50)">{sign}<text class="key" x="38" y="4">{text}</text></g>"#
-            )?;
-            x += 38 + text.len() * CHAR_WIDTH + 22;
-        }
-        Ok(())
+
+        svg.element("text").class("title").at(16, 26).text(&format!("{first}{messages}, {participants}"));
+        svg.newline();
     }
 
-    fn draw_lifelines(&self, svg: &mut String) -> fmt::Result {
-        let box_width = (self.column_width - 10).min(2 * MARGIN - 20);
-        for ((.., name), x) in &self.columns {
-            let name = printable(name);
-            let shown = beginning(&name, (box_width - 6) / CHAR_WIDTH - 1);
-            let (name, shown, left) = (Escaped(&name), Escaped(&shown), x - box_width / 2);
-            let bottom = self.bottom;
-            writeln!(
-                svg,
-                r#"<g><title>{name}</title><path class="life" d="M{x} {HEADER_HEIGHT}V{bottom}"/>"#
-            )?;
-            for top in [HEADER_HEIGHT, bottom] {
-                writeln!(
-                    svg,
-                    r#"<rect class="name" x="{left}" y="{top}" width="{box_width}" height="{BOX_HEIGHT}" rx="4"/><text class="name" x="{x}" y="{}">{shown}</text>"#,
-                    top + 16,
-                )?;
-            }
-            svg.push_str("</g>\n");
+    fn draw_legend(&self, svg: &mut Svg) {
+        let lost = self.count(|transfer| transfer.lost);
+        let duplicated = self.count(|transfer| transfer.received_at.len() > 1);
+        let unanswered = self.count(|transfer| transfer.unanswered);
+        let entries = [
+            (r#"<path class="line" d="M0 0H30"/>"#, "message"),
+            (r#"<path class="line reply" d="M0 0H30"/>"#, "reply"),
+            (r#"<path class="line half" d="M0 0H30"/>"#, "one end seen"),
+            (r#"<path class="line lost" d="M0 0H26m-4-4l8 8m0-8l-8 8"/>"#, &format!("lost: {lost}")),
+            (r#"<path class="line again" d="M0 0H30"/>"#, &format!("duplicated: {duplicated}")),
+            (r#"<circle class="amber" cx="22" r="5"/>"#, &format!("unanswered: {unanswered}")),
+        ];
+
+        let mut x = 16;
+        for (symbol, text) in entries {
+            svg.element("g").with("transform", format_args!("translate({x} 50)")).children(|svg| {
+                svg.constant(symbol);
+                svg.element("text").class("key").at(38, 4).text(text);
+            });
+            svg.newline();
+            x += 38 + text.len() * CHAR_WIDTH + 22;
         }
-        Ok(())
+    }
+
+    fn count(&self, matches: fn(&Transfer) -> bool) -> String {
+        thousands(self.transfers.iter().filter(|transfer| matches(transfer)).count())
+    }
+
+    fn draw_breaks(&self, svg: &mut Svg) {
+        let width = self.width - TIMES_WIDTH - 16;
+        for &Break { y, pause } in &self.rows.breaks {
+            let top = y + 14;
+            let label = format!("+ {}", span(pause));
+            svg.element("rect")
+                .class("break")
+                .at(TIMES_WIDTH, top)
+                .with("width", width)
+                .with("height", 16)
+                .empty();
+            svg.element("text").class("pause").at(TIMES_WIDTH - 10, top + 12).text(&label);
+            svg.newline();
+        }
+    }
+
+    /// Draws a vertical line with the participant's name at both ends.
+    fn draw_lifeline(&self, svg: &mut Svg, name: &str, x: usize) {
+        let bottom = self.rows.bottom;
+        let box_width = (self.column_width - 10).min(2 * MARGIN - 20);
+        let name = printable(name);
+        let short_name = beginning(&name, (box_width - 6) / CHAR_WIDTH - 1);
+
+        svg.tooltip(&[&name]);
+        svg.element("path").class("life").with("d", format_args!("M{x} {HEADER_HEIGHT}V{bottom}")).empty();
+        svg.newline();
+
+        for top in [HEADER_HEIGHT, bottom] {
+            let name_box = svg.element("rect").class("name").at(x - box_width / 2, top);
+            name_box.with("width", box_width).with("height", BOX_HEIGHT).with("rx", 4).empty();
+            svg.element("text").class("name").at(x, top + 16).text(&short_name);
+            svg.newline();
+        }
     }
 
     /// Draws a message: time, arrows, a dot for a request without a response, and the label.
-    fn draw_message(&self, svg: &mut String, transfer: &Transfer, arrow: &Arrow) -> fmt::Result {
-        let Some(top) = arrow.sent.or(arrow.received.first().copied()) else { return Ok(()) };
-        let Transfer { src, dest, .. } = transfer;
-        let (from, to) = (self.columns[&participant(src)], self.columns[&participant(dest)]);
-        writeln!(
-            svg,
-            r#"<g><title>{}</title><text class="time" x="{}" y="{}">{}</text>"#,
-            self.tooltip(transfer),
-            TIMES_WIDTH - 10,
-            top + 3,
-            seconds(arrow.at - self.start),
-        )?;
-        draw_arrows(svg, transfer, arrow, (from, top), to)?;
-        if transfer.unanswered {
-            writeln!(svg, r#"<circle class="amber" cx="{from}" cy="{top}" r="5"/>"#)?;
-        }
-        let mut number = match (transfer.in_reply_to, transfer.msg_id) {
-            (Some(id), _) => format!(" ↩ {id}"),
-            (None, Some(id)) => format!(" #{id}"),
-            (None, None) => String::new(),
-        };
-        if transfer.received_at.len() > 1 {
-            write!(number, " ×{}", transfer.received_at.len())?;
-        }
-        let (x, anchor, room) = if to < from {
-            (from - 9, "end", from - 9 - TIMES_WIDTH)
-        } else {
-            (from + 9, "start", self.width - from - 9)
-        };
-        let room = (room / CHAR_WIDTH).saturating_sub(number.chars().count() + 1);
-        let color = if transfer.lost { "lost" } else { class(transfer) };
-        writeln!(
-            svg,
-            r#"<text class="label {color} {anchor}" x="{x}" y="{}">{}{number}</text></g>"#,
-            top - 6,
-            Escaped(&beginning(&printable(&transfer.kind), room)),
-        )
+    fn draw_message(&self, svg: &mut Svg, transfer: &Transfer, arrow: &Arrow) {
+        let Some(y) = arrow.sent.or(arrow.received.first().copied()) else { return };
+        let from = Point { x: self.columns[&Participant::new(&transfer.src)], y };
+        let to_x = self.columns[&Participant::new(&transfer.dest)];
+
+        svg.element("g").children(|svg| {
+            svg.tooltip(&self.tooltip(transfer));
+            svg.element("text")
+                .class("time")
+                .at(TIMES_WIDTH - 10, y + 3)
+                .text(&seconds(arrow.at - self.start));
+            svg.newline();
+
+            if transfer.lost {
+                draw_lost(svg, from, to_x);
+            } else {
+                draw_arrows(svg, class(transfer), arrow, from, to_x);
+            }
+            if transfer.unanswered {
+                svg.element("circle").class("amber").with("cx", from.x).with("cy", y).with("r", 5).empty();
+                svg.newline();
+            }
+            self.draw_label(svg, transfer, from, to_x);
+        });
+        svg.newline();
     }
 
-    fn tooltip(&self, transfer: &Transfer) -> String {
-        let Transfer { src, dest, body, sent_at, received_at, lost, unanswered, .. } = transfer;
-        let mut lines = vec![format!("{} → {}", Escaped(src), Escaped(dest))];
-        lines.extend(sent_at.map(|at| format!("sent {}", seconds(at - self.start))));
-        lines.extend(received_at.iter().map(|&at| format!("received {}", seconds(at - self.start))));
-        lines.extend(lost.then(|| "lost".to_owned()));
-        lines.extend(unanswered.then(|| "unanswered".to_owned()));
-        lines.push(Escaped(body).to_string());
-        lines.join("\n")
+    /// Draws the type and the number of a message, on the side of its receiver.
+    fn draw_label(&self, svg: &mut Svg, transfer: &Transfer, from: Point, to_x: usize) {
+        let is_leftward = to_x < from.x;
+        let anchor = if is_leftward { Anchor::End } else { Anchor::Start };
+        let x = if is_leftward { from.x - 9 } else { from.x + 9 };
+        let room = if is_leftward { x - TIMES_WIDTH } else { self.width - x };
+
+        let suffix = label_suffix(transfer);
+        let kind_max = (room / CHAR_WIDTH).saturating_sub(suffix.chars().count() + 1);
+        let label = format!("{}{suffix}", beginning(&printable(&transfer.kind), kind_max));
+
+        let colour = if transfer.lost { "lost" } else { class(transfer) };
+        svg.element("text")
+            .class(format_args!("label {colour} {}", anchor.name()))
+            .at(x, from.y - 6)
+            .text(&label);
+    }
+
+    fn tooltip(&self, transfer: &Transfer) -> Vec<String> {
+        let mut lines = vec![format!("{} → {}", transfer.src, transfer.dest)];
+        if let Some(at) = transfer.sent_at {
+            lines.push(format!("sent {}", seconds(at - self.start)));
+        }
+        for &at in &transfer.received_at {
+            lines.push(format!("received {}", seconds(at - self.start)));
+        }
+        if transfer.lost {
+            lines.push("lost".to_owned());
+        }
+        if transfer.unanswered {
+            lines.push("unanswered".to_owned());
+        }
+        lines.push(transfer.body.clone());
+        lines
+    }
+
+    fn draw_footer(&self, svg: &mut Svg) {
+        if self.omitted == 0 {
+            return;
+        }
+        let note = format!("… {} not drawn", counted(self.omitted, "more message"));
+        svg.element("text").class("note").at(TIMES_WIDTH, self.rows.bottom + BOX_HEIGHT + 26).text(&note);
+        svg.newline();
     }
 }
 
@@ -214,90 +245,159 @@ const fn class(transfer: &Transfer) -> &'static str {
     if transfer.in_reply_to.is_some() { "reply" } else { "message" }
 }
 
-/// Draws an arrow for each arrival, half an arrow if the message was lost, or a horizontal arrow if no arrival is known.
-fn draw_arrows(
-    svg: &mut String,
-    transfer: &Transfer,
-    arrow: &Arrow,
-    (from, top): (usize, usize),
-    to: usize,
-) -> fmt::Result {
-    if transfer.lost {
-        let (x, y) = (usize::midpoint(from, to) + if from == to { 24 } else { 0 }, top + 10);
-        return writeln!(
-            svg,
-            r#"<path class="line lost" d="M{from} {top}L{x} {y}m-5-5l10 10m0-10l-10 10"/>"#
-        );
+/// Returns the number of a message, and its number of arrivals if it was duplicated: ` #7 ×2`.
+fn label_suffix(transfer: &Transfer) -> String {
+    let number = match (transfer.in_reply_to, transfer.msg_id) {
+        (Some(id), _) => format!(" ↩ {id}"),
+        (None, Some(id)) => format!(" #{id}"),
+        (None, None) => String::new(),
+    };
+    match transfer.received_at.len() {
+        0 | 1 => number,
+        arrivals => format!("{number} ×{arrivals}"),
     }
-    let class = class(transfer);
-    let half = if arrow.sent.is_none() || arrow.received.is_empty() { " half" } else { "" };
-    let level = arrow.received.is_empty().then_some(top);
-    for (index, &bottom) in arrow.received.iter().chain(&level).enumerate() {
-        let again = if index > 0 { " again" } else { "" };
-        let path = if from == to {
-            let (out, bottom) = (from + 34, bottom.max(top + 8));
-            format!("C{out} {top} {out} {bottom} {} {bottom}", to + 1)
-        } else {
-            format!("L{} {bottom}", if from < to { to - 1 } else { to + 1 })
-        };
-        writeln!(
-            svg,
-            r#"<path class="line {class}{half}{again}" marker-end="url(#{class}-head)" d="M{from} {top}{path}"/>"#
-        )?;
-    }
-    Ok(())
 }
 
-/// Places all events from top to bottom. Returns the arrows, the long pauses and the y below the last event.
-fn lay_out(transfers: &[Transfer]) -> (Vec<Arrow>, Vec<(usize, Duration)>, usize) {
-    let mut arrows: Vec<Arrow> = transfers.iter().map(|_| Arrow::default()).collect();
-    let mut breaks = Vec::new();
-    let events = events(transfers);
-    let mean_us = match &*events {
+/// Draws half an arrow that ends in a cross.
+fn draw_lost(svg: &mut Svg, from: Point, to_x: usize) {
+    let x = if from.x == to_x { from.x + 24 } else { from.x.midpoint(to_x) };
+    let y = from.y + 10;
+    let path = format!("M{} {}L{x} {y}m-5-5l10 10m0-10l-10 10", from.x, from.y);
+
+    svg.element("path").class("line lost").with("d", path).empty();
+    svg.newline();
+}
+
+/// Draws an arrow for each arrival, or a horizontal arrow if no arrival is known.
+fn draw_arrows(svg: &mut Svg, class: &str, arrow: &Arrow, from: Point, to_x: usize) {
+    let half = if arrow.sent.is_none() || arrow.received.is_empty() { " half" } else { "" };
+    let ends = if arrow.received.is_empty() { &[from.y] } else { &arrow.received[..] };
+
+    for (index, &y) in ends.iter().enumerate() {
+        let again = if index > 0 { " again" } else { "" };
+        svg.element("path")
+            .class(format_args!("line {class}{half}{again}"))
+            .with("marker-end", format_args!("url(#{class}-head)"))
+            .with("d", arrow_path(from, Point { x: to_x, y }))
+            .empty();
+        svg.newline();
+    }
+}
+
+/// Returns a line that ends just before the receiver's lifeline, or a loop if a node sends to itself.
+fn arrow_path(from: Point, to: Point) -> String {
+    let Point { x: start_x, y: top } = from;
+    let end_x = if from.x < to.x { to.x - 1 } else { to.x + 1 };
+    if from.x != to.x {
+        return format!("M{start_x} {top}L{end_x} {}", to.y);
+    }
+
+    let right = from.x + 34;
+    let bottom = to.y.max(top + 8);
+    format!("M{start_x} {top}C{right} {top} {right} {bottom} {end_x} {bottom}")
+}
+
+/// The vertical layout of a diagram.
+struct Rows {
+    /// One for each transfer.
+    arrows: Vec<Arrow>,
+    breaks: Vec<Break>,
+    /// The y at which lifelines end.
+    bottom: usize,
+}
+
+/// The y coordinates of the ends of a message.
+#[derive(Clone, Default)]
+struct Arrow {
+    sent: Option<usize>,
+    received: Vec<usize>,
+    /// The time of the first known end.
+    at: Instant,
+}
+
+/// A long pause that is cut.
+struct Break {
+    y: usize,
+    pause: Duration,
+}
+
+impl Rows {
+    /// Places all events from top to bottom.
+    fn new(transfers: &[Transfer]) -> Self {
+        let events = events(transfers);
+        let pause_max = longest_uncut_pause(&events);
+        let mut arrows = vec![Arrow::default(); transfers.len()];
+        let mut breaks = Vec::new();
+
+        let mut y = HEADER_HEIGHT + BOX_HEIGHT;
+        let mut label_y = y;
+        let mut now = events.first().map_or(Instant::START, |event| event.at);
+        for event in events {
+            let pause = event.at - now;
+            let previous_y = y;
+            now = event.at;
+
+            if pause > pause_max {
+                breaks.push(Break { y, pause });
+                y += BREAK_HEIGHT;
+            } else {
+                let doublings = (1 + pause.as_micros() / 16).ilog2() as usize;
+                y += (3 * doublings).clamp(STEP_MIN, STEP_MAX);
+            }
+
+            let arrow = &mut arrows[event.transfer];
+            if event.is_first {
+                y = y.max(label_y + ROW_HEIGHT).max(previous_y + LABEL_HEIGHT);
+                label_y = y;
+                arrow.at = event.at;
+            }
+            match event.arrival {
+                None => arrow.sent = Some(y),
+                Some(_) => arrow.received.push(y),
+            }
+        }
+        Self { arrows, breaks, bottom: y + ROW_HEIGHT }
+    }
+}
+
+fn longest_uncut_pause(events: &[Event]) -> Duration {
+    let mean_us = match events {
         [first, .., last] => (last.at - first.at).as_micros() / (events.len() as u64 - 1),
         _ => 0,
     };
     // Fewer than a quarter of the pauses can be longer than four times the mean.
-    let break_from = Duration::from_micros(mean_us.saturating_mul(4)).max(Duration::from_millis(1));
-
-    let mut y = HEADER_HEIGHT + BOX_HEIGHT;
-    let mut label_y = y;
-    let mut now = events.first().map_or(Instant::START, |event| event.at);
-    for event in events {
-        let (pause, before) = (event.at - now, y);
-        if pause > break_from {
-            breaks.push((y, pause));
-            y += BREAK_HEIGHT;
-        } else {
-            let doublings = (1 + pause.as_micros() / 16).ilog2() as usize;
-            y += (3 * doublings).clamp(STEP_MIN, STEP_MAX);
-        }
-        now = event.at;
-        let arrow = &mut arrows[event.transfer];
-        if event.is_first {
-            y = y.max(label_y + ROW_HEIGHT).max(before + LABEL_HEIGHT);
-            label_y = y;
-            arrow.at = event.at;
-        }
-        match event.arrival {
-            None => arrow.sent = Some(y),
-            Some(_) => arrow.received.push(y),
-        }
-    }
-    (arrows, breaks, y + ROW_HEIGHT)
+    Duration::from_micros(mean_us.saturating_mul(4)).max(Duration::from_millis(1))
 }
 
-/// The sort key of a participant, which ends with its name. Clients come first, then nodes, then others, each by number.
-type Participant<'a> = (u8, &'a str, usize, &'a str);
+/// A sender or receiver. Participants sort as their columns do: by role, then by number.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Participant<'a> {
+    role: Role,
+    /// The name without its number.
+    prefix: &'a str,
+    /// The length of the name, which puts `n9` before `n10`.
+    length: usize,
+    name: &'a str,
+}
 
-fn participant(name: &str) -> Participant<'_> {
-    let prefix = name.trim_end_matches(|c: char| c.is_ascii_digit());
-    let rank = match prefix {
-        "c" if name != prefix => 0,
-        "n" if name != prefix => 1,
-        _ => 2,
-    };
-    (rank, prefix, name.len(), name)
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Client,
+    Node,
+    Other,
+}
+
+impl<'a> Participant<'a> {
+    fn new(name: &'a str) -> Self {
+        let prefix = name.trim_end_matches(|c: char| c.is_ascii_digit());
+        let has_number = name != prefix;
+        let role = match prefix {
+            "c" if has_number => Role::Client,
+            "n" if has_number => Role::Node,
+            _ => Role::Other,
+        };
+        Self { role, prefix, length: name.len(), name }
+    }
 }
 
 /// The length of a pause: `1.2 s`, `34 ms`.
@@ -336,5 +436,4 @@ const STYLE: &str = r##"<style>
 <marker id="message-head" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" markerUnits="userSpaceOnUse" orient="auto"><path d="M0 0.5L8 4L0 7.5z" fill="#1d4ed8"/></marker>
 <marker id="reply-head" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" markerUnits="userSpaceOnUse" orient="auto"><path d="M0 0.5L8 4L0 7.5z" fill="#0f766e"/></marker>
 </defs>
-<g class="messages">
 "##;

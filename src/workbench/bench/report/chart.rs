@@ -6,15 +6,14 @@
     reason = "pixels and exponents are small"
 )]
 
-use std::fmt::{self, Write as _};
-
 use super::table::time;
 use crate::json::text::beginning;
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
-use crate::workbench::text::drawing::{self, COLOURS, FAINT, INK, LINE, Scale, float};
+use crate::workbench::text::chart::{COLOURS, Scale, float};
 use crate::workbench::text::format::brief;
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg};
 
-pub const CAPTION: &str = "Solid: median. Dashed: 99th percentile. Both axes are logarithmic.";
+pub(super) const CAPTION: &str = "Solid: median. Dashed: 99th percentile. Both axes are logarithmic.";
 
 const LEFT: usize = 72;
 const RIGHT: usize = 760;
@@ -26,27 +25,31 @@ const LEGEND_ROW: usize = 18;
 /// Maximum characters of a program in the legend.
 const NAME_MAX: usize = 100;
 
-pub fn write(svg: &mut String, programs: &[ProgramFigures]) -> fmt::Result {
-    let all = || programs.iter().flat_map(plotted);
+/// Returns the chart as an `svg` element.
+pub(super) fn draw(programs: &[ProgramFigures]) -> String {
+    let loads: Vec<_> = programs.iter().flat_map(plotted).collect();
     let axes = Axes {
-        rate: decades(all().map(rate)),
-        latency: decades(all().flat_map(|figures| [figures.latency_us.p50, figures.latency_us.p99])),
+        rate: decades(loads.iter().copied().map(rate)),
+        latency: decades(loads.iter().flat_map(|figures| [figures.latency_us.p50, figures.latency_us.p99])),
     };
-    let legend_y = |index: usize| BOTTOM + MARGIN + LEGEND_ROW * index;
 
-    svg.push_str(&drawing::open(RIGHT + MARGIN, legend_y(programs.len())));
-    axes.write_grid(svg)?;
+    let mut svg = Svg::new(RIGHT + MARGIN, legend_y(programs.len()));
+    axes.draw_grid(&mut svg);
 
     for (index, (program, colour)) in programs.iter().zip(COLOURS).enumerate() {
         let loads = plotted(program);
-        axes.write_curve(svg, &loads, Curve::Median, colour)?;
-        axes.write_curve(svg, &loads, Curve::Tail, colour)?;
+        axes.draw_curve(&mut svg, &loads, Curve::Median, colour);
+        axes.draw_curve(&mut svg, &loads, Curve::Tail, colour);
 
         let y = legend_y(index);
-        drawing::rectangle(svg, LEFT, y, 10, 10, colour);
-        drawing::text(svg, LEFT + 15, y + 9, INK, "start", &beginning(&program.program, NAME_MAX));
+        svg.rectangle(LEFT, y, 10, 10, colour);
+        svg.text(LEFT + 15, y + 9, INK, Anchor::Start, &beginning(&program.program, NAME_MAX));
     }
-    write!(svg, "</svg>")
+    svg.finish()
+}
+
+const fn legend_y(row: usize) -> usize {
+    BOTTOM + MARGIN + LEGEND_ROW * row
 }
 
 /// Returns the open loops by rate, or all loads if there is no open loop.
@@ -108,39 +111,38 @@ impl Axes {
         BOTTOM - (float(BOTTOM - TOP) * self.latency.height(micros)) as usize
     }
 
-    fn write_grid(&self, svg: &mut String) -> fmt::Result {
+    fn draw_grid(&self, svg: &mut Svg) {
         for micros in self.latency.ticks() {
             let y = self.y(micros);
-            write!(svg, r#"<path d="M{LEFT} {y}H{RIGHT}" stroke="{LINE}"/>"#)?;
-            drawing::text(svg, LEFT - 8, y + 4, FAINT, "end", &time(micros));
+            svg.element("path").with("d", format_args!("M{LEFT} {y}H{RIGHT}")).with("stroke", LINE).empty();
+            svg.text(LEFT - 8, y + 4, FAINT, Anchor::End, &time(micros));
         }
         for rate in self.rate.ticks() {
             let x = self.x(rate);
-            write!(svg, r#"<path d="M{x} {TOP}V{BOTTOM}" stroke="{LINE}"/>"#)?;
-            drawing::text(svg, x, BOTTOM + 16, FAINT, "middle", &brief(rate));
+            svg.element("path").with("d", format_args!("M{x} {TOP}V{BOTTOM}")).with("stroke", LINE).empty();
+            svg.text(x, BOTTOM + 16, FAINT, Anchor::Middle, &brief(rate));
         }
-        drawing::text(svg, LEFT.midpoint(RIGHT), BOTTOM + 34, FAINT, "middle", "requests per second");
-        Ok(())
+        svg.text(LEFT.midpoint(RIGHT), BOTTOM + 34, FAINT, Anchor::Middle, "requests per second");
     }
 
-    fn write_curve(
-        &self,
-        svg: &mut String,
-        loads: &[&LoadFigures],
-        curve: Curve,
-        colour: &str,
-    ) -> fmt::Result {
-        let mut points = String::new();
+    fn draw_curve(&self, svg: &mut Svg, loads: &[&LoadFigures], curve: Curve, colour: &str) {
+        let mut points = Vec::new();
         for figures in loads {
             let latency = curve.latency(figures);
             let x = self.x(rate(figures));
             let y = self.y(latency);
-            write!(points, "{x},{y} ")?;
-            write!(svg, r#"<circle cx="{x}" cy="{y}" r="3.5" fill="{colour}">"#)?;
-            write!(svg, "<title>{}: {}</title></circle>", figures.load, time(latency))?;
+            points.push(format!("{x},{y}"));
+
+            let dot = svg.element("circle").with("cx", x).with("cy", y).with("r", 3.5).with("fill", colour);
+            dot.children(|svg| svg.tooltip(&[format!("{}: {}", figures.load, time(latency))]));
         }
 
-        let stroke = format!(r#"stroke="{colour}" stroke-width="2" stroke-dasharray="{}""#, curve.dashes());
-        write!(svg, r#"<polyline points="{points}" fill="none" {stroke}/>"#)
+        svg.element("polyline")
+            .with("points", points.join(" "))
+            .with("fill", "none")
+            .with("stroke", colour)
+            .with("stroke-width", 2)
+            .with("stroke-dasharray", curve.dashes())
+            .empty();
     }
 }

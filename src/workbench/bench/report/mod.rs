@@ -15,21 +15,21 @@ use super::figures::ProgramFigures;
 use super::settings::Settings;
 use super::traffic::Mix;
 use crate::workbench::checker::Verdict;
-use crate::workbench::report::write_texts;
+use crate::workbench::report::files::write_texts;
 use crate::workbench::text::format::{printable, thousands};
 
-pub struct Report<'a> {
+pub(crate) struct Report<'a> {
     pub settings: &'a Settings,
     pub outcome: Result<Vec<ProgramFigures>, Failure>,
 }
 
 impl Report<'_> {
-    pub const fn verdict(&self) -> Verdict {
+    pub(crate) const fn verdict(&self) -> Verdict {
         if self.outcome.is_ok() { Verdict::Valid } else { Verdict::Invalid }
     }
 
     /// Returns the report for a terminal.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let lines = match &self.outcome {
             Ok(programs) => text::figures(&self.title(), programs),
             Err(failure) => text::failure(&self.title(), failure),
@@ -38,7 +38,7 @@ impl Report<'_> {
     }
 
     /// Returns the contents of `results.json`. It shares the keys that the store's index reads with a test.
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         let mut json = json!({
             "kind": "bench",
             "workload": { "name": self.settings.mix.workload().name() },
@@ -64,9 +64,8 @@ impl Report<'_> {
     }
 
     /// Writes `index.html` and `results.json` into an existing folder.
-    pub fn write(&self, folder: &Path) -> io::Result<()> {
-        let mut page = String::new();
-        page::write(&mut page, &self.title(), self.outcome.as_deref()).map_err(io::Error::other)?;
+    pub(crate) fn write(&self, folder: &Path) -> io::Result<()> {
+        let page = page::page(&self.title(), self.outcome.as_deref()).into_string();
         let json = format!("{:#}\n", self.json());
         write_texts(folder, [("index.html", &*page), ("results.json", &*json)])
     }

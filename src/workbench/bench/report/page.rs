@@ -1,81 +1,89 @@
 //! The page of a benchmark: one file without scripts. It is also well-formed XML.
 
-use std::fmt::{self, Write as _};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::chart;
 use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
-use crate::workbench::report::page::write_head;
-use crate::workbench::text::format::Escaped;
+use crate::workbench::report::html::{bullet_list, head, output_lines};
+use crate::workbench::text::format::printable;
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
 td:first-child { padding-left: 0; text-align: left; }
 ";
 
-pub fn write(html: &mut String, title: &str, outcome: Result<&[ProgramFigures], &Failure>) -> fmt::Result {
-    let title = format!("Benchmark: {}", Escaped(title));
-    let class = if outcome.is_ok() { "valid" } else { "invalid" };
-    write_head(html, &title, STYLE)?;
-    writeln!(html, r#"<body><main class="{class}"><h1>{title}</h1>"#)?;
+pub(super) fn page(title: &str, outcome: Result<&[ProgramFigures], &Failure>) -> Markup {
+    let title = format!("Benchmark: {title}");
+    let (verdict, content) = match outcome {
+        Ok(programs) => ("valid", figures(programs)),
+        Err(failure) => ("invalid", failure_section(failure)),
+    };
 
-    match outcome {
-        Ok(programs) => write_figures(html, programs)?,
-        Err(failure) => write_failure(html, failure)?,
-    }
-
-    writeln!(html, r#"<p class="note"><a href="results.json">results.json</a></p>"#)?;
-    writeln!(html, "</main></body></html>")
-}
-
-fn write_figures(html: &mut String, programs: &[ProgramFigures]) -> fmt::Result {
-    writeln!(html, r#"<h2>Latency over load</h2><figure><div class="picture">"#)?;
-    chart::write(html, programs)?;
-    writeln!(html, "</div><figcaption>{}</figcaption></figure>", chart::CAPTION)?;
-
-    for program in programs {
-        writeln!(html, "<h2>{}</h2>", Escaped(&program.program))?;
-        write_table(html, program)?;
-        write_elements(html, "ul", "li", &table::notes(program))?;
-    }
-
-    let comparisons = table::comparisons(programs);
-    if !comparisons.is_empty() {
-        writeln!(html, "<h2>Compared with {}</h2>", Escaped(&programs[0].program))?;
-        write_elements(html, "ul", "li", &comparisons)?;
-    }
-    Ok(())
-}
-
-fn write_table(html: &mut String, program: &ProgramFigures) -> fmt::Result {
-    writeln!(html, r#"<div class="wide"><table><thead>"#)?;
-    write_elements(html, "tr", "th", &HEADINGS)?;
-    writeln!(html, "</thead><tbody>")?;
-    for figures in &program.loads {
-        write_elements(html, "tr", "td", &table::row(figures))?;
-    }
-    writeln!(html, "</tbody></table></div>")
-}
-
-fn write_failure(html: &mut String, failure: &Failure) -> fmt::Result {
-    writeln!(html, r#"<section class="failure"><h2>{}: invalid</h2>"#, Escaped(&failure.program))?;
-    writeln!(html, "<p>{}</p>", Escaped(&failure.error.to_string()))?;
-
-    if !failure.stderr.is_empty() {
-        write!(html, "<h3>Last lines on stderr</h3><pre>")?;
-        for line in &failure.stderr {
-            writeln!(html, "{}", Escaped(line))?;
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            (head(&title, STYLE))
+            body {
+                main class=(verdict) {
+                    h1 { (title) }
+                    (content)
+                    p.note { a href="results.json" { "results.json" } }
+                }
+            }
         }
-        writeln!(html, "</pre>")?;
+        "\n"
     }
-    writeln!(html, "</section>")
 }
 
-/// Writes an element `parent` that has an element `child` for each text.
-fn write_elements(html: &mut String, parent: &str, child: &str, texts: &[impl AsRef<str>]) -> fmt::Result {
-    write!(html, "<{parent}>")?;
-    for text in texts {
-        write!(html, "<{child}>{}</{child}>", Escaped(text.as_ref()))?;
+fn figures(programs: &[ProgramFigures]) -> Markup {
+    let comparisons = table::comparisons(programs);
+    html! {
+        h2 { "Latency over load" }
+        figure {
+            div.picture { (PreEscaped(chart::draw(programs))) }
+            figcaption { (chart::CAPTION) }
+        }
+
+        @for program in programs {
+            h2 { (printable(&program.program)) }
+            (load_table(program))
+            (bullet_list(&table::notes(program)))
+        }
+
+        @if !comparisons.is_empty() {
+            h2 { "Compared with " (printable(&programs[0].program)) }
+            (bullet_list(&comparisons))
+        }
     }
-    writeln!(html, "</{parent}>")
+}
+
+fn load_table(program: &ProgramFigures) -> Markup {
+    html! {
+        div.wide {
+            table {
+                thead {
+                    tr { @for heading in HEADINGS { th { (heading) } } }
+                }
+                tbody {
+                    @for figures in &program.loads {
+                        tr { @for cell in table::row(figures) { td { (cell) } } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn failure_section(failure: &Failure) -> Markup {
+    html! {
+        section.failure {
+            h2 { (printable(&failure.program)) ": invalid" }
+            p { (printable(&failure.error.to_string())) }
+            @if !failure.stderr.is_empty() {
+                h3 { "Last lines on stderr" }
+                (output_lines(&failure.stderr))
+            }
+        }
+    }
 }

@@ -6,12 +6,31 @@ use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
 use crate::workbench::bench::settings::Load;
 use crate::workbench::text::format::{brief, list, thousands};
 
-pub const HEADINGS: [&str; 8] =
+pub(super) const HEADINGS: [&str; 8] =
     ["load", "messages/s", "CPU/message", "latency p50", "p90", "p99", "p99.9", "max"];
 
-pub type Row = [String; HEADINGS.len()];
+pub(super) type Row = [String; HEADINGS.len()];
 
-pub fn row(figures: &LoadFigures) -> Row {
+type Condition = fn(&LoadFigures) -> bool;
+
+/// The notes on a load, each with its condition.
+const LOAD_NOTES: [(Condition, &str); 4] = [
+    (|figures| figures.below_rate, "the throughput stayed below the rate"),
+    (
+        |figures| figures.unfinished > 0,
+        "the node was stopped with requests in its queue, so the latencies are lower bounds",
+    ),
+    (
+        |figures| figures.driver_limited && figures.load.rate().is_none(),
+        "the driver was the limit, so the node may be faster; compare CPU/message",
+    ),
+    (
+        |figures| figures.driver_limited && figures.load.rate().is_some(),
+        "the driver was the limit: it sent requests late, which adds to the latencies",
+    ),
+];
+
+pub(super) fn row(figures: &LoadFigures) -> Row {
     [
         figures.load.to_string(),
         brief(figures.messages_per_second.median),
@@ -25,7 +44,7 @@ pub fn row(figures: &LoadFigures) -> Row {
 }
 
 /// Formats microseconds in a suitable unit.
-pub fn time(micros: f64) -> String {
+pub(super) fn time(micros: f64) -> String {
     match micros {
         1e6.. => format!("{} s", brief(micros / 1e6)),
         1e3.. => format!("{} ms", brief(micros / 1e3)),
@@ -34,33 +53,19 @@ pub fn time(micros: f64) -> String {
 }
 
 /// Returns the lines below the table of a program.
-pub fn notes(program: &ProgramFigures) -> Vec<String> {
+pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
     let mut notes = vec![memory(program), responses(program)];
-    let mut note = |applies: fn(&LoadFigures) -> bool, text: &str| {
+    for (applies, text) in LOAD_NOTES {
         let loads = list(program.loads.iter().filter(|figures| applies(figures)).map(|figures| figures.load));
         if !loads.is_empty() {
             notes.push(format!("{loads}: {text}"));
         }
-    };
-
-    note(|figures| figures.below_rate, "the throughput stayed below the rate");
-    note(
-        |figures| figures.unfinished > 0,
-        "the node was stopped with requests in its queue, so the latencies are lower bounds",
-    );
-    note(
-        |figures| figures.driver_limited && figures.load.rate().is_none(),
-        "the driver was the limit, so the node may be faster; compare CPU/message",
-    );
-    note(
-        |figures| figures.driver_limited && figures.load.rate().is_some(),
-        "the driver was the limit: it sent requests late, which adds to the latencies",
-    );
+    }
     notes
 }
 
 /// Compares each further program with the first one, under each load that both had.
-pub fn comparisons(programs: &[ProgramFigures]) -> Vec<String> {
+pub(super) fn comparisons(programs: &[ProgramFigures]) -> Vec<String> {
     let Some((first, others)) = programs.split_first() else { return Vec::new() };
     let mut sentences = Vec::new();
     for other in others {

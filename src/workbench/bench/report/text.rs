@@ -6,7 +6,7 @@ use super::table::{self, HEADINGS, Row};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
 
-pub fn figures(title: &str, programs: &[ProgramFigures]) -> Vec<String> {
+pub(super) fn figures(title: &str, programs: &[ProgramFigures]) -> Vec<String> {
     let mut lines = Vec::new();
     for program in programs {
         let mut rows = vec![HEADINGS.map(str::to_owned)];
@@ -27,7 +27,7 @@ pub fn figures(title: &str, programs: &[ProgramFigures]) -> Vec<String> {
     lines
 }
 
-pub fn failure(title: &str, failure: &Failure) -> Vec<String> {
+pub(super) fn failure(title: &str, failure: &Failure) -> Vec<String> {
     let mut lines = vec![format!("{title}: {}: INVALID", failure.program), format!("  {}", failure.error)];
     if !failure.stderr.is_empty() {
         lines.push("last lines on stderr:".to_owned());

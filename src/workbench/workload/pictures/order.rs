@@ -1,8 +1,10 @@
-//! The picture of reads that contradict each other: a row for each read, a column for each place in the list.
+//! The picture of reads that contradict each other: a row for each read, a column for each position in the list.
+
+use std::ops::Range;
 
 use crate::workbench::checker::isolation::Orders;
 use crate::workbench::history::Names;
-use crate::workbench::text::drawing::{FAINT, INK, WRONG, open, rectangle, text};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, Svg, WHITE, WRONG};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum elements in the picture before the first difference, and from the first difference on.
@@ -10,46 +12,107 @@ const BEFORE: usize = 3;
 const AFTER: usize = 14;
 
 // All lengths are in pixels.
-const CELL: usize = 44;
-const ROW: usize = 24;
+const CELL_WIDTH: usize = 44;
+const ROW_HEIGHT: usize = 24;
 const TOP: usize = 44;
-const CHARACTER: usize = 6;
+const CHAR_WIDTH: usize = 6;
 
 const COLOURS: [&str; 8] =
     ["#bfdbfe", "#fecaca", "#bbf7d0", "#fde68a", "#ddd6fe", "#a5f3fc", "#fbcfe8", "#d9f99d"];
 
-pub fn draw(orders: &Orders, _names: &Names) -> Picture {
-    let Orders { key, agree, reads } = orders;
-    let first = agree.saturating_sub(BEFORE);
-    let longest = reads.iter().map(|(_, list)| list).max_by_key(|list| list.len());
-    let last = longest.map_or(0, Vec::len).min(agree + AFTER);
-    let labels = reads.iter().map(|(who, _)| who.chars().count() * CHARACTER).max().unwrap_or(0) + 16;
-    let width = labels + CELL * (last - first.min(last)) + 24;
-    let mut svg = open(width.max(420), TOP + ROW * reads.len() + 12);
-    let title = format!("key {key}: from element {} on, the reads differ", agree + 1);
-    text(&mut svg, 8, 16, INK, "start", &title);
-    for place in first..last {
-        let x = labels + CELL * (place - first);
-        let colour = if place == *agree { WRONG } else { FAINT };
-        text(&mut svg, x + CELL / 2, 36, colour, "middle", &(place + 1).to_string());
+pub(crate) fn draw(orders: &Orders, names: &Names) -> Picture {
+    Picture {
+        file: format!("incompatible-order-{}.svg", orders.key),
+        caption: format!(
+            "incompatible-order: two reads of key {}. An element has the same colour in both; neither list is a prefix of \
+             the other",
+            names.value(orders.key)
+        ),
+        svg: Grid::new(orders, names).draw(),
     }
-    for (row, (who, list)) in reads.iter().enumerate() {
-        let y = TOP + ROW * row;
-        text(&mut svg, labels - 8, y + 16, INK, "end", who);
-        for (place, element) in list.iter().enumerate().take(last).skip(first) {
-            let x = labels + CELL * (place - first);
-            let known = longest.and_then(|longest| longest.iter().position(|of| of == element));
-            let colour = known.map_or("#ffffff", |place| COLOURS[place % COLOURS.len()]);
-            rectangle(&mut svg, x + 1, y + 1, CELL - 2, ROW - 2, colour);
-            text(&mut svg, x + CELL / 2, y + 16, INK, "middle", &element.to_string());
+}
+
+struct Grid<'a> {
+    orders: &'a Orders,
+    names: &'a Names,
+    /// The longest list. An element's position in it determines the element's colour.
+    longest: &'a [i64],
+    /// The positions that have a column.
+    positions: Range<usize>,
+    labels_width: usize,
+}
+
+impl<'a> Grid<'a> {
+    fn new(orders: &'a Orders, names: &'a Names) -> Self {
+        let lists = orders.reads.iter().map(|(_, list)| list.as_slice());
+        let longest = lists.max_by_key(|list| list.len()).unwrap_or_default();
+        let positions = orders.agree.saturating_sub(BEFORE)..longest.len().min(orders.agree + AFTER);
+
+        let label_length = orders.reads.iter().map(|(client, _)| client.chars().count()).max().unwrap_or(0);
+        Self { orders, names, longest, positions, labels_width: label_length * CHAR_WIDTH + 16 }
+    }
+
+    fn draw(&self) -> String {
+        let Orders { key, agree, ref reads, .. } = *self.orders;
+        let width = self.labels_width + CELL_WIDTH * self.positions.len() + 24;
+        let mut svg = Svg::new(width.max(420), TOP + ROW_HEIGHT * reads.len() + 12);
+
+        let title = format!("key {}: from element {} on, the reads differ", self.names.value(key), agree + 1);
+        svg.text(8, 16, INK, Anchor::Start, &title);
+        for position in self.positions.clone() {
+            let colour = if position == agree { WRONG } else { FAINT };
+            svg.text(
+                self.x(position) + CELL_WIDTH / 2,
+                36,
+                colour,
+                Anchor::Middle,
+                &(position + 1).to_string(),
+            );
+        }
+
+        for (row, (client, list)) in reads.iter().enumerate() {
+            self.draw_read(&mut svg, TOP + ROW_HEIGHT * row, client, list);
+        }
+        svg.finish()
+    }
+
+    fn draw_read(&self, svg: &mut Svg, y: usize, client: &str, list: &[i64]) {
+        svg.text(self.labels_width - 8, y + 16, INK, Anchor::End, client);
+        for position in self.positions.clone() {
+            let Some(&element) = list.get(position) else { break };
+            let x = self.x(position);
+            svg.rectangle(x + 1, y + 1, CELL_WIDTH - 2, ROW_HEIGHT - 2, self.colour(element));
+            svg.text(x + CELL_WIDTH / 2, y + 16, INK, Anchor::Middle, &self.names.value(element));
         }
     }
-    Picture {
-        file: format!("incompatible-order-{key}.svg"),
-        caption: format!(
-            "incompatible-order: two reads of key {key}. An element has the same colour in both; neither list is a prefix of \
-             the other"
-        ),
-        svg: svg + "</svg>",
+
+    const fn x(&self, position: usize) -> usize {
+        self.labels_width + CELL_WIDTH * (position - self.positions.start)
+    }
+
+    fn colour(&self, element: i64) -> &'static str {
+        match self.longest.iter().position(|other| *other == element) {
+            Some(position) => COLOURS[position % COLOURS.len()],
+            None => WHITE,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_key_and_the_elements_have_their_names() {
+        let mut names = Names::default();
+        let key = names.number(&"k".into(), None);
+        let element = names.number(&"<v>".into(), None);
+        let reads = vec![("c1".to_owned(), vec![element]), ("c2".to_owned(), vec![5])];
+
+        let Picture { caption, svg, .. } = draw(&Orders { key, agree: 0, reads }, &names);
+        assert!(caption.contains("two reads of key k."), "{caption}");
+        for text in [">key k: ", ">&lt;v&gt;<", ">5<"] {
+            assert!(svg.contains(text), "{text} is not in {svg}");
+        }
     }
 }

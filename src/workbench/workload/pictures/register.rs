@@ -1,190 +1,279 @@
 //! The picture of a register that is not linearizable: the longest valid order, and the operation without a place in it.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
 use crate::time::Instant;
 use crate::workbench::checker::linearizable::{Action, Anomaly, RegisterOperation};
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
 use crate::workbench::history::Names;
-use crate::workbench::text::drawing::{FAINT, INK, LINE, WRONG, end_link, link, open, rectangle, text};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, WRONG};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum number of operations in the picture. It shows the last operations of the order.
-const SHOWN: usize = 16;
+const OPERATIONS_MAX: usize = 16;
+
+/// Maximum number of possible values in a text.
+const VALUES_MAX: usize = 8;
 
 // All lengths are in pixels.
-const LABELS: usize = 130;
-const STEP: usize = 44;
-const LANE: usize = 40;
-const BAR: usize = 24;
+const LABELS_WIDTH: usize = 130;
+const COLUMN_WIDTH: usize = 44;
+const LANE_HEIGHT: usize = 40;
+const BAR_HEIGHT: usize = 24;
 const TOP: usize = 40;
 
-/// Draws the last operations of a key's order. `place` returns an operation's place in the history, and its node.
-pub fn draw(
+/// Draws the last operations of a key's order. `locate` returns an operation's index in the history, and its node.
+pub(crate) fn draw(
     anomaly: &Anomaly,
-    _names: &Names,
-    place: impl Fn(&RegisterOperation) -> Option<(usize, usize)>,
+    names: &Names,
+    locate: impl Fn(&RegisterOperation) -> Option<(usize, usize)>,
 ) -> Picture {
-    let Anomaly { operation, order, .. } = anomaly;
-    let cut = order.len().saturating_sub(SHOWN);
-    let (before, shown) = order.split_at(cut);
-    let earlier = match cut {
+    let key = anomaly.operation.key;
+    let (earlier, shown) = anomaly.order.split_at(anomaly.order.len().saturating_sub(OPERATIONS_MAX));
+    let first_value = earlier.iter().rev().find_map(RegisterOperation::writes);
+    let start = match earlier.len() {
         0 => "The key was missing at first".to_owned(),
-        _ => format!("{cut} earlier operations left the value {}", held(after(before, None))),
+        count => format!("{count} earlier operations left the value {}", value_name(first_value, names)),
     };
+
+    let operations = shown.iter().chain([&anomaly.operation]);
+    let bars = operations.map(|operation| Bar::new(operation, locate(operation))).collect();
     Picture {
-        file: format!("key-{}.svg", operation.key),
+        file: format!("key-{key}.svg"),
         caption: format!(
             "Key {}: the longest valid order of its operations. A bar is an operation from request to response. Its \
-             number is its place in the order; the value of the key is below it. {earlier}. The red operation \
+             number is its place in the order; the value of the key is below it. {start}. The red operation \
              has no place: the key could only hold {}",
-            operation.key,
-            values(anomaly)
+            names.value(key),
+            possible_values(anomaly, names)
         ),
-        svg: Drawing::of(anomaly, shown, place).svg(after(before, None)),
+        svg: Drawing::new(anomaly, names, bars).draw(first_value),
     }
 }
 
-/// The events of an operation. Each event has a column.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Event {
-    Asked,
-    TakesEffect,
-    Answered,
-}
-
+/// An operation with the columns of its events.
 struct Bar<'a> {
     operation: &'a RegisterOperation,
-    /// The operation's place in the history, and its node.
-    place: Option<(usize, usize)>,
-    /// The columns of the operation's events. Without a response, the bar extends to the right edge.
-    columns: [Option<usize>; 3],
+    history_index: Option<usize>,
+    node: Option<usize>,
+    request_column: usize,
+    effect_column: usize,
+    /// Without a response, the bar extends to the right edge.
+    response_column: Option<usize>,
+}
+
+impl<'a> Bar<'a> {
+    /// Creates a bar whose columns are not assigned yet.
+    fn new(operation: &'a RegisterOperation, index_and_node: Option<(usize, usize)>) -> Self {
+        let (history_index, node) = index_and_node.unzip();
+        let node = node.filter(|node| *node != UNKNOWN_NODE);
+        Self { operation, history_index, node, request_column: 0, effect_column: 0, response_column: None }
+    }
+}
+
+/// An event of an operation. Events sort as their columns do.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Event {
+    at: Instant,
+    kind: EventKind,
+    bar: usize,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum EventKind {
+    Request,
+    Effect,
+    Response,
+}
+
+/// Gives each event of the bars a column. Returns the number of columns.
+fn assign_columns(bars: &mut [Bar<'_>]) -> usize {
+    let mut events = Vec::new();
+    let mut effect_at = Instant::START;
+    for (bar, Bar { operation, .. }) in bars.iter().enumerate() {
+        let interval = operation.interval;
+        // An operation takes effect as early as possible after the previous ones.
+        effect_at = effect_at.max(interval.invoked);
+
+        events.push(Event { at: interval.invoked, kind: EventKind::Request, bar });
+        events.push(Event { at: effect_at, kind: EventKind::Effect, bar });
+        if operation.completion == Completion::Ok {
+            events.push(Event { at: interval.completed.max(effect_at), kind: EventKind::Response, bar });
+        }
+    }
+    events.sort_unstable();
+
+    for (column, event) in events.iter().enumerate() {
+        let bar = &mut bars[event.bar];
+        match event.kind {
+            EventKind::Request => bar.request_column = column,
+            EventKind::Effect => bar.effect_column = column,
+            EventKind::Response => bar.response_column = Some(column),
+        }
+    }
+    events.len()
 }
 
 struct Drawing<'a> {
     anomaly: &'a Anomaly,
-    /// The operations of the order, and the operation without a place in it.
+    names: &'a Names,
+    /// The operations of the order, and then the operation without a place in it.
     bars: Vec<Bar<'a>>,
-    lanes: BTreeMap<u64, usize>,
+    /// Each process has a lane.
+    processes: BTreeSet<u64>,
     columns: usize,
 }
 
 impl<'a> Drawing<'a> {
-    fn of(
-        anomaly: &'a Anomaly,
-        shown: &'a [RegisterOperation],
-        place: impl Fn(&RegisterOperation) -> Option<(usize, usize)>,
-    ) -> Self {
-        let mut events: Vec<(Instant, Event, usize)> = Vec::new();
-        let mut at = Instant::START;
-        let all: Vec<&RegisterOperation> = shown.iter().chain([&anomaly.operation]).collect();
-        for (number, operation) in all.iter().enumerate() {
-            events.push((operation.interval.invoked, Event::Asked, number));
-            // An operation takes effect as early as possible after the previous ones.
-            at = at.max(operation.interval.invoked);
-            events.push((at, Event::TakesEffect, number));
-            if operation.completion == Completion::Ok {
-                events.push((operation.interval.completed.max(at), Event::Answered, number));
-            }
-        }
-        events.sort_unstable();
-        let mut bars: Vec<Bar<'_>> = all
-            .iter()
-            .map(|operation| Bar { operation, place: place(operation), columns: [None; 3] })
-            .collect();
-        for (column, &(_, event, number)) in events.iter().enumerate() {
-            bars[number].columns[event as usize] = Some(column);
-        }
-        let mut lanes: BTreeMap<u64, usize> = all.iter().map(|operation| (operation.process, 0)).collect();
-        lanes.values_mut().enumerate().for_each(|(number, lane)| *lane = number);
-        Self { anomaly, bars, lanes, columns: events.len() }
+    fn new(anomaly: &'a Anomaly, names: &'a Names, mut bars: Vec<Bar<'a>>) -> Self {
+        let columns = assign_columns(&mut bars);
+        let processes = bars.iter().map(|bar| bar.operation.process).collect();
+        Self { anomaly, names, bars, processes, columns }
     }
 
-    fn svg(&self, first: Option<i64>) -> String {
-        let bottom = TOP + LANE * self.lanes.len();
-        let (width, height) = (LABELS + STEP * (self.columns + 1) + 40, bottom + 70);
-        let mut svg = open(width, height);
-        let title = format!("key {}: the longest valid order", self.anomaly.operation.key);
-        text(&mut svg, 8, 20, INK, "start", &title);
-        for (process, lane) in &self.lanes {
-            let y = TOP + LANE * lane;
-            let node =
-                self.bars.iter().find(|bar| bar.operation.process == *process).and_then(|bar| bar.place);
-            let node = node.filter(|(_, node)| *node != UNKNOWN_NODE);
-            let node = node.map_or_else(String::new, |(_, node)| format!(" · n{node}"));
-            text(&mut svg, LABELS - 8, y + LANE / 2 + 4, FAINT, "end", &format!("process {process}{node}"));
-            rectangle(&mut svg, LABELS, y + LANE - 1, width - LABELS, 1, LINE);
+    /// `value` is the value of the key before the first bar.
+    fn draw(&self, mut value: Option<i64>) -> String {
+        let (wrong, ordered) = self.bars.split_last().expect("the wrong operation has a bar");
+        let mut svg = Svg::new(self.width(), self.bottom() + 70);
+
+        let title = format!("key {}: the longest valid order", self.names.value(wrong.operation.key));
+        svg.text(8, 20, INK, Anchor::Start, &title);
+        for &process in &self.processes {
+            self.draw_lane(&mut svg, process);
         }
-        text(&mut svg, LABELS - 8, bottom + 22, INK, "end", "value after it");
-        let mut value = first;
-        let last = self.bars.len() - 1;
-        for (number, bar) in self.bars.iter().enumerate() {
-            self.write_bar(&mut svg, bar, number == last);
-            if let Some(column) = bar.columns[Event::TakesEffect as usize].filter(|_| number < last) {
-                let before = value;
-                value = after(&[*bar.operation], value);
-                let (x, y, end) = (x_of(column), self.y_of(bar) + BAR, bottom + 8);
-                let _ = write!(
-                    svg,
-                    "<line x1=\"{x}\" x2=\"{x}\" y1=\"{y}\" y2=\"{end}\" stroke=\"{FAINT}\" stroke-dasharray=\"2 3\"/>\
-                     <circle cx=\"{x}\" cy=\"{y}\" r=\"8\" fill=\"{INK}\"/>"
-                );
-                text(&mut svg, x, y + 4, "#ffffff", "middle", &(number + 1).to_string());
-                let colour = if value == before { FAINT } else { INK };
-                text(&mut svg, x, bottom + 22, colour, "middle", &held(value));
-            }
+        svg.text(LABELS_WIDTH - 8, self.bottom() + 22, INK, Anchor::End, "value after it");
+
+        for (index, bar) in ordered.iter().enumerate() {
+            let fill = if bar.operation.completion == Completion::Ok { "#dbeafe" } else { "#fef3c7" };
+            self.draw_bar(&mut svg, bar, fill, INK);
+            self.draw_effect(&mut svg, bar, index + 1);
+
+            let previous = value;
+            value = bar.operation.writes().or(previous);
+            let ink = if value == previous { FAINT } else { INK };
+            let x = column_x(bar.effect_column);
+            svg.text(x, self.bottom() + 22, ink, Anchor::Middle, &value_name(value, self.names));
         }
-        let (what, values) = (label(self.anomaly.operation.action), values(self.anomaly));
-        let why = format!("{what} has no place in the order: the key could only hold {values}");
-        text(&mut svg, LABELS, bottom + 50, WRONG, "start", &why);
-        svg + "</svg>"
+
+        self.draw_bar(&mut svg, wrong, WRONG, WHITE);
+        let reason = format!(
+            "{} has no place in the order: the key could only hold {}",
+            label(wrong.operation.action, self.names),
+            possible_values(self.anomaly, self.names)
+        );
+        svg.text(LABELS_WIDTH, self.bottom() + 50, WRONG, Anchor::Start, &reason);
+        svg.finish()
     }
 
-    fn y_of(&self, bar: &Bar<'_>) -> usize {
-        TOP + LANE * self.lanes[&bar.operation.process] + 4
-    }
-
-    fn write_bar(&self, svg: &mut String, bar: &Bar<'_>, is_wrong: bool) {
-        let [asked, _, answered] = bar.columns;
-        let from = x_of(asked.unwrap_or_default());
-        let to = answered.map_or(x_of(self.columns), x_of);
-        let y = self.y_of(bar);
-        let fill = match bar.operation.completion {
-            _ if is_wrong => WRONG,
-            Completion::Ok => "#dbeafe",
-            _ => "#fef3c7",
+    fn draw_lane(&self, svg: &mut Svg, process: u64) {
+        let client = self.names.client(usize::try_from(process).unwrap_or(usize::MAX));
+        let name = match self.bars.iter().find(|bar| bar.operation.process == process) {
+            Some(Bar { node: Some(node), .. }) => format!("{client} · n{node}"),
+            _ => client,
         };
-        let operation = bar.place.map(|(place, _)| place);
-        link(svg, operation);
-        rectangle(svg, from, y, to - from, BAR, fill);
-        let ink = if is_wrong { "#ffffff" } else { INK };
-        text(svg, from + 5, y + 12, ink, "start", &label(bar.operation.action));
-        end_link(svg, operation);
+
+        let y = self.lane_top(process);
+        svg.text(LABELS_WIDTH - 8, y + LANE_HEIGHT / 2 + 4, FAINT, Anchor::End, &name);
+        svg.rectangle(LABELS_WIDTH, y + LANE_HEIGHT - 1, self.width() - LABELS_WIDTH, 1, LINE);
+    }
+
+    fn draw_bar(&self, svg: &mut Svg, bar: &Bar<'_>, fill: &str, ink: &str) {
+        let left = column_x(bar.request_column);
+        let right = column_x(bar.response_column.unwrap_or(self.columns));
+        let y = self.bar_top(bar);
+
+        let draw = |svg: &mut Svg| {
+            svg.rectangle(left, y, right - left, BAR_HEIGHT, fill);
+            svg.text(left + 5, y + 12, ink, Anchor::Start, &label(bar.operation.action, self.names));
+        };
+        match bar.history_index {
+            Some(index) => svg.link(index, draw),
+            None => draw(svg),
+        }
+    }
+
+    /// Draws a numbered dot where the operation takes effect, and a line from there to the row of values.
+    fn draw_effect(&self, svg: &mut Svg, bar: &Bar<'_>, number: usize) {
+        let x = column_x(bar.effect_column);
+        let y = self.bar_top(bar) + BAR_HEIGHT;
+
+        let line =
+            svg.element("line").with("x1", x).with("x2", x).with("y1", y).with("y2", self.bottom() + 8);
+        line.with("stroke", FAINT).with("stroke-dasharray", "2 3").empty();
+        svg.element("circle").with("cx", x).with("cy", y).with("r", 8).with("fill", INK).empty();
+        svg.text(x, y + 4, WHITE, Anchor::Middle, &number.to_string());
+    }
+
+    const fn width(&self) -> usize {
+        LABELS_WIDTH + COLUMN_WIDTH * (self.columns + 1) + 40
+    }
+
+    /// The y below the last lane.
+    fn bottom(&self) -> usize {
+        TOP + LANE_HEIGHT * self.processes.len()
+    }
+
+    fn lane_top(&self, process: u64) -> usize {
+        TOP + LANE_HEIGHT * self.processes.range(..process).count()
+    }
+
+    fn bar_top(&self, bar: &Bar<'_>) -> usize {
+        self.lane_top(bar.operation.process) + 4
     }
 }
 
-fn after(operations: &[RegisterOperation], first: Option<i64>) -> Option<i64> {
-    operations.iter().rev().find_map(RegisterOperation::writes).or(first)
+const fn column_x(column: usize) -> usize {
+    LABELS_WIDTH + COLUMN_WIDTH * column + COLUMN_WIDTH / 2
 }
 
-fn x_of(column: usize) -> usize {
-    LABELS + STEP * column + STEP / 2
-}
-
-fn label(action: Action) -> String {
+fn label(action: Action, names: &Names) -> String {
     match action {
-        Action::Read(value) => format!("read {}", held(value)),
-        Action::Write(value) => format!("write {value}"),
-        Action::Cas { from, to } => format!("cas {from} to {to}"),
+        Action::Read(value) => format!("read {}", value_name(value, names)),
+        Action::Write(value) => format!("write {}", names.value(value)),
+        Action::Cas { from, to } => format!("cas {} to {}", names.value(from), names.value(to)),
     }
 }
 
-fn held(value: Option<i64>) -> String {
-    value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
+fn value_name(value: Option<i64>, names: &Names) -> String {
+    value.map_or_else(|| "nothing".to_owned(), |value| names.value(value))
 }
 
-fn values(anomaly: &Anomaly) -> String {
-    let values: Vec<String> = anomaly.values.iter().take(8).map(|value| held(*value)).collect();
+fn possible_values(anomaly: &Anomaly, names: &Names) -> String {
+    let values: Vec<String> =
+        anomaly.values.iter().take(VALUES_MAX).map(|value| value_name(*value, names)).collect();
     values.join(" or ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::Interval;
+    use crate::workbench::checker::linearizable::Origin;
+
+    #[test]
+    fn clients_keys_and_values_have_their_names() {
+        let mut names = Names::of_clients([(7, 12)].into());
+        let [key, old, new] = ["k", "<old>", "new"].map(|name| names.number(&name.into(), None));
+        let write = RegisterOperation {
+            key,
+            process: 7,
+            action: Action::Write(old),
+            interval: Interval { invoked: Instant::START, completed: Instant::START },
+            completion: Completion::Ok,
+        };
+        let anomaly = Anomaly {
+            operation: RegisterOperation { action: Action::Cas { from: new, to: 5 }, ..write },
+            order: vec![write; OPERATIONS_MAX + 1],
+            values: vec![Some(old), None],
+            origin: Origin::Written,
+        };
+
+        let Picture { caption, svg, .. } = draw(&anomaly, &names, |_| Some((0, 1)));
+        for text in ["Key k: ", "left the value <old>.", "only hold <old> or nothing"] {
+            assert!(caption.contains(text), "{text} is not in {caption}");
+        }
+        for text in [">key k: ", ">c12 · n1<", ">write &lt;old&gt;<", ">&lt;old&gt;<", ">cas new to 5<"] {
+            assert!(svg.contains(text), "{text} is not in {svg}");
+        }
+    }
 }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::set_full::{Missing, SetFullResults};
-use crate::workbench::history::Invocation;
-use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
-use crate::workbench::text::drawing::{FAINT, INK, LINE, WRONG, end_link, link, open, rectangle, text};
-use crate::workbench::text::format::Seconds;
+use crate::workbench::history::{Invocation, Names};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, WRONG};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum numbers of elements and reads in a picture. The last element can add up to 8 more reads.
@@ -19,79 +18,155 @@ const COLUMNS_MAX: usize = 24;
 const AROUND: usize = 2;
 
 // All lengths are in pixels.
-const LABELS: usize = 150;
-const CELL: usize = 44;
-const ROW: usize = 22;
+const LABELS_WIDTH: usize = 150;
+const CELL_WIDTH: usize = 44;
+const ROW_HEIGHT: usize = 22;
 const TOP: usize = 52;
 
-const SHOWN: &str = "#bbf7d0";
+/// Colour of an element that a read contains.
+const PRESENT: &str = "#bbf7d0";
+
+const CAPTION: &str = "A row is an element with the time from which reads must have it; a column is a read with its node and \
+                       time. Green: present. Red: missing. Grey: not acknowledged yet. Reads without a change are left out";
 
 /// Draws which elements were missing from which reads; `None` if no element was missing.
-pub fn draw(report: &SetFullResults, history: &[Invocation], _names: &Names) -> Option<Picture> {
-    let rows: Vec<&Missing> = report.lost.listed.iter().chain(&report.stale.listed).take(ROWS_MAX).collect();
-    let reads = history.iter().enumerate();
-    let mut reads: Vec<(usize, &Invocation, &[i64])> =
-        reads.filter_map(|(place, of)| Some((place, of, of.answer().and_then(Data::as_ints)?))).collect();
-    reads.sort_by_cached_key(|(_, of, _)| of.interval.invoked);
-    let columns = columns(&rows, &reads);
+pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Names) -> Option<Picture> {
+    let rows: Vec<&Missing> =
+        results.lost.listed.iter().chain(&results.stale.listed).take(ROWS_MAX).collect();
+    let reads = reads(history);
+    let columns = select_reads(&rows, &reads);
     if columns.is_empty() {
         return None;
     }
-    let (width, height) = (LABELS + CELL * columns.len() + 16, TOP + ROW * rows.len() + 12);
-    let mut svg = open(width.max(420), height);
-    text(&mut svg, 8, 16, INK, "start", "which element was missing (red) from which read");
+
+    let width = LABELS_WIDTH + CELL_WIDTH * columns.len() + 16;
+    let mut svg = Svg::new(width.max(420), row_top(rows.len()) + 12);
+    svg.text(8, 16, INK, Anchor::Start, "which element was missing (red) from which read");
     for (row, missing) in rows.iter().enumerate() {
-        let label = format!("{}, from {} on", missing.element, Seconds(missing.known));
-        text(&mut svg, LABELS - 8, TOP + ROW * row + 15, INK, "end", &label);
+        let label = format!("{}, from {} on", names.value(missing.element), names.time(missing.known));
+        svg.text(LABELS_WIDTH - 8, row_top(row) + 15, INK, Anchor::End, &label);
     }
-    for (column, &read) in columns.iter().enumerate() {
-        let (place, of, elements) = reads[read];
-        let x = LABELS + CELL * column;
-        link(&mut svg, Some(place));
-        let node = if of.node == UNKNOWN_NODE { String::new() } else { format!("n{}", of.node) };
-        text(&mut svg, x + CELL / 2, 32, INK, "middle", &node);
-        let at = Seconds(of.interval.invoked).to_string();
-        text(&mut svg, x + CELL / 2, 45, FAINT, "middle", at.trim_end_matches(" s"));
-        for (row, missing) in rows.iter().enumerate() {
-            let y = TOP + ROW * row;
-            let is_missing = !elements.contains(&missing.element);
-            let is_wrong = is_missing && of.interval.invoked > missing.known;
-            let colour = if is_wrong {
-                WRONG
-            } else if is_missing {
-                LINE
-            } else {
-                SHOWN
-            };
-            rectangle(&mut svg, x + 1, y + 1, CELL - 2, ROW - 2, colour);
-            if is_wrong {
-                text(&mut svg, x + CELL / 2, y + 15, "#ffffff", "middle", "none");
+
+    for (column, read) in columns.into_iter().enumerate() {
+        let x = LABELS_WIDTH + CELL_WIDTH * column;
+        svg.link(read.history_index, |svg| {
+            draw_heading(svg, x, read, names);
+            for (row, missing) in rows.iter().enumerate() {
+                draw_cell(svg, x, row_top(row), read, missing);
             }
-        }
-        end_link(&mut svg, Some(place));
+        });
     }
-    Some(Picture {
-        file: "missing.svg".to_owned(),
-        caption: "A row is an element with the time from which reads must have it; a column is a read with its node and time. \
-                  Green: present. Red: missing. Grey: not acknowledged yet. Reads without a change are left out"
-            .to_owned(),
-        svg: svg + "</svg>",
-    })
+    Some(Picture { file: "missing.svg".to_owned(), caption: CAPTION.to_owned(), svg: svg.finish() })
 }
 
-/// The reads to draw for these elements, as indexes into `reads`, in order. See [`AROUND`].
-fn columns(rows: &[&Missing], reads: &[(usize, &Invocation, &[i64])]) -> Vec<usize> {
-    let mut columns = BTreeSet::new();
-    for missing in rows {
-        let known = reads.partition_point(|(_, of, _)| of.interval.invoked <= missing.known);
-        let (shown, lacking): (Vec<usize>, Vec<usize>) =
-            (known..reads.len()).partition(|read| reads[*read].2.contains(&missing.element));
-        for side in [&shown, &lacking] {
-            columns.extend(side.iter().take(AROUND).chain(side.iter().rev().take(AROUND)));
+/// A successful read.
+struct Read<'a> {
+    history_index: usize,
+    node: usize,
+    invoked: Instant,
+    elements: &'a [i64],
+}
+
+/// Returns the reads in the order of their invocations.
+fn reads(history: &[Invocation]) -> Vec<Read<'_>> {
+    let mut reads = Vec::new();
+    for (history_index, invocation) in history.iter().enumerate() {
+        if let Some(elements) = invocation.answer().and_then(Data::as_ints) {
+            reads.push(Read {
+                history_index,
+                node: invocation.node,
+                invoked: invocation.interval.invoked,
+                elements,
+            });
         }
-        if columns.len() > COLUMNS_MAX {
+    }
+    reads.sort_by_key(|read| read.invoked);
+    reads
+}
+
+/// Returns the reads to draw for these elements, in order. See [`AROUND`].
+fn select_reads<'a>(rows: &[&Missing], reads: &'a [Read<'a>]) -> Vec<&'a Read<'a>> {
+    let mut selected: BTreeSet<usize> = BTreeSet::new();
+    for missing in rows {
+        let first = reads.partition_point(|read| read.invoked <= missing.known);
+        let (with, without): (Vec<usize>, Vec<usize>) =
+            (first..reads.len()).partition(|&index| reads[index].elements.contains(&missing.element));
+
+        for indices in [with, without] {
+            selected.extend(indices.iter().take(AROUND));
+            selected.extend(indices.iter().rev().take(AROUND));
+        }
+        if selected.len() > COLUMNS_MAX {
             break;
         }
     }
-    columns.into_iter().take(2 * COLUMNS_MAX).collect()
+    selected.into_iter().take(2 * COLUMNS_MAX).map(|index| &reads[index]).collect()
+}
+
+fn draw_heading(svg: &mut Svg, x: usize, read: &Read<'_>, names: &Names) {
+    let node = if read.node == UNKNOWN_NODE { String::new() } else { format!("n{}", read.node) };
+    svg.text(x + CELL_WIDTH / 2, 32, INK, Anchor::Middle, &node);
+    svg.text(x + CELL_WIDTH / 2, 45, FAINT, Anchor::Middle, &short_time(read.invoked, names));
+}
+
+/// Returns a time that fits into a cell: `1.203`, or `line 48` if the history has no times.
+fn short_time(at: Instant, names: &Names) -> String {
+    let millis = at.as_micros() / 1_000;
+    match usize::try_from(millis).ok().and_then(|event| names.events.get(event)) {
+        Some((line, _)) => format!("line {line}"),
+        None => format!("{}.{:03}", millis / 1_000, millis % 1_000),
+    }
+}
+
+fn draw_cell(svg: &mut Svg, x: usize, y: usize, read: &Read<'_>, missing: &Missing) {
+    let colour = if read.elements.contains(&missing.element) {
+        PRESENT
+    } else if read.invoked > missing.known {
+        WRONG
+    } else {
+        LINE
+    };
+
+    svg.rectangle(x + 1, y + 1, CELL_WIDTH - 2, ROW_HEIGHT - 2, colour);
+    if colour == WRONG {
+        svg.text(x + CELL_WIDTH / 2, y + 15, WHITE, Anchor::Middle, "none");
+    }
+}
+
+const fn row_top(row: usize) -> usize {
+    TOP + ROW_HEIGHT * row
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::{Completion, Interval, set_full};
+    use crate::workbench::history::{Operation, Outcome};
+
+    #[test]
+    fn elements_and_times_have_their_names() {
+        let mut names = Names::default();
+        names.events = vec![(7, None), (9, Some(20))];
+        let element = names.number(&"<e>".into(), None);
+        let [first, second] =
+            [0, 1_000].map(Instant::from_micros).map(|at| Interval { invoked: at, completed: at });
+
+        let add = set_full::Add { element, interval: first, completion: Completion::Ok };
+        let results = set_full::check(&[add], &[set_full::Read { node: 1, interval: second, elements: &[] }]);
+        let read = Invocation {
+            process: 0,
+            node: 1,
+            operation: Operation { f: "read", value: Data::Null },
+            interval: second,
+            outcome: Outcome::Ok(Data::Ints(Vec::new())),
+            is_final: false,
+            is_probe: false,
+            error: None,
+        };
+
+        let svg = draw(&results, &[read], &names).unwrap().svg;
+        for text in [">&lt;e&gt;, from line 7 on<", ">line 9<", ">none<"] {
+            assert!(svg.contains(text), "{text} is not in {svg}");
+        }
+    }
 }

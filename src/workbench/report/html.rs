@@ -1,0 +1,68 @@
+//! The parts that all pages share.
+//!
+//! Pages are also well-formed XML. `maud` escapes markup in every text, but two things need care:
+//! - XML forbids most control characters, so a text of a node or a user goes through [`printable`].
+//! - `maud` writes void elements such as `<br>` without a slash, so they are [`PreEscaped`] constants.
+
+use maud::{Markup, PreEscaped, html};
+
+use crate::workbench::text::format::printable;
+use crate::workbench::workload::Picture;
+
+const STYLE: &str = include_str!("assets/page.css");
+
+const META: PreEscaped<&str> = PreEscaped(
+    r#"
+<meta charset="utf-8"/>
+<meta name="viewport" content="width=device-width, initial-scale=1"/>
+<meta name="color-scheme" content="light dark"/>
+"#,
+);
+
+/// The head of a page, with the style of all pages and the style of this page.
+pub(crate) fn head(title: &str, style: &'static str) -> Markup {
+    html! {
+        head {
+            (META)
+            title { (printable(title)) }
+            style { (PreEscaped(STYLE)) (PreEscaped(style)) }
+        }
+    }
+}
+
+/// A list of sentences, or nothing if there is none.
+pub(crate) fn bullet_list(sentences: &[String]) -> Markup {
+    html! {
+        @if !sentences.is_empty() {
+            ul {
+                @for sentence in sentences {
+                    li { (printable(sentence)) }
+                }
+            }
+        }
+    }
+}
+
+/// Lines that a program wrote.
+pub(crate) fn output_lines(lines: &[String]) -> Markup {
+    html! {
+        pre {
+            @for line in lines {
+                (printable(line)) "\n"
+            }
+        }
+    }
+}
+
+/// A picture with its caption and a link to its file.
+pub(super) fn figure(picture: &Picture) -> Markup {
+    html! {
+        figure {
+            div.picture { (PreEscaped(&picture.svg)) }
+            figcaption {
+                span { (printable(&picture.caption)) }
+                a href=(picture.file) { (picture.file) }
+            }
+        }
+    }
+}

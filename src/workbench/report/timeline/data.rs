@@ -1,0 +1,257 @@
+//! The data of the timeline as JSON. Times are in microseconds.
+//!
+//! Each operation and each message is an array in a line of its own. The script parses a message when it is needed,
+//! because there may be hundreds of thousands.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use serde_json::{Value as Json, json};
+
+use super::lanes::Lanes;
+use crate::json::text::beginning;
+use crate::json::value::Value;
+use crate::json::write::{Raw, WriteJson};
+use crate::time::Instant;
+use crate::workbench::checker::{Completion, UNKNOWN_NODE};
+use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::environment::nemesis::Window;
+use crate::workbench::history::data::Data;
+use crate::workbench::history::{Invocation, Names, Outcome};
+use crate::workbench::report::finished::Report;
+use crate::workbench::text::format::counted;
+use crate::workbench::world::World;
+
+/// Maximum number of operations in the timeline.
+const OPERATIONS_MAX: usize = 200_000;
+
+/// Maximum characters of one result in the timeline.
+const RESULT_MAX: usize = 2_000;
+
+/// Maximum characters of all results together.
+const RESULTS_MAX: usize = 32 << 20;
+
+/// If all messages together have more bytes, long messages are cut, because a larger page takes seconds to open.
+/// `journal.jsonl` has the complete messages.
+const BODIES_MAX: usize = 32 << 20;
+
+/// Maximum characters of a message that is cut.
+const BODY_MAX: usize = 500;
+
+/// Returns an object with all data but the operations and the messages.
+pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
+    let world = report.world;
+    let history = world.history();
+    let first_node = world.settings().first_node;
+    let faults: Vec<_> = world.faults().iter().map(|window| fault(window, first_node)).collect();
+
+    let mut offending = report.results.offending(history);
+    offending.retain(|index| *index < OPERATIONS_MAX);
+
+    let mut written_once: BTreeSet<_> = history.iter().map(|invocation| invocation.operation.f).collect();
+    written_once.retain(|f| world.workload().writes_once(f));
+
+    json!({
+        "nodes": nodes(world),
+        "workers": lanes.count,
+        "services": services(world),
+        "faults": faults,
+        "offending": offending,
+        "once": written_once,
+        "from": 0,
+        "to": lanes.end.as_micros(),
+        "cause": cause(report, lanes.end),
+        "lines": line_numbers(&report.results.names),
+        "operations": history.len(),
+    })
+    .to_string()
+}
+
+/// Returns the names of the nodes. A recorded history may name no node.
+fn nodes(world: &World) -> Vec<String> {
+    if world.is_recorded() && world.history().iter().all(|invocation| invocation.node == UNKNOWN_NODE) {
+        return Vec::new();
+    }
+    world.settings().node_numbers().map(|node| Address::Node(node).to_string()).collect()
+}
+
+/// Returns the names of the services that received a message.
+fn services(world: &World) -> BTreeSet<&'static str> {
+    let mut names = BTreeSet::new();
+    for entry in world.journal().entries() {
+        if let Address::Service(service) = entry.dest {
+            names.insert(service.name());
+        }
+    }
+    names
+}
+
+fn fault(window: &Window, first_node: usize) -> Json {
+    json!({
+        "kind": window.fault.name(),
+        "target": window.target,
+        "nodes": window.nodes.iter().map(|node| node - first_node).collect::<Vec<_>>(),
+        "from": window.from.as_micros(),
+        "to": window.to.map(Instant::as_micros),
+    })
+}
+
+/// Returns the line of each event if the history has no times. The script then shows lines in place of times.
+fn line_numbers(names: &Names) -> Option<Vec<u64>> {
+    if names.events.is_empty() {
+        return None;
+    }
+    Some(names.events.iter().map(|(line, _)| *line).collect())
+}
+
+/// Returns the message or operation that the first cause names, and the time span to show.
+fn cause(report: &Report<'_>, end: Instant) -> Option<Json> {
+    let world = report.world;
+    let why = report.results.why.first()?;
+
+    if let Some(id) = why.messages.first()
+        && let Some(entry) = world.journal().entries().iter().find(|entry| entry.id == *id)
+    {
+        let mut from = entry.sent;
+        let mut to = entry.received.iter().copied().max().unwrap_or(entry.sent);
+        if let Some(window) = dropping_fault(world, entry) {
+            from = from.min(window.from);
+            to = to.max(window.to.unwrap_or(end));
+        }
+        return Some(view(&format!("msg={id}"), from, to));
+    }
+
+    let index = *why.operations.first()?;
+    let interval = world.history().get(index)?.interval;
+    Some(view(&format!("op={index}"), interval.invoked, interval.completed.min(end)))
+}
+
+/// Returns a selection with its span of time, which has a margin on both sides.
+fn view(address: &str, from: Instant, to: Instant) -> Json {
+    let margin = ((to - from).as_micros() / 4).max(50_000);
+    json!({"address": address, "from": from.as_micros().saturating_sub(margin), "to": to.as_micros() + margin})
+}
+
+fn dropping_fault<'a>(world: &'a World, entry: &Entry) -> Option<&'a Window> {
+    world.faults().get(entry.fault?)
+}
+
+pub(super) fn operations(world: &World, lanes: &Lanes) -> impl Iterator<Item = String> {
+    let count = world.history().len().clamp(1, OPERATIONS_MAX);
+    let length_max = (RESULTS_MAX / count).min(RESULT_MAX);
+    let first_node = world.settings().first_node;
+    world
+        .history()
+        .iter()
+        .take(count)
+        .map(move |invocation| operation(invocation, lanes, first_node, length_max))
+}
+
+/// Returns `[client, lane, node, invoked, completed, type, f, request, result, final]`.
+fn operation(invocation: &Invocation, lanes: &Lanes, first_node: usize, length_max: usize) -> String {
+    let Invocation { process, node, operation, interval, outcome, is_final, .. } = invocation;
+    let client = &lanes.clients[process];
+    let node = (*node != UNKNOWN_NODE).then(|| node - first_node);
+    let completion = match outcome.completion() {
+        Completion::Ok => 0,
+        Completion::Fail => 1,
+        Completion::Info => 2,
+    };
+
+    let request = shortened(&operation.value, length_max);
+    let result = match outcome {
+        Outcome::Ok(value) if *value == operation.value => "null".to_owned(),
+        Outcome::Ok(value) => shortened(value, length_max),
+        Outcome::Fail(reason) | Outcome::Info(reason) => to_json(&**reason),
+        Outcome::Silence { .. } => to_json("no response in time"),
+    };
+
+    array(&[
+        &client.name,
+        &client.lane,
+        &node,
+        &interval.invoked.as_micros(),
+        &interval.completed.min(lanes.end).as_micros(),
+        &completion,
+        &operation.f,
+        &Raw(request.as_bytes()),
+        &Raw(result.as_bytes()),
+        is_final,
+    ])
+}
+
+/// Returns a value as JSON. For a long value, returns a string with the beginning of the JSON.
+fn shortened(value: &Data, length_max: usize) -> String {
+    // An integer and its comma take at least two bytes, so these integers are too long.
+    if let Some(integers) = value.as_ints()
+        && integers.len() > length_max / 2
+    {
+        let start = to_json(&integers[..=count_fitting(integers, length_max)]);
+        return excerpt(&start, length_max, &counted(integers.len(), "value"));
+    }
+
+    let json = to_json(value);
+    if json.len() <= length_max {
+        return json;
+    }
+    excerpt(&json, length_max, &counted(json.len(), "byte"))
+}
+
+/// Returns how many integers fit into `length_max` bytes, each with a comma.
+fn count_fitting(integers: &[i64], length_max: usize) -> usize {
+    let mut length = 0;
+    let fitting = integers.iter().take_while(|integer| {
+        length += 2 + integer.checked_ilog10().unwrap_or(0) as usize;
+        length <= length_max
+    });
+    fitting.count()
+}
+
+/// Returns a JSON string with the beginning of a value and the size of the whole value.
+fn excerpt(json: &str, length_max: usize, size: &str) -> String {
+    to_json(&format!("{} ({size})", beginning(json, length_max)))
+}
+
+pub(super) fn messages(world: &World) -> impl Iterator<Item = String> {
+    // The journal of a recorded history has only `init` messages, which are not part of the history.
+    let entries = if world.is_recorded() { &[] } else { world.journal().entries() };
+    let is_large = entries.iter().map(|entry| entry.body.len()).sum::<usize>() > BODIES_MAX;
+    entries.iter().map(move |entry| message(world, entry, is_large))
+}
+
+/// Returns `[id, sent, [received], why it was dropped, src, dest, body]`.
+fn message(world: &World, entry: &Entry, is_large: bool) -> String {
+    let Entry { id, sent, src, dest, body, .. } = entry;
+    let received: Vec<u64> = entry.received.iter().map(|at| at.as_micros()).collect();
+    let dropped = entry.dropped.map(|cause| match dropping_fault(world, entry) {
+        Some(window) => format!("dropped by {} {}", window.fault.name(), window.target),
+        None => format!("dropped: {}", cause.name()),
+    });
+    let body = if is_large && body.len() > BODY_MAX { short_body(body).into() } else { Cow::from(&**body) };
+
+    array(&[id, &sent.as_micros(), &received, &dropped, src, dest, &Raw(body.as_bytes())])
+}
+
+/// Returns a shortened body: its type, its `msg_id` and `in_reply_to`, and the beginning of its text.
+fn short_body(body: &str) -> String {
+    let start = format!("{} ({} bytes)", beginning(body, BODY_MAX), body.len());
+    let mut short = json!({"type": "", "…": start});
+    for (key, value) in Value::of_checked(body).as_object().into_iter().flatten() {
+        match (key.as_str().as_deref(), value.as_i64()) {
+            (Some("type"), _) => short["type"] = value.as_str().unwrap_or_default().into(),
+            (Some(name @ ("msg_id" | "in_reply_to")), Some(number)) => short[name] = number.into(),
+            _ => {}
+        }
+    }
+    short.to_string()
+}
+
+fn array(items: &[&dyn WriteJson]) -> String {
+    to_json(items)
+}
+
+fn to_json<T: WriteJson + ?Sized>(value: &T) -> String {
+    let mut json = Vec::with_capacity(256);
+    value.write_json(&mut json);
+    String::from_utf8(json).unwrap_or_default()
+}
