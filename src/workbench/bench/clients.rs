@@ -12,7 +12,7 @@ use crate::workbench::workload::Rpc;
 static INIT: Rpc = Rpc::new("init", "init_ok", "Sets the name of the node");
 
 /// The clients of one process. Their first request is `init`.
-pub struct Clients {
+pub(super) struct Clients {
     traffic: Traffic,
     pending: Pending,
     /// Whether a request after `init` has succeeded. Until then the node may be unavailable, as in an election.
@@ -21,23 +21,23 @@ pub struct Clients {
 
 /// A correct response.
 #[derive(Clone, Copy)]
-pub struct Response {
+pub(super) struct Response {
     pub latency: Duration,
     /// The code of an error that the workload allows, such as that of a failed `cas`.
     pub error: Option<ErrorCode>,
 }
 
 impl Clients {
-    pub const fn new(traffic: Traffic) -> Self {
+    pub(super) const fn new(traffic: Traffic) -> Self {
         Self { traffic, pending: Pending::new(), is_node_ready: false }
     }
 
-    pub const fn pending(&self) -> &Pending {
+    pub(super) const fn pending(&self) -> &Pending {
         &self.pending
     }
 
     /// Appends the next request without a newline. Its members have the same order as in Maelstrom.
-    pub fn write_request(&mut self, due: Duration, now: Duration, out: &mut Vec<u8>) {
+    pub(super) fn write_request(&mut self, due: Duration, now: Duration, out: &mut Vec<u8>) {
         let number = self.pending.next_id();
         let mut buffer = itoa::Buffer::new();
         let digits = buffer.format(number);
@@ -66,7 +66,7 @@ impl Clients {
     }
 
     /// Checks a message to a client, and completes its request.
-    pub fn handle_response(
+    pub(super) fn handle_response(
         &mut self,
         message: &Envelope<'_>,
         now: Duration,

@@ -8,7 +8,7 @@ use crate::json::error::{SchemaError, SyntaxError};
 use crate::wire::error::ErrorCode;
 
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(super) enum Error {
     #[error(transparent)]
     Node(#[from] NodeError),
     /// An error of the operating system, or an interrupt.
@@ -18,7 +18,7 @@ pub enum Error {
 
 /// A node broke the protocol or exceeded a limit.
 #[derive(Debug, thiserror::Error)]
-pub enum NodeError {
+pub(crate) enum NodeError {
     #[error("{error}; the node wrote {line}")]
     Message { error: MessageError, line: String },
     #[error("a line on stdout is not a JSON object: {0}; logs belong on stderr")]
@@ -42,7 +42,7 @@ pub enum NodeError {
 
 /// What is wrong with one message of a node.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MessageError {
+pub(crate) enum MessageError {
     #[error("wrong src: expected n0")]
     WrongSource,
     #[error("unknown dest: expected a client, a service or n0, which is the only node")]
@@ -69,7 +69,7 @@ pub enum MessageError {
 
 /// The error of a node, with the context that the user needs.
 #[derive(Debug)]
-pub struct Failure {
+pub(crate) struct Failure {
     pub program: String,
     pub error: NodeError,
     /// The last lines of the node's stderr.

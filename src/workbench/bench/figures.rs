@@ -7,14 +7,14 @@ use super::measurement::{Measurement, Round};
 use super::settings::Load;
 
 #[derive(Serialize)]
-pub struct ProgramFigures {
+pub(crate) struct ProgramFigures {
     pub program: String,
     pub peak_memory_bytes: Option<u64>,
     pub loads: Vec<LoadFigures>,
 }
 
 #[derive(Serialize)]
-pub struct LoadFigures {
+pub(crate) struct LoadFigures {
     #[serde(flatten)]
     pub load: Load,
     pub responses: u64,
@@ -32,14 +32,14 @@ pub struct LoadFigures {
 
 /// A figure over all rounds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Spread {
+pub(crate) struct Spread {
     pub min: f64,
     pub median: f64,
     pub max: f64,
 }
 
 #[derive(Clone, Copy, Serialize)]
-pub struct Percentiles {
+pub(crate) struct Percentiles {
     pub p50: f64,
     pub p90: f64,
     pub p99: f64,
@@ -48,7 +48,7 @@ pub struct Percentiles {
 }
 
 impl ProgramFigures {
-    pub fn new(program: &str, measurements: &[Measurement]) -> Self {
+    pub(super) fn new(program: &str, measurements: &[Measurement]) -> Self {
         Self {
             program: program.to_owned(),
             peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),

@@ -11,7 +11,7 @@ use super::settings::Load;
 const LATENCY_NANOS_MAX: u64 = 2 * 86_400 * 1_000_000_000;
 
 /// What was measured for one program under one load, in all rounds.
-pub struct Measurement {
+pub(super) struct Measurement {
     pub load: Load,
     /// The finished rounds.
     pub rounds: Vec<Round>,
@@ -28,7 +28,7 @@ pub struct Measurement {
 }
 
 #[derive(Clone, Copy, Default)]
-pub struct Round {
+pub(super) struct Round {
     pub responses: u64,
     pub elapsed: Duration,
     pub node_cpu: Option<Duration>,
@@ -36,7 +36,7 @@ pub struct Round {
 }
 
 impl Measurement {
-    pub fn new(load: Load) -> Self {
+    pub(super) fn new(load: Load) -> Self {
         Self {
             load,
             rounds: Vec::new(),
@@ -49,19 +49,19 @@ impl Measurement {
         }
     }
 
-    pub fn record_response(&mut self, response: Response) {
+    pub(super) fn record_response(&mut self, response: Response) {
         self.current.responses += 1;
         self.errors += u64::from(response.error.is_some());
         self.record_latency(response.latency, 1);
     }
 
     /// Records requests without a response. The percentiles would be too low without the time that they have waited.
-    pub fn record_unfinished(&mut self, waited: Duration, count: u64) {
+    pub(super) fn record_unfinished(&mut self, waited: Duration, count: u64) {
         self.unfinished += count;
         self.record_latency(waited, count);
     }
 
-    pub fn finish_round(&mut self) {
+    pub(super) fn finish_round(&mut self) {
         self.rounds.push(std::mem::take(&mut self.current));
     }
 
@@ -74,11 +74,11 @@ impl Measurement {
 #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
 impl Round {
     /// Returns the responses per second.
-    pub fn throughput(&self) -> f64 {
+    pub(super) fn throughput(&self) -> f64 {
         self.responses as f64 / self.elapsed.as_secs_f64()
     }
 
-    pub fn micros_per_response(&self, time: Duration) -> f64 {
+    pub(super) fn micros_per_response(&self, time: Duration) -> f64 {
         time.as_secs_f64() * 1e6 / self.responses as f64
     }
 }

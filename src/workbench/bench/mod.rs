@@ -20,7 +20,7 @@ mod settings;
 mod traffic;
 mod usage;
 
-pub use self::report::Report;
-pub use self::rounds::run;
-pub use self::settings::{Candidate, Load, Observer, Settings};
-pub use self::traffic::{ECHO_SIZES, Mix};
+pub(crate) use self::report::Report;
+pub(crate) use self::rounds::run;
+pub(crate) use self::settings::{Candidate, Load, Observer, Settings};
+pub(crate) use self::traffic::{ECHO_SIZES, Mix};

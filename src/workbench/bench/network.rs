@@ -32,7 +32,7 @@ const STORED_CHECK_INTERVAL: usize = 16 << 20;
 const EXCERPT_MAX: usize = 300;
 
 /// The peers of one node, without clock and pipes.
-pub struct Network {
+pub(super) struct Network {
     clients: Clients,
     services: Services,
     rng: Rng,
@@ -42,7 +42,7 @@ pub struct Network {
 }
 
 impl Network {
-    pub fn new(traffic: Traffic) -> Self {
+    pub(super) fn new(traffic: Traffic) -> Self {
         Self {
             clients: Clients::new(traffic),
             services: Services::default(),
@@ -52,26 +52,30 @@ impl Network {
         }
     }
 
-    pub const fn pending(&self) -> &Pending {
+    pub(super) const fn pending(&self) -> &Pending {
         self.clients.pending()
     }
 
-    pub const fn inbox(&mut self) -> &mut OutBuffer {
+    pub(super) const fn inbox(&mut self) -> &mut OutBuffer {
         &mut self.inbox
     }
 
-    pub fn has_room(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         self.inbox.len() < INBOX_HIGH_WATER && !self.pending().is_full()
     }
 
     /// Puts the next request into the inbox. Its latency starts at `due`.
-    pub fn send_request(&mut self, due: Duration, now: Duration) {
+    pub(super) fn send_request(&mut self, due: Duration, now: Duration) {
         self.clients.write_request(due, now, self.inbox.start_line());
         self.inbox.end_line();
     }
 
     /// Delivers a message of the node. Returns `None` if it is not for a client.
-    pub fn deliver(&mut self, message: &Envelope<'_>, now: Duration) -> Result<Option<Response>, NodeError> {
+    pub(super) fn deliver(
+        &mut self,
+        message: &Envelope<'_>,
+        now: Duration,
+    ) -> Result<Option<Response>, NodeError> {
         self.route(message, now).map_err(|error| {
             let line = beginning(message.line(), EXCERPT_MAX).into_owned();
             NodeError::Message { error, line }

@@ -12,7 +12,7 @@ const WINDOW_MAX: usize = 8192;
 const QUEUE_TIME: Duration = Duration::from_millis(100);
 
 /// The schedule of one load on one process. It has at least one request.
-pub struct Pacer {
+pub(super) struct Pacer {
     load: Load,
     span: Range<Duration>,
     sent: u64,
@@ -22,7 +22,7 @@ pub struct Pacer {
 
 /// When the next request is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Due {
+pub(super) enum Due {
     /// At this time, which can be in the past.
     At(Duration),
     AfterResponse,
@@ -36,7 +36,7 @@ pub enum Due {
     reason = "counts and nanoseconds are positive and below 2^53"
 )]
 impl Pacer {
-    pub fn new(load: Load, span: Range<Duration>, mut requests_max: u64) -> Self {
+    pub(super) fn new(load: Load, span: Range<Duration>, mut requests_max: u64) -> Self {
         if let Load::Open { rate } = load {
             let seconds = span.end.saturating_sub(span.start).as_secs_f64();
             let scheduled = (rate * seconds).round() as u64;
@@ -45,12 +45,12 @@ impl Pacer {
         Self { load, span, sent: 0, requests_max, window: Window::new() }
     }
 
-    pub const fn sent(&self) -> u64 {
+    pub(super) const fn sent(&self) -> u64 {
         self.sent
     }
 
     #[inline]
-    pub fn next_due(&self, now: Duration, pending: usize) -> Due {
+    pub(super) fn next_due(&self, now: Duration, pending: usize) -> Due {
         if self.sent == self.requests_max {
             return Due::Never;
         }
@@ -69,21 +69,21 @@ impl Pacer {
         }
     }
 
-    pub const fn on_request(&mut self) {
+    pub(super) const fn on_request(&mut self) {
         self.sent += 1;
     }
 
-    pub fn on_response(&mut self, latency: Duration) {
+    pub(super) fn on_response(&mut self, latency: Duration) {
         self.window.adapt(latency);
     }
 
     /// Returns the time at which an open loop's last interval ends.
-    pub fn end_of_schedule(&self) -> Option<Duration> {
+    pub(super) fn end_of_schedule(&self) -> Option<Duration> {
         Some(self.scheduled_time(self.requests_max, self.load.rate()?))
     }
 
     /// Returns the unsent requests of an open loop in at most 1,000 groups: the due time and size of each.
-    pub fn unsent(&self) -> Vec<(Duration, u64)> {
+    pub(super) fn unsent(&self) -> Vec<(Duration, u64)> {
         let Load::Open { rate } = self.load else { return Vec::new() };
         let size = (self.requests_max - self.sent) / 1000 + 1;
         let starts = (self.sent..self.requests_max).step_by(size as usize);

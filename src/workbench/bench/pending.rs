@@ -10,14 +10,14 @@ use crate::workbench::workload::Rpc;
 const SLOTS_MAX: usize = 1 << 18;
 
 #[derive(Clone, Copy)]
-pub struct Request {
+pub(super) struct Request {
     pub rpc: &'static Rpc,
     /// The time at which the request's latency starts.
     pub due: Duration,
 }
 
 /// Pending requests by their consecutive `msg_id`s. Responses can arrive in any order.
-pub struct Pending {
+pub(super) struct Pending {
     /// A slot is empty after its response. The first slot is never empty.
     slots: VecDeque<Option<Request>>,
     first_id: u64,
@@ -26,7 +26,7 @@ pub struct Pending {
 }
 
 /// The pending request with the lowest `msg_id`.
-pub struct Oldest {
+pub(super) struct Oldest {
     pub msg_id: u64,
     pub rpc: &'static Rpc,
     /// The time at which it became the oldest. Its timeout starts here, so a long queue is not a missing response.
@@ -34,35 +34,35 @@ pub struct Oldest {
 }
 
 impl Pending {
-    pub const FIRST_ID: u64 = 1;
+    pub(super) const FIRST_ID: u64 = 1;
 
-    pub const fn new() -> Self {
+    pub(super) const fn new() -> Self {
         Self { slots: VecDeque::new(), first_id: Self::FIRST_ID, len: 0, oldest_since: Duration::ZERO }
     }
 
-    pub const fn len(&self) -> usize {
+    pub(super) const fn len(&self) -> usize {
         self.len
     }
 
-    pub fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.slots.len() == SLOTS_MAX
     }
 
-    pub fn next_id(&self) -> u64 {
+    pub(super) fn next_id(&self) -> u64 {
         self.first_id + self.slots.len() as u64
     }
 
-    pub fn oldest(&self) -> Option<Oldest> {
+    pub(super) fn oldest(&self) -> Option<Oldest> {
         let request = self.iter().next()?;
         Some(Oldest { msg_id: self.first_id, rpc: request.rpc, since: self.oldest_since })
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Request> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Request> {
         self.slots.iter().flatten()
     }
 
     /// Adds the request with the [next id](Self::next_id).
-    pub fn push(&mut self, request: Request, now: Duration) {
+    pub(super) fn push(&mut self, request: Request, now: Duration) {
         debug_assert!(!self.is_full());
         if self.slots.is_empty() {
             self.oldest_since = now;
@@ -72,7 +72,7 @@ impl Pending {
     }
 
     #[inline]
-    pub fn remove(&mut self, msg_id: u64, now: Duration) -> Result<Request, MessageError> {
+    pub(super) fn remove(&mut self, msg_id: u64, now: Duration) -> Result<Request, MessageError> {
         if !(Self::FIRST_ID..self.next_id()).contains(&msg_id) {
             return Err(MessageError::UnknownRequest);
         }

@@ -26,7 +26,7 @@ const PIPE_BYTES: usize = 256 << 10;
 const LINE_MAX: usize = 16 << 20;
 
 /// A running node. Dropping it kills the node and its children.
-pub struct Process<'a> {
+pub(super) struct Process<'a> {
     running: Running,
     stdin: ChildStdin,
     stdout: ChildStdout,
@@ -41,7 +41,7 @@ pub struct Process<'a> {
 }
 
 impl<'a> Process<'a> {
-    pub fn start(program: &Program, log: &'a mut Stderr) -> io::Result<Self> {
+    pub(super) fn start(program: &Program, log: &'a mut Stderr) -> io::Result<Self> {
         let mut command = program.command(0)?;
         // With this variable, nodes of this crate wait for the disk, unlike the nodes that they are compared with.
         command.env_remove("MESSENGER_DATA");
@@ -65,12 +65,12 @@ impl<'a> Process<'a> {
         })
     }
 
-    pub fn usage(&self) -> Option<Usage> {
+    pub(super) fn usage(&self) -> Option<Usage> {
         Usage::of_processes(self.running.processes())
     }
 
     /// Writes as much of the inbox as the pipe has room for.
-    pub fn write(&mut self, inbox: &mut OutBuffer) -> io::Result<()> {
+    pub(super) fn write(&mut self, inbox: &mut OutBuffer) -> io::Result<()> {
         if inbox.is_empty() {
             return Ok(());
         }
@@ -85,7 +85,7 @@ impl<'a> Process<'a> {
     }
 
     /// Waits for output, or for room in stdin if `has_input`, and reads once. Returns the bytes read from stdout.
-    pub fn read(&mut self, timeout: Duration, has_input: bool) -> Result<usize, Error> {
+    pub(super) fn read(&mut self, timeout: Duration, has_input: bool) -> Result<usize, Error> {
         let mut pipes = SmallVec::<[_; 3]>::new();
         pipes.push(PollFd::new(&self.stdout, PollFlags::IN));
         if let Some(stderr) = &self.stderr {
@@ -107,7 +107,7 @@ impl<'a> Process<'a> {
     }
 
     /// Passes the messages of the last read to `handle`, until the first error.
-    pub fn for_each_message(
+    pub(super) fn for_each_message(
         &mut self,
         mut handle: impl FnMut(&Envelope<'_>) -> Result<(), NodeError>,
     ) -> Result<(), NodeError> {

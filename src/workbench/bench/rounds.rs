@@ -25,7 +25,7 @@ const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
 ///
 /// # Errors
 /// If a program cannot be started, its log cannot be written, or the observer ends the benchmark.
-pub fn run(
+pub(crate) fn run(
     candidates: &[Candidate],
     settings: &Settings,
     observer: &dyn Observer,

@@ -32,7 +32,7 @@ const SPIN_TIME: Duration = Duration::from_micros(if cfg!(target_os = "linux") {
 /// Delay after which a request counts as sent late.
 const LATE: Duration = Duration::from_millis(1);
 
-pub struct Session<'a> {
+pub(super) struct Session<'a> {
     process: Process<'a>,
     network: Network,
     observer: &'a dyn Observer,
@@ -46,7 +46,7 @@ pub struct Session<'a> {
 
 impl<'a> Session<'a> {
     /// Initialises the node, and waits until a request succeeds.
-    pub fn start(
+    pub(super) fn start(
         process: Process<'a>,
         settings: &Settings,
         observer: &'a dyn Observer,
@@ -69,12 +69,12 @@ impl<'a> Session<'a> {
     }
 
     /// Whether further loads need a new process.
-    pub const fn is_exhausted(&self) -> bool {
+    pub(super) const fn is_exhausted(&self) -> bool {
         self.requests_left == 0
     }
 
     /// Sends the measurement's load for `duration`, or until the session is exhausted.
-    pub fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
+    pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
         let usage_before = self.process.usage();
         let driver_cpu_before = driver_cpu();
         let elapsed = self.run_load(duration, measurement)?;
@@ -90,7 +90,7 @@ impl<'a> Session<'a> {
     }
 
     /// Checks the node's output for `duration`, without new requests.
-    pub fn idle(&mut self, duration: Duration) -> Result<(), Error> {
+    pub(super) fn idle(&mut self, duration: Duration) -> Result<(), Error> {
         let end = self.now() + duration;
         while self.now() < end {
             self.exchange(Due::At(end), |_| {})?;

@@ -10,7 +10,7 @@ use crate::workbench::processes::Program;
 use crate::workbench::text::format::{brief, thousands};
 
 /// The settings that all programs of a benchmark share.
-pub struct Settings {
+pub(crate) struct Settings {
     pub mix: Mix,
     /// Bytes of an echo request, with its newline.
     pub echo_size: usize,
@@ -24,7 +24,7 @@ pub struct Settings {
 }
 
 /// A program to measure.
-pub struct Candidate {
+pub(crate) struct Candidate {
     pub name: String,
     pub program: Program,
 }
@@ -32,7 +32,7 @@ pub struct Candidate {
 /// The rule for when requests are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(tag = "mode", rename_all = "lowercase")]
-pub enum Load {
+pub(crate) enum Load {
     /// As many requests as the node can handle.
     Flood,
     /// A constant number of pending requests.
@@ -42,7 +42,7 @@ pub enum Load {
 }
 
 impl Load {
-    pub const fn rate(self) -> Option<f64> {
+    pub(crate) const fn rate(self) -> Option<f64> {
         match self {
             Self::Open { rate } => Some(rate),
             Self::Flood | Self::Closed { .. } => None,
@@ -61,7 +61,7 @@ impl fmt::Display for Load {
 }
 
 /// Receives the progress of a benchmark.
-pub trait Observer {
+pub(crate) trait Observer {
     /// Called at the start of each load.
     fn on_load(&self, candidate: &Candidate, load: Load);
 

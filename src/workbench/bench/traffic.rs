@@ -14,7 +14,7 @@ use crate::json::value::Value;
 use crate::workbench::workload::{self, Reply, Rpc, Workload};
 
 /// The allowed bytes of an echo request.
-pub const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
+pub(crate) const ECHO_SIZES: RangeInclusive<usize> = 100..=1 << 20;
 
 /// Bytes of an echo request without its values, with its newline.
 const ECHO_FRAME: usize =
@@ -41,7 +41,7 @@ macro_rules! append {
 
 /// The mix of requests for a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mix {
+pub(crate) enum Mix {
     Echo,
     UniqueIds,
     Broadcast,
@@ -51,10 +51,10 @@ pub enum Mix {
 }
 
 impl Mix {
-    pub const ALL: [Self; 6] =
+    pub(crate) const ALL: [Self; 6] =
         [Self::Echo, Self::UniqueIds, Self::Broadcast, Self::LinKv, Self::Kafka, Self::TxnRwRegister];
 
-    pub fn workload(self) -> &'static dyn Workload {
+    pub(crate) fn workload(self) -> &'static dyn Workload {
         match self {
             Self::Echo => &workload::echo::Echo,
             Self::UniqueIds => &workload::unique_ids::UniqueIds,
@@ -66,7 +66,7 @@ impl Mix {
     }
 
     /// Maximum measured requests to one process. It bounds the memory of nodes that have to keep every value.
-    pub const fn requests_per_process(self) -> u64 {
+    pub(super) const fn requests_per_process(self) -> u64 {
         match self {
             Self::Broadcast => 100_000,
             Self::Kafka => 500_000,
@@ -77,13 +77,13 @@ impl Mix {
 
 /// A `msg_id` with its text, which is formatted only once.
 #[derive(Clone, Copy)]
-pub struct MsgId<'a> {
+pub(super) struct MsgId<'a> {
     pub number: u64,
     pub digits: &'a str,
 }
 
 /// The requests to one process.
-pub struct Traffic {
+pub(super) struct Traffic {
     mix: Mix,
     rpcs: Vec<&'static Rpc>,
     rng: Rng,
@@ -102,7 +102,7 @@ struct LogEntry {
 }
 
 impl Traffic {
-    pub fn new(mix: Mix, echo_size: usize) -> Self {
+    pub(super) fn new(mix: Mix, echo_size: usize) -> Self {
         Self {
             mix,
             rpcs: mix.workload().rpcs(),
@@ -114,7 +114,7 @@ impl Traffic {
     }
 
     /// Appends the fields of the next request, each with a comma after it. Returns the request's type.
-    pub fn write_fields(&mut self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
+    pub(super) fn write_fields(&mut self, msg_id: MsgId<'_>, out: &mut Vec<u8>) -> &'static Rpc {
         match self.mix {
             Mix::Echo => self.echo(msg_id, out),
             Mix::UniqueIds => self.rpc("generate"),
@@ -126,7 +126,7 @@ impl Traffic {
     }
 
     /// Handles a reply whose type and fields are correct.
-    pub fn handle_reply(&mut self, msg_id: MsgId<'_>, reply: Reply<'_>) -> Result<(), MessageError> {
+    pub(super) fn handle_reply(&mut self, msg_id: MsgId<'_>, reply: Reply<'_>) -> Result<(), MessageError> {
         if self.mix == Mix::Echo
             && let Some(echo) = reply.get("echo")
         {

@@ -11,7 +11,7 @@ const TICK: Duration = Duration::from_millis(10);
 
 /// The resources that processes have used since their start.
 #[derive(Clone, Copy)]
-pub struct Usage {
+pub(super) struct Usage {
     /// User and system time, including that of threads and children that have exited.
     pub cpu: Duration,
     /// The sum of each process's peak resident memory.
@@ -20,7 +20,7 @@ pub struct Usage {
 
 impl Usage {
     /// Returns `None` on systems without Linux's `/proc`.
-    pub fn of_processes(pids: impl IntoIterator<Item = Pid>) -> Option<Self> {
+    pub(super) fn of_processes(pids: impl IntoIterator<Item = Pid>) -> Option<Self> {
         pids.into_iter().filter_map(Self::of_process).reduce(|sum, usage| Self {
             cpu: sum.cpu + usage.cpu,
             peak_bytes: sum.peak_bytes + usage.peak_bytes,
@@ -42,7 +42,7 @@ impl Usage {
 }
 
 /// Returns the processor time of this process, or zero if the system has no such clock.
-pub fn driver_cpu() -> Duration {
+pub(super) fn driver_cpu() -> Duration {
     #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd"))]
     if let Ok(time) = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime).try_into() {
         return time;
