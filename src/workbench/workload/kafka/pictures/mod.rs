@@ -33,15 +33,16 @@ mod tests {
 
         let mut history = History::default();
         let key = history.key("k");
-        let [first, second] = [1, 2].map(|value| history.message(key, Payload::Integer(value)));
+        let [first, second, third] = [1, 2, 3].map(|value| history.message(key, Payload::Integer(value)));
         let actions = [
             Action::Send { message: first, offset: Some(0) },
             Action::Send { message: second, offset: Some(0) },
+            Action::Send { message: third, offset: Some(1) },
             Action::Assign { keys: vec![key], start: Start::Zero, committed: Vec::new() },
             Action::Poll { lists: vec![(key, vec![(0, first)])], commit: Commit::default() },
         ];
-        for (second, action) in (0..).zip(actions) {
-            let at = Instant::from_micros(second * 1_000_000);
+        for (seconds, action) in (0..).zip(actions) {
+            let at = Instant::from_micros(seconds * 1_000_000);
             let interval = Interval { invoked: at, completed: at };
             history.push(LogOperation {
                 process: 7,
