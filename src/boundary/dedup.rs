@@ -78,9 +78,9 @@ pub(crate) enum Seen<'a, R> {
     /// The request is new.
     Never,
     /// The request is a duplicate, and its response is pending or was not cached.
-    Unanswered,
+    Uncached,
     /// The request is a duplicate with this response.
-    Answered(&'a R),
+    Cached(&'a R),
 }
 
 impl<R> Dedup<R> {
@@ -138,8 +138,8 @@ impl<R> Dedup<R> {
         let Some(entry) = self.seen.get_mut(&*self.key) else { return Seen::Never };
         entry.seen = now;
         match &entry.response {
-            Response::Cached(response, _) => Seen::Answered(response),
-            Response::Pending | Response::Uncached => Seen::Unanswered,
+            Response::Cached(response, _) => Seen::Cached(response),
+            Response::Pending | Response::Uncached => Seen::Uncached,
         }
     }
 
@@ -161,7 +161,7 @@ impl<R> Dedup<R> {
     }
 
     /// Marks a request as handled, even if it has no response.
-    pub(crate) fn closed(&mut self, src: &str, msg_id: &str) {
+    pub(crate) fn mark_handled(&mut self, src: &str, msg_id: &str) {
         self.set_key(src, msg_id);
         if let Some(entry) = self.seen.peek_mut(&*self.key)
             && entry.is_pending()
@@ -244,10 +244,10 @@ mod tests {
     fn a_request_is_known_by_its_sender_and_number() {
         let mut dedup = dedup(9, 10_000);
         assert_eq!(see(&mut dedup, "c1", "1"), Seen::Never);
-        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Unanswered);
+        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Uncached);
         respond(&mut dedup, "c1", "1", "yes");
         respond(&mut dedup, "c1", "1", "no");
-        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Answered(&"yes".to_owned()));
+        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Cached(&"yes".to_owned()));
         for (src, msg_id) in [("c1", "11"), ("c11", "1"), ("c1\"1", "1"), ("c", "11")] {
             assert_eq!(see(&mut dedup, src, msg_id), Seen::Never, "{src} {msg_id}");
         }
@@ -262,14 +262,14 @@ mod tests {
         let mut dedup = dedup(2, 10_000);
         see(&mut dedup, "open", "1");
         see(&mut dedup, "b", "1");
-        dedup.closed("b", "1");
+        dedup.mark_handled("b", "1");
         see(&mut dedup, "c", "1");
-        assert_eq!(see(&mut dedup, "open", "1"), Seen::Unanswered);
+        assert_eq!(see(&mut dedup, "open", "1"), Seen::Uncached);
         assert_eq!(see(&mut dedup, "b", "1"), Seen::Never);
         // All requests are in progress, so no request was removed at the limit.
         assert_eq!(dedup.len(), 3);
         for src in ["open", "b", "c"] {
-            dedup.closed(src, "1");
+            dedup.mark_handled(src, "1");
         }
         see(&mut dedup, "d", "1");
         assert_eq!(dedup.len(), 2);
@@ -287,7 +287,7 @@ mod tests {
         // A large response is not cached, but its request is remembered.
         see(&mut dedup, "c1", "99");
         respond(&mut dedup, "c1", "99", &"x".repeat(600));
-        assert_eq!(see(&mut dedup, "c1", "99"), Seen::Unanswered);
+        assert_eq!(see(&mut dedup, "c1", "99"), Seen::Uncached);
         for n in 0..50 {
             dedup.forget("c1", &n.to_string());
         }
@@ -307,10 +307,10 @@ mod tests {
         // A used `msg_id` with other content means that the sender was restarted.
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Never);
-        assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Unanswered);
+        assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Uncached);
         respond(&mut dedup, "n2", "2", "new");
-        assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Answered(&"new".to_owned()));
-        assert_eq!(dedup.see(Instant::START, "n3", "3", 30), Seen::Answered(&"of n3".to_owned()));
+        assert_eq!(dedup.see(Instant::START, "n2", "2", 20), Seen::Cached(&"new".to_owned()));
+        assert_eq!(dedup.see(Instant::START, "n3", "3", 30), Seen::Cached(&"of n3".to_owned()));
     }
 
     #[test]
@@ -319,7 +319,7 @@ mod tests {
         assert_eq!(dedup.see(Instant::START, "n2", "1", 10), Seen::Never);
         assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Never);
         respond(&mut dedup, "n2", "1", "ambiguous");
-        assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Unanswered);
+        assert_eq!(dedup.see(Instant::START, "n2", "1", 11), Seen::Uncached);
     }
 
     #[test]
@@ -327,9 +327,9 @@ mod tests {
         let mut dedup = dedup(9, 10_000);
         let at = |seconds| Instant::START + Duration::from_secs(seconds);
         dedup.see(at(0), "c1", "1", 0);
-        assert_eq!(dedup.see(at(9), "c1", "1", 0), Seen::Unanswered, "it is in progress");
+        assert_eq!(dedup.see(at(9), "c1", "1", 0), Seen::Uncached, "it is in progress");
         respond(&mut dedup, "c1", "1", "yes");
-        assert_eq!(dedup.see(at(14), "c1", "1", 0), Seen::Answered(&"yes".to_owned()));
+        assert_eq!(dedup.see(at(14), "c1", "1", 0), Seen::Cached(&"yes".to_owned()));
         assert_eq!(dedup.see(at(20), "c1", "1", 0), Seen::Never);
     }
 }

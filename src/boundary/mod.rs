@@ -71,15 +71,15 @@ impl Boundary {
         let content = fingerprint(request.body.value().raw());
         match dedup.see(now, &request.src, msg_id.as_str(), content) {
             Seen::Never => Admission::Handle,
-            Seen::Unanswered => Admission::Drop,
-            Seen::Answered(reply) => Admission::Reply(reply),
+            Seen::Uncached => Admission::Drop,
+            Seen::Cached(reply) => Admission::Reply(reply),
         }
     }
 
     /// Records that a request was handled and is not deferred.
-    pub(crate) fn closed(&mut self, request: &Envelope<'_>) {
+    pub(crate) fn mark_handled(&mut self, request: &Envelope<'_>) {
         if let (Some(dedup), Some(msg_id)) = (&mut self.dedup, request.body.msg_id) {
-            dedup.closed(&request.src, msg_id.as_str());
+            dedup.mark_handled(&request.src, msg_id.as_str());
         }
     }
 

@@ -41,7 +41,7 @@ impl Core {
                 writer.record_received(envelope, true);
                 writer.counters.duplicates_answered += 1;
                 writer.send_again(out, &envelope.src, &reply.kind, &reply.line);
-                writer.metrics.answered(&envelope.body.kind);
+                writer.metrics.count_response(&envelope.body.kind);
             }
         }
         Admitted::Duplicate(start)
@@ -59,7 +59,7 @@ impl Core {
         let (Admitted::NewRequest(start) | Admitted::Duplicate(start) | Admitted::Other(start)) = admitted;
         self.pass_output(Some(start), true, out);
         if matches!(admitted, Admitted::NewRequest(_)) && !is_deferred {
-            self.boundary.closed(envelope);
+            self.boundary.mark_handled(envelope);
         }
     }
 

@@ -52,12 +52,12 @@ impl TurnLog {
     /// Ends the commit, and moves the output that was held for it to `out`.
     pub(super) fn handle_durable(&mut self, out: &mut OutBuffer) {
         let Some(mut records) = self.committing.take() else { return };
-        out.give(&self.held);
+        out.append_lines(&self.held);
         self.held.clear();
 
         // Without further records, the later output depends only on this commit.
         if self.next.is_empty() {
-            out.give(&self.held_for_next);
+            out.append_lines(&self.held_for_next);
             self.held_for_next.clear();
             records.clear();
             self.next = records;

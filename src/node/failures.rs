@@ -112,9 +112,9 @@ impl Core {
         }
 
         if error.code == ErrorCode::NOT_SUPPORTED {
-            self.writer.metrics.answered_unknown();
+            self.writer.metrics.count_unknown_response();
         } else {
-            self.writer.metrics.answered(request.kind());
+            self.writer.metrics.count_response(request.kind());
         }
         self.reply_error(request.src(), &request.envelope.dest, msg_id, error, out);
     }

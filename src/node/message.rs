@@ -123,7 +123,7 @@ impl<'m> Message<'m> {
                 if is_late {
                     self.writer.withhold(self.out, msg_id);
                 } else {
-                    self.writer.metrics.answered_late(address.kind, address.arrived);
+                    self.writer.metrics.count_late_response(address.kind, address.arrived);
                     self.writer.end(self.out, msg_id);
                 }
 

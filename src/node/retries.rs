@@ -93,7 +93,7 @@ impl<H> Context<'_, H> {
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
         let retries = call.retries.as_ref().filter(|retries| {
             let allows_retry = retries.policy.may_retry_timeout() || refusal.is_some();
-            allows_retry && retries.may_try_again(now)
+            allows_retry && retries.has_attempts_left(now)
         });
 
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
@@ -181,7 +181,7 @@ impl Core {
         if !is_refusal || retries.refusal.is_none() {
             self.record_outcome(peer, !is_refusal);
         }
-        if allows_retry && retries.may_try_again(self.now) {
+        if allows_retry && retries.has_attempts_left(self.now) {
             // The next attempt starts when this attempt times out.
             retries.refusal = Some(error);
             return None;

@@ -213,7 +213,7 @@ impl MessageWriter {
     #[inline(never)]
     pub(super) fn end_reply(&mut self, out: &mut OutBuffer, request: &Request<'_>, in_reply_to: &str) {
         request.reply_state.set(ReplyState::Sent);
-        self.metrics.answered(request.kind());
+        self.metrics.count_response(request.kind());
         self.end(out, in_reply_to.as_bytes());
     }
 

@@ -99,7 +99,7 @@ impl Retries {
     }
 
     /// Whether the policy allows another attempt at `now`.
-    pub(crate) fn may_try_again(&self, now: Instant) -> bool {
+    pub(crate) fn has_attempts_left(&self, now: Instant) -> bool {
         self.attempts() < self.policy.attempts.min(Policy::ATTEMPTS_MAX) && now < self.deadline
     }
 }
@@ -378,21 +378,24 @@ mod tests {
     #[test]
     fn retries_end_at_the_policys_limit() {
         assert_eq!(
-            [2, 3, 4].map(|attempts| retries_after(attempts).may_try_again(at(0))),
+            [2, 3, 4].map(|attempts| retries_after(attempts).has_attempts_left(at(0))),
             [true, false, false]
         );
     }
 
     #[test]
     fn retries_end_at_the_deadline() {
-        assert_eq!([99, 100, 101].map(|now| retries_after(1).may_try_again(at(now))), [true, false, false]);
+        assert_eq!(
+            [99, 100, 101].map(|now| retries_after(1).has_attempts_left(at(now))),
+            [true, false, false]
+        );
     }
 
     #[test]
     fn no_policy_allows_more_than_the_maximum_attempts() {
         let policy = Policy::repeat(u32::MAX, Duration::from_secs(1));
-        assert!(Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX - 1) }.may_try_again(at(0)));
-        assert!(!Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX) }.may_try_again(at(0)));
+        assert!(Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX - 1) }.has_attempts_left(at(0)));
+        assert!(!Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX) }.has_attempts_left(at(0)));
     }
 
     #[test]

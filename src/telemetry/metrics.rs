@@ -183,19 +183,19 @@ impl Metrics {
 
     /// Counts a response to a request of this turn.
     #[inline(always)]
-    pub(crate) fn answered(&mut self, kind: &str) {
+    pub(crate) fn count_response(&mut self, kind: &str) {
         let kind = self.kind(kind);
-        self.answered_late(kind, self.turn);
+        self.count_late_response(kind, self.turn);
     }
 
     /// Counts a response to a request of unknown type.
-    pub(crate) fn answered_unknown(&mut self) {
-        self.answered_late(KindId(0), self.turn);
+    pub(crate) fn count_unknown_response(&mut self) {
+        self.count_late_response(KindId(0), self.turn);
     }
 
     /// Counts a response to a request that arrived at `arrived`.
     #[inline(always)]
-    pub(crate) fn answered_late(&mut self, kind: KindId, arrived: Instant) {
+    pub(crate) fn count_late_response(&mut self, kind: KindId, arrived: Instant) {
         match self.unwritten.last_mut() {
             Some(last) if last.kind == kind && last.arrived == arrived => last.count += 1,
             _ => self.count_other(kind, arrived),
@@ -439,17 +439,17 @@ mod tests {
         metrics.start_turn(at(1_000_100));
         let kind = metrics.kind("ask");
         for _ in 0..3 {
-            metrics.answered("echo");
+            metrics.count_response("echo");
         }
         metrics.handle_written(at(1_000_140));
         assert_eq!(metrics.summary(at(3_000_000)).answered, 3);
 
         metrics.start_turn(at(1_002_000));
-        metrics.answered_late(kind, at(1_000_100));
+        metrics.count_late_response(kind, at(1_000_100));
         // Stdout was full for two turns.
-        metrics.answered("slow");
+        metrics.count_response("slow");
         metrics.start_turn(at(1_002_050));
-        metrics.answered_unknown();
+        metrics.count_unknown_response();
         metrics.handle_written(at(1_002_100));
 
         let summary = metrics.summary(at(3_000_000));
@@ -466,8 +466,8 @@ mod tests {
         let mut metrics = Metrics::new();
         let peers: Vec<String> = (0..100).map(|n| format!("{}{n}", "\"".repeat(1000))).collect();
         for n in 0..1000 {
-            metrics.answered(if n == 0 { "all" } else { "" });
-            metrics.answered(&format!("{}{n}", "type".repeat(n / 8)));
+            metrics.count_response(if n == 0 { "all" } else { "" });
+            metrics.count_response(&format!("{}{n}", "type".repeat(n / 8)));
             metrics.round_trip(n % 100, Duration::from_secs(n as u64));
         }
         metrics.handle_written(at(100_000_000));

@@ -100,7 +100,7 @@ impl OutBuffer {
     }
 
     /// Appends complete lines.
-    pub(crate) fn give(&mut self, lines: &[u8]) {
+    pub(crate) fn append_lines(&mut self, lines: &[u8]) {
         debug_assert!(lines.last().is_none_or(|&last| last == b'\n'), "half a line");
         self.start_line().extend_from_slice(lines);
         self.ended = self.bytes.len();
@@ -186,13 +186,13 @@ mod tests {
     fn lines_can_be_taken_out_and_appended_later() {
         let mut out = with_output(2);
         let start = out.end();
-        out.give(b"a\nb\n");
+        out.append_lines(b"a\nb\n");
 
         let mut held = b"earlier\n".to_vec();
         out.take_from(start, &mut held);
         assert_eq!(out.waiting(), b"x\n");
 
-        out.give(&held);
+        out.append_lines(&held);
         assert_eq!(out.waiting(), b"x\nearlier\na\nb\n");
     }
 

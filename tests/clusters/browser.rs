@@ -1,8 +1,7 @@
 //! Reports in Chromium: links to operations and messages, clicks, keys, and no errors on the console.
 //!
-//! Without Chromium these tests are skipped.
+//! Without Chromium these tests are skipped, except in CI.
 
-use std::env;
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -19,7 +18,7 @@ use messenger::workbench::workload::lin_kv::LinKv;
 use messenger::workbench::world::World;
 
 use crate::isolation::broken_nodes::{swapped_elements, write_skew};
-use crate::support::{folder, skip};
+use crate::support::{folder, installed};
 use crate::why::lost_message;
 
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -29,12 +28,7 @@ const CHROMIUM_FLAGS: &str = "--headless --no-sandbox --disable-gpu --disable-de
     --window-size=1200,900 --enable-logging=stderr --virtual-time-budget=10000 --dump-dom";
 
 fn browser() -> Option<PathBuf> {
-    let names = ["chromium", "chromium-browser", "google-chrome"];
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found = env::split_paths(&path)
-        .flat_map(|folder| names.map(|name| folder.join(name)))
-        .find(|of| of.is_file());
-    found.or_else(|| skip("chromium is not available"))
+    installed(&["chromium", "chromium-browser", "google-chrome"])
 }
 
 /// The report of a test, with the browser to open it.

@@ -41,8 +41,8 @@ impl Echoes {
         let (first, is_duplicate) = match self.first.see(cx.now(), request.src(), msg_id.as_str(), ANY_ECHO) {
             Seen::Never => (echo.raw(), false),
             // The request is a duplicate, but the first value was too long for the cache.
-            Seen::Unanswered => (echo.raw(), true),
-            Seen::Answered(first) => (&**first, true),
+            Seen::Uncached => (echo.raw(), true),
+            Seen::Cached(first) => (&**first, true),
         };
         if is_duplicate {
             self.duplicates += 1;
@@ -54,7 +54,7 @@ impl Echoes {
 
         let raw = echo.raw();
         self.first.answered(request.src(), msg_id.as_str(), raw.len(), || raw.into());
-        self.first.closed(request.src(), msg_id.as_str());
+        self.first.mark_handled(request.src(), msg_id.as_str());
         Ok(())
     }
 

@@ -108,7 +108,7 @@ impl<'a> Runner<'a> {
     }
 
     fn failure(&mut self, error: NodeError) -> Failure {
-        Failure { program: self.candidate.name.clone(), error, stderr: self.log.last_words() }
+        Failure { program: self.candidate.name.clone(), error, stderr: self.log.last_lines() }
     }
 }
 

@@ -66,7 +66,7 @@ pub fn check(adds: &[Add], reads: &[Read]) -> CounterResults {
     };
 
     CounterResults {
-        verdict: Verdict::of(!wrong.is_empty(), reads.is_empty() || acceptable.is_none()),
+        verdict: Verdict::from_flags(!wrong.is_empty(), reads.is_empty() || acceptable.is_none()),
         reads: reads.len(),
         indefinite: deltas(adds, Completion::Info).count(),
         acceptable,

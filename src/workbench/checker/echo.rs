@@ -81,7 +81,7 @@ pub fn check<'a>(exchanges: impl IntoIterator<Item = Exchange<'a>>) -> EchoResul
 
     let is_invalid = !mismatches.is_empty() || !refused.is_empty();
     EchoResults {
-        verdict: Verdict::of(is_invalid, responses == 0),
+        verdict: Verdict::from_flags(is_invalid, responses == 0),
         answered: responses,
         mismatches: mismatches.into_iter().collect(),
         refused: refused.into_iter().collect(),

@@ -42,7 +42,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    const fn of(is_invalid: bool, is_unknown: bool) -> Self {
+    const fn from_flags(is_invalid: bool, is_unknown: bool) -> Self {
         if is_invalid {
             Self::Invalid
         } else if is_unknown {
@@ -173,7 +173,7 @@ const fn interval(from: u64, to: u64) -> Interval {
 /// Returns the final states of all orders that the times of the operations allow. `apply` returns the possible states after
 /// an operation.
 #[cfg(test)]
-fn ends<O: Copy, S: Clone + Ord>(
+fn final_states<O: Copy, S: Clone + Ord>(
     remaining: &[(Interval, Completion, O)],
     state: &S,
     apply: &dyn Fn(O, &S) -> Vec<S>,
@@ -193,7 +193,7 @@ fn ends<O: Copy, S: Clone + Ord>(
 
         let others = [&remaining[..index], &remaining[index + 1..]].concat();
         for next in apply(operation, state) {
-            states.extend(ends(&others, &next, apply));
+            states.extend(final_states(&others, &next, apply));
         }
     }
     states
@@ -230,9 +230,9 @@ mod tests {
 
     #[test]
     fn a_violation_is_invalid_even_in_an_insufficient_history() {
-        assert_eq!(Verdict::of(true, true).name(), "invalid");
-        assert_eq!(Verdict::of(false, true).name(), "unknown");
-        assert_eq!(Verdict::of(false, false).name(), "valid");
+        assert_eq!(Verdict::from_flags(true, true).name(), "invalid");
+        assert_eq!(Verdict::from_flags(false, true).name(), "unknown");
+        assert_eq!(Verdict::from_flags(false, false).name(), "valid");
     }
 
     fn quantiles(micros: &[u64]) -> Option<Quantiles> {

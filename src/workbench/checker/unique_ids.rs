@@ -66,7 +66,7 @@ pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
 
     let duplicated = duplicates(&responses);
     UniqueIdsResults {
-        verdict: Verdict::of(!duplicated.is_empty(), ids.is_empty()),
+        verdict: Verdict::from_flags(!duplicated.is_empty(), ids.is_empty()),
         attempted,
         acknowledged: ids.len(),
         duplicated,

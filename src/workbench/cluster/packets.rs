@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use slab::Slab;
 
 use crate::workbench::environment::journal::Address;
-use crate::workbench::environment::network::Fate;
+use crate::workbench::environment::network::Decisions;
 
 #[derive(Debug)]
 pub(super) struct Packets {
@@ -27,7 +27,7 @@ pub(super) struct Packet {
     pub(super) dest: Address,
     /// The line.
     pub(super) text: Vec<u8>,
-    pub(super) fate: Fate,
+    pub(super) decisions: Decisions,
 }
 
 impl Packet {

@@ -12,20 +12,20 @@ use crate::wire::lines::Line;
 use crate::workbench::environment::fault::Action;
 use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
-use crate::workbench::environment::network::{Delivery, Fate};
+use crate::workbench::environment::network::{Decisions, Delivery};
 use crate::workbench::environment::services::Service;
 
 impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
-        let Delivery { copies, fate } = self.network.send(sender, dest);
+        let Delivery { copies, fate: decisions } = self.network.send(sender, dest);
         if copies.is_empty() {
             self.journal.dropped(id, Dropped::Loss, self.fault_between(sender, dest));
         }
 
         for (copy, &delay) in (1..).zip(&copies) {
             let text = if copy < copies.len() { text.clone() } else { mem::take(&mut text) };
-            let key = self.packets.insert(Packet { id, sender, src, dest, text, fate });
+            let key = self.packets.insert(Packet { id, sender, src, dest, text, decisions });
             self.agenda.insert(self.now + delay, Event::Arrival(key));
         }
 
@@ -56,7 +56,7 @@ impl<E> Cluster<E> {
     /// Delivers a message. A receiver that restarted in the meantime also gets the message, even a reply to a request from
     /// before the restart.
     pub(super) fn arrive(&mut self, packet: usize) {
-        let Packet { id, sender, src, dest, text, fate } = self.packets.remove(packet);
+        let Packet { id, sender, src, dest, text, decisions } = self.packets.remove(packet);
         if let Address::Node(receiver) = dest {
             let is_blocked =
                 matches!(sender, Address::Node(sender) if self.network.is_blocked(sender, receiver));
@@ -75,7 +75,7 @@ impl<E> Cluster<E> {
                 self.nodes[node].held.push(text.into());
             }
             Address::Node(node) => self.deliver(node, &text),
-            Address::Service(service) => self.serve(service, src, &text, fate),
+            Address::Service(service) => self.serve(service, src, &text, decisions),
             Address::Client(_) => unreachable!("messages to clients arrive at once"),
         }
     }
@@ -88,14 +88,14 @@ impl<E> Cluster<E> {
     }
 
     /// Sends the response of a service.
-    fn serve(&mut self, service: Service, src: Address, text: &[u8], fate: Fate) {
+    fn serve(&mut self, service: Service, src: Address, text: &[u8], decisions: Decisions) {
         let Ok(unchecked) = UncheckedEnvelope::parse(&mut self.parser, Line::new(text)) else { return };
         let Ok(client) = unchecked.src() else { return };
         // A request whose type is missing or not a string gets no response.
         let Ok(request) = unchecked.loose_body() else { return };
 
         let mut members = Vec::new();
-        let mut rng = fate.service_rng();
+        let mut rng = decisions.service_rng();
         if !self.services.respond(service, &client, &request, &mut rng, &mut members) {
             return;
         }

@@ -97,7 +97,7 @@ pub fn run(
         && let Some(process) = &mut processes.by_node[failure.node]
     {
         ending.hints = process.init_hint(world).into_iter().collect();
-        ending.last_words = process.log.last_words();
+        ending.last_words = process.log.last_lines();
         ending.has_exited = matches!(process.child.try_wait(), Ok(Some(_)));
     }
 

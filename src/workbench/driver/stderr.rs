@@ -72,7 +72,7 @@ impl Stderr {
     }
 
     /// Takes the last lines, including a line without a newline.
-    pub(crate) fn last_words(&mut self) -> Vec<String> {
+    pub(crate) fn last_lines(&mut self) -> Vec<String> {
         if self.partial.length > 0 {
             keep_last(&mut self.last_lines, self.partial.end().text);
         }

@@ -279,7 +279,7 @@ impl Test<'_> {
         Ending {
             cut_short: None,
             hints: hint.into_iter().collect(),
-            last_words: output.stderr.last_words(),
+            last_words: output.stderr.last_lines(),
             has_exited: node.is_none_or(|node| node.status.is_some()),
         }
     }

@@ -394,7 +394,7 @@ impl fmt::Display for Action {
         f.write_str(self.fault().name())?;
         match self {
             Self::Partition(links) => write!(f, "{links}"),
-            Self::Kill(nodes) | Self::Pause(nodes) => write!(f, " {}", joined(nodes, ",")),
+            Self::Kill(nodes) | Self::Pause(nodes) => write!(f, " {}", node_list(nodes, ",")),
             Self::Loss(rate, links) | Self::Duplicate(rate, links) => write!(f, " {rate}{links}"),
             Self::Slow(delay, links) | Self::Reorder(delay, links) => write!(f, "{links} {}", Time(*delay)),
         }
@@ -415,17 +415,17 @@ impl fmt::Display for Cut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Between(groups) => {
-                f.write_str(&groups.iter().map(|group| joined(group, ",")).collect::<Vec<_>>().join("|"))
+                f.write_str(&groups.iter().map(|group| node_list(group, ",")).collect::<Vec<_>>().join("|"))
             }
             Self::OneWay(senders, receivers) => {
-                write!(f, "{}->{}", joined(senders, ","), joined(receivers, ","))
+                write!(f, "{}->{}", node_list(senders, ","), node_list(receivers, ","))
             }
         }
     }
 }
 
 /// Joins the names of nodes: `n0,n1`.
-pub(crate) fn joined(nodes: &[usize], separator: &str) -> String {
+pub(crate) fn node_list(nodes: &[usize], separator: &str) -> String {
     nodes.iter().map(|node| format!("n{node}")).collect::<Vec<_>>().join(separator)
 }
 

@@ -41,7 +41,7 @@ pub struct Entry {
 
 /// The members of a body that make it a request or a response.
 #[derive(Deserialize, Debug, Default)]
-pub(crate) struct Numbers {
+pub(crate) struct BodyHeader {
     #[serde(default)]
     pub msg_id: Option<i64>,
     #[serde(default)]

@@ -8,7 +8,7 @@ use std::ops::Range;
 use fastrand::Rng;
 
 pub use super::fault::Fault;
-use super::fault::{Action, Links, PlannedFault, Time, joined};
+use super::fault::{Action, Links, PlannedFault, Time, node_list};
 use super::network::{Network, mix};
 use super::partition::Shape;
 use super::settings::Settings;
@@ -210,7 +210,7 @@ impl Nemesis {
         let busy: Vec<_> =
             planned.action.nodes().iter().copied().filter(|node| !free.contains(node)).collect();
         if !busy.is_empty() {
-            let busy = joined(&busy, " ");
+            let busy = node_list(&busy, " ");
             self.skipped.push(format!("{planned} was skipped for {busy}: already killed or paused"));
         }
 
@@ -281,7 +281,7 @@ fn draw(
             }
 
             free.sort_unstable();
-            let target = joined(&free, " ");
+            let target = node_list(&free, " ");
             let action = if fault == Fault::Kill { Action::Kill(free) } else { Action::Pause(free) };
             Some(Injection { action, target })
         }

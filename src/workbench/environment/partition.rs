@@ -1,6 +1,6 @@
 //! The shapes of random partitions.
 
-use super::fault::{Cut, joined};
+use super::fault::{Cut, node_list};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -90,7 +90,7 @@ fn sorted(nodes: &[usize]) -> Vec<usize> {
 }
 
 fn names(nodes: &[usize]) -> String {
-    joined(nodes, " ")
+    node_list(nodes, " ")
 }
 
 #[cfg(test)]

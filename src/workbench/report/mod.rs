@@ -47,7 +47,7 @@ pub fn write_recorded(
     let judgement = judgement.renamed(history, workload, names);
     let json = format!("{:#}\n", judgement.json());
     let world = World::recorded(workload, names.history(history)).map_err(io::Error::other)?;
-    let results = Results::with(&world, judgement);
+    let results = Results::from_judgement(&world, judgement);
     let report = Report::new(&world, &results, title);
 
     let mut pictures = Pictures::new(&report);

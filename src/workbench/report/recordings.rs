@@ -52,7 +52,7 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
 
     // A plan without some of the operations would be another test.
     let plan = if is_whole {
-        write_buffered(&folder.join("plan.json"), |file| Plan::write_of(world, file))
+        write_buffered(&folder.join("plan.json"), |file| Plan::write_from_world(world, file))
     } else {
         Ok(())
     };

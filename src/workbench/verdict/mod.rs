@@ -270,11 +270,11 @@ impl Results {
         let names = Arc::new(Names::of_clients(world.clients().clone()));
         let judgement =
             Judgement::with_names(world.history(), world.workload(), world.settings(), faults, names);
-        Self::with(world, judgement)
+        Self::from_judgement(world, judgement)
     }
 
     /// The results of a test or a recorded history. `judgement` is the result of checking its history.
-    pub(crate) fn with(world: &World, judgement: Judgement) -> Self {
+    pub(crate) fn from_judgement(world: &World, judgement: Judgement) -> Self {
         let history = world.history();
         let settings = world.settings();
         let Judgement { verdict, finding, stats, mut notes, names, .. } = judgement;

@@ -72,6 +72,6 @@ impl CallFailure {
 }
 
 /// Prefix of the reason of an operation that ended with this error.
-pub(crate) fn reason_prefix(code: ErrorCode) -> String {
+fn reason_prefix(code: ErrorCode) -> String {
     format!("error {}: ", code.0)
 }

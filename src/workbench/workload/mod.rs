@@ -41,7 +41,6 @@ pub mod rw_register;
 mod transactions;
 pub mod unique_ids;
 
-pub(super) use self::client::reason_prefix;
 pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,

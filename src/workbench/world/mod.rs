@@ -310,7 +310,7 @@ impl Plan {
     }
 
     /// Writes the plan of a test, without a copy of all operations in memory.
-    pub(crate) fn write_of(world: &World, out: &mut dyn io::Write) -> io::Result<()> {
+    pub(crate) fn write_from_world(world: &World, out: &mut dyn io::Write) -> io::Result<()> {
         Self::without_operations(world).write_with(Some(&mut planned_operations(world)), out)
     }
 

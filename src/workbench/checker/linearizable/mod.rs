@@ -124,7 +124,7 @@ pub(crate) fn check_with_names(
 
     let explained = operations.iter().filter(|operation| operation.completion == Completion::Ok).count();
     LinearizableResults {
-        verdict: Verdict::of(!anomalies.is_empty(), !undecided.is_empty() || explained == 0),
+        verdict: Verdict::from_flags(!anomalies.is_empty(), !undecided.is_empty() || explained == 0),
         keys: keys.len(),
         explained,
         anomalies: anomalies.into_iter().collect(),

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::time::Instant;
-use crate::workbench::checker::{ends, interval};
+use crate::workbench::checker::{final_states, interval};
 
 const STEPS: u64 = 1_000_000;
 
@@ -231,7 +231,7 @@ fn orders(operations: &[RegisterOperation]) -> BTreeSet<Option<i64>> {
         .filter(|operation| operation.completion != Completion::Fail)
         .map(|operation| (operation.interval, operation.completion, operation.action))
         .collect();
-    ends(&happened, &None, &|action, value| match action {
+    final_states(&happened, &None, &|action, value| match action {
         Action::Write(to) => vec![Some(to)],
         Action::Cas { from, to } if *value == Some(from) => vec![Some(to)],
         Action::Read(read) if read == *value => vec![read],

@@ -40,7 +40,7 @@ impl ObjectResults {
             None if checked == 0 => Some("no read succeeded, so nothing was checked".to_owned()),
             reason => reason,
         };
-        Self { verdict: Verdict::of(!wrong.is_empty(), doubt.is_some()), checked, wrong, doubt }
+        Self { verdict: Verdict::from_flags(!wrong.is_empty(), doubt.is_some()), checked, wrong, doubt }
     }
 
     /// Explains why the verdict is not valid.

@@ -7,7 +7,7 @@ use fastrand::Rng;
 use super::*;
 use crate::workbench::checker::Completion::{Fail, Info, Ok};
 use crate::workbench::checker::counter::Add;
-use crate::workbench::checker::{Completion, Interval, Verdict, ends, interval};
+use crate::workbench::checker::{Completion, Interval, Verdict, final_states, interval};
 
 fn anomalies(results: &ObjectResults) -> Vec<&str> {
     results.wrong.listed.iter().map(|wrong| wrong.anomaly).collect()
@@ -293,7 +293,7 @@ fn is_possible(enqueues: &[Enqueue], dequeues: &[Dequeue]) -> bool {
     }
     operations.retain(|&(_, completion, _)| completion != Fail);
 
-    let ends = ends(&operations, &Vec::new(), &|effect, queue| {
+    let ends = final_states(&operations, &Vec::new(), &|effect, queue| {
         let without = |index| [&queue[..index], &queue[index + 1..]].concat();
         match effect {
             Effect::Put(element) => vec![[&queue[..], &[element]].concat()],

@@ -396,7 +396,7 @@ impl Classes {
     fn into_results(self) -> SetFullResults {
         let is_invalid = !self.lost.is_empty() || !self.unexpected.is_empty() || !self.denied.is_empty();
         SetFullResults {
-            verdict: Verdict::of(is_invalid, self.stable_latencies.is_empty()),
+            verdict: Verdict::from_flags(is_invalid, self.stable_latencies.is_empty()),
             attempts: self.attempts,
             acknowledged: self.acknowledged,
             stable: self.stable_latencies.len(),

@@ -321,6 +321,6 @@ proptest! {
         prop_assert_eq!(report.stable_latencies, Quantiles::of(latencies));
 
         let is_invalid = expected.lost.len() + expected.unexpected.len() + expected.denied.len() > 0;
-        prop_assert_eq!(report.verdict, Verdict::of(is_invalid, expected.stable == 0));
+        prop_assert_eq!(report.verdict, Verdict::from_flags(is_invalid, expected.stable == 0));
     }
 }

@@ -6,7 +6,7 @@ use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::fault::Fault;
-use crate::workbench::environment::journal::{Address, Dropped, Entry, Numbers};
+use crate::workbench::environment::journal::{Address, BodyHeader, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::world::World;
@@ -126,11 +126,11 @@ impl<'a> Evidence<'a> {
 
         for entry in self.between_servers(from, to).filter(|entry| entry.src == node || entry.dest == node) {
             match header(entry) {
-                Numbers { msg_id: Some(msg_id), in_reply_to: None, .. } if entry.src == node => {
+                BodyHeader { msg_id: Some(msg_id), in_reply_to: None, .. } if entry.src == node => {
                     indexes.insert((entry.dest, msg_id), calls.len());
                     calls.push(Call { request: entry, response: None });
                 }
-                Numbers { in_reply_to: Some(msg_id), .. } => {
+                BodyHeader { in_reply_to: Some(msg_id), .. } => {
                     let Some(&index) = indexes.get(&(entry.src, msg_id)) else { continue };
                     // If the first response did not arrive, use a later response.
                     if calls[index].response.and_then(arrival).is_none() {
@@ -202,6 +202,6 @@ pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
 }
 
 /// The `type`, `msg_id` and `in_reply_to` of a message.
-pub(super) fn header(entry: &Entry) -> Numbers {
+pub(super) fn header(entry: &Entry) -> BodyHeader {
     serde_json::from_str(&entry.body).unwrap_or_default()
 }
