@@ -128,6 +128,7 @@ impl NodeArgs {
 ///
 /// # Errors
 /// If the text is not a valid time. The error says what was expected.
+#[doc(hidden)]
 pub fn seconds(text: &str) -> Result<Duration, String> {
     duration(text, 1.0).ok_or_else(|| "expected a number of seconds from 0 to 86400, such as 0.5".to_owned())
 }
@@ -136,6 +137,7 @@ pub fn seconds(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 /// If the text is not a valid time. The error says what was expected.
+#[doc(hidden)]
 pub fn millis(text: &str) -> Result<Duration, String> {
     duration(text, 1e-3)
         .ok_or_else(|| "expected a number of milliseconds from 0 to 86400000, such as 100".to_owned())
@@ -159,6 +161,7 @@ fn duration(text: &str, default_unit: f64) -> Option<Duration> {
 ///
 /// # Errors
 /// If the text is not a valid size. The error says what was expected.
+#[doc(hidden)]
 pub fn size(text: &str) -> Result<usize, String> {
     const MAX: usize = 1 << 30;
 

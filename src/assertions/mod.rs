@@ -85,6 +85,7 @@ struct Seen {
 }
 
 /// Records all assertions on this thread until it is dropped.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Watch(());
 
@@ -123,6 +124,7 @@ impl Drop for Watch {
 }
 
 /// The result of an assertion, as a line on the stderr of a node.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Told<'a> {
     /// The condition of an `always!` was false. The string has its text and the state.

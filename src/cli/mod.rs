@@ -104,6 +104,7 @@ enum Command {
 }
 
 /// Runs the binary `messenger` with the arguments of this process.
+#[doc(hidden)]
 pub fn main() -> ExitCode {
     survive_file_size_limit();
 

@@ -10,7 +10,9 @@ pub mod kafka;
 pub mod lin_kv;
 pub mod object;
 #[cfg(feature = "workbench")]
+#[doc(hidden)]
 pub mod own;
+#[doc(hidden)]
 pub mod planted;
 #[cfg(feature = "serde")]
 pub mod raft;

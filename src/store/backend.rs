@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::record::{BadRecord, Records};
 
 /// Why records could not be read or committed.
+#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum StoreError {
@@ -75,9 +76,11 @@ impl From<StoreError> for std::io::Error {
 }
 
 /// Receives each record of a log.
+#[doc(hidden)]
 pub type TakeRecord<'a> = &'a mut dyn FnMut(&[u8]) -> Result<(), BadRecord>;
 
 /// A log of records.
+#[doc(hidden)]
 pub trait Store {
     /// Passes all records to `take`, the oldest first.
     ///

@@ -67,14 +67,14 @@ mod tests {
 
         for block_len in [1, 2, 129, BLOCK_LEN] {
             let mut decoder = Decoder::default();
-            let mut decoded = Vec::new();
+            let mut found = Vec::new();
             for block in stream.chunks(block_len) {
                 decoder.push(block);
                 while let Some(record) = decoder.next_record() {
-                    decoded.push(record.to_vec());
+                    found.push(record.to_vec());
                 }
             }
-            assert_eq!(decoded, records);
+            assert_eq!(found, records);
             assert!(decoder.is_complete());
         }
     }

@@ -36,6 +36,7 @@ const SPARE_BYTES: u64 = 4 << 20;
 const CACHE_BYTES: usize = 16 << 20;
 
 /// A log in a folder.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,

@@ -4,6 +4,7 @@ use super::backend::{Store, StoreError, TakeRecord};
 use super::record::Records;
 
 /// Records in memory.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Memory {
     records: Vec<Box<[u8]>>,

@@ -7,6 +7,7 @@ use serde_core::Deserialize;
 use crate::json::value::Value;
 
 /// Records that are committed in one atomic step.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Records {
     bytes: Vec<u8>,

@@ -85,6 +85,7 @@ impl fmt::Display for Counters {
 ///
 /// A service time starts when the request is read, and ends when all output is written. With a slow reader, that can be some
 /// time after the response was written. The time that a request waits in the pipe is not included.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Metrics {
     /// When the input of the current turn arrived.

@@ -66,6 +66,7 @@ impl Serialize for Entry {
 /// The recent messages of a node, in a ring buffer.
 ///
 /// A message is staged when a handler starts to write it, and recorded when it is sent.
+#[doc(hidden)]
 pub struct Trace {
     ring: Box<[Slot]>,
     /// The index of the next message.

@@ -8,9 +8,11 @@ mod body;
 pub(crate) mod envelope;
 pub mod error;
 mod learn;
+#[doc(hidden)]
 pub mod lines;
 mod name;
 mod nested;
+#[doc(hidden)]
 pub mod out;
 pub(crate) mod reader;
 pub(crate) mod template;

@@ -1,8 +1,7 @@
 //! The workbench: runs nodes in a test, as Maelstrom does, and checks the results.
 //!
-//! A [`World`] simulates the environment of the nodes: network, clients, services and faults. It has no clock and no
-//! processes. A driver supplies the time and runs the nodes: [`simulation`] runs nodes of this crate in virtual time,
-//! and `processes` runs any program as a process. Afterwards, [`verdict`] checks what the clients recorded.
+//! A test has a simulated network, clients that run a [`workload`], services and faults. Afterwards, the workload's checker
+//! gives a [`verdict`] on what the clients recorded.
 //!
 //! To test your own node, call [`simulate`]. For a unit test that sends its own messages, use a [`TestCluster`]. The
 //! [guide](crate::guide) describes both kinds of tests.
@@ -31,16 +30,21 @@
 pub(crate) mod bench;
 pub mod checker;
 mod cluster;
+#[doc(hidden)]
 pub mod driver;
 pub(crate) mod environment;
+#[doc(hidden)]
 pub mod explore;
 #[cfg(unix)]
 pub mod grade;
 pub mod history;
+#[doc(hidden)]
 pub mod history_file;
+#[doc(hidden)]
 pub mod report;
 pub mod test_cluster;
 pub(crate) mod text;
+#[doc(hidden)]
 pub mod trace;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod tracer;
@@ -50,8 +54,11 @@ pub mod world;
 
 pub use self::checker::Verdict;
 pub use self::checker::question;
-pub use self::driver::simulation::{self, simulate};
+#[doc(hidden)]
+pub use self::driver::simulation;
+pub use self::driver::simulation::simulate;
 #[cfg(unix)]
+#[doc(hidden)]
 pub use self::driver::{processes, traced};
 pub use self::environment::{fault, journal, limits, nemesis, network, services, settings};
 pub use self::explore::shrink;

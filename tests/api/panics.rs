@@ -55,7 +55,7 @@ fn a_panic_in_a_timer() {
 #[test]
 fn a_panic_in_a_callback() {
     assert_fails(|cx| {
-        cx.call("n0", "ignored").policy(Policy::once(SECOND)).then(|_, _, _| two_leaders()).unwrap()
+        cx.call("n0", "ignored").policy(Policy::once(SECOND)).then(|_, _, _| two_leaders()).unwrap();
     });
 }
 

@@ -6,20 +6,31 @@
 //! Two operations are concurrent unless one completed before the other was invoked. Two operations are also concurrent if
 //! one is invoked in the microsecond in which the other completes.
 
+#[doc(hidden)]
 pub mod counter;
+#[doc(hidden)]
 pub mod echo;
 mod graph;
+#[doc(hidden)]
 pub mod isolation;
+#[doc(hidden)]
 pub mod kafka;
+#[doc(hidden)]
 pub mod linearizable;
+#[doc(hidden)]
 pub mod list_append;
 pub mod models;
+#[doc(hidden)]
 pub mod object;
 pub mod question;
+#[doc(hidden)]
 pub mod rw_register;
+#[doc(hidden)]
 pub mod set_full;
 pub mod stats;
+#[doc(hidden)]
 pub mod transactions;
+#[doc(hidden)]
 pub mod unique_ids;
 
 use std::fmt;

@@ -6,6 +6,7 @@ use super::{Completion, Interval, Quantiles, Verdict};
 use crate::time::{Duration, Instant};
 
 /// An operation of any kind.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CountedOperation<'a> {
     /// The name of the kind, such as `read` or `add`.
@@ -21,6 +22,7 @@ pub struct CountedOperation<'a> {
 }
 
 /// The reason why an operation can end without success on a correct node.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Excuse {
@@ -84,6 +86,7 @@ pub struct Counts {
 }
 
 /// Counts operations and checks the availability.
+#[doc(hidden)]
 pub fn check(operations: &[CountedOperation<'_>], availability: Availability) -> Stats {
     let duration = duration(operations);
     let all = Counts::of(operations, duration);

@@ -4,8 +4,10 @@ pub(crate) mod disk;
 pub mod fault;
 pub mod journal;
 pub mod limits;
+#[doc(hidden)]
 pub mod nemesis;
 pub mod network;
 mod partition;
+#[doc(hidden)]
 pub mod services;
 pub mod settings;

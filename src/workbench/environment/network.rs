@@ -79,6 +79,7 @@ fn scale(span: Duration, factor: f64) -> Duration {
 }
 
 /// Random decisions for one message.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decisions(u64);
 
@@ -135,6 +136,7 @@ pub(crate) const fn mix(number: u64) -> u64 {
 }
 
 /// What the network does with a message.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Delivery {
     /// Latency of each copy. A dropped message has no copies.
@@ -144,6 +146,7 @@ pub struct Delivery {
 }
 
 /// The network between the nodes of a cluster.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct Network {
     seed: u64,

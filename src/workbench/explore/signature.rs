@@ -163,7 +163,7 @@ mod tests {
     fn protocol_errors_differ_by_their_rule_but_not_by_their_values() {
         let wrote = |line: &str| {
             signature_after(|world| {
-                world.handle_line(Instant::START, 0, NextLine::Line(Line::new(line.as_bytes())))
+                world.handle_line(Instant::START, 0, NextLine::Line(Line::new(line.as_bytes())));
             })
         };
         let unknown_dest = wrote(r#"{"src":"n0","dest":"left","body":{}}"#);

@@ -31,6 +31,7 @@ use thiserror::Error;
 use self::session::{Session, Step};
 
 /// The built-in suites by name.
+#[doc(hidden)]
 pub const BUILT_IN: [(&str, &str); 2] = [
     ("gossip-glomers", include_str!("suites/gossip-glomers.toml")),
     ("the-messenger", include_str!("suites/the-messenger.toml")),
@@ -42,6 +43,7 @@ const RESERVED_FLAGS: [&str; 5] = ["--json", "--test-count", "--bin", "--store",
 /// A suite of tasks.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 #[non_exhaustive]
 pub struct Suite {
     /// Description of the suite.
@@ -54,6 +56,7 @@ pub struct Suite {
 /// A task, one line of the grade.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 #[non_exhaustive]
 pub struct Task {
     /// Name, for `--task` and `{name}`.
@@ -76,6 +79,7 @@ pub struct Task {
 /// A limit on a value.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 #[non_exhaustive]
 pub struct Limit {
     /// Name of the value in messages to the user.
@@ -91,6 +95,7 @@ pub struct Limit {
 /// Input lines and expected output lines.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 #[non_exhaustive]
 pub struct Conversation {
     /// Name of the conversation, which its errors contain.
@@ -106,9 +111,11 @@ pub struct Conversation {
 /// The steps of a conversation.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "String")]
+#[doc(hidden)]
 pub struct Script(Vec<Step>);
 
 /// An error in the text of a suite.
+#[doc(hidden)]
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SuiteError {

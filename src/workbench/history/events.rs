@@ -20,6 +20,7 @@ pub(crate) const VERSION: i64 = 1;
 ///
 /// # Errors
 /// If the writer fails.
+#[doc(hidden)]
 pub fn write_jsonl(history: &[Invocation], out: &mut impl Write) -> io::Result<()> {
     let mut line = Vec::new();
     for (index, event) in events(history).enumerate() {

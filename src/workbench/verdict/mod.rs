@@ -89,6 +89,7 @@ pub struct SilentNode {
 }
 
 /// The results of checking a history without its messages.
+#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Judgement {

@@ -30,6 +30,7 @@ pub mod kafka;
 mod key_pool;
 pub mod lin_kv;
 pub mod list_append;
+#[doc(hidden)]
 pub mod manual;
 mod object;
 mod pictures;

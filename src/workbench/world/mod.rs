@@ -30,6 +30,7 @@ use crate::workbench::workload::Workload;
 const SOMETIMES_MAX: usize = 1_000;
 
 /// See the [module](self).
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct World {
     cluster: Cluster,

@@ -245,6 +245,7 @@ fn names() -> String {
 }
 
 /// An anomaly of a history. Graver anomalies come first.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Anomaly {
@@ -273,6 +274,7 @@ pub enum Anomaly {
 }
 
 /// A class of cycles, by their dependencies. Graver classes come first.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Class {
@@ -294,6 +296,7 @@ impl Class {
 }
 
 /// The order that a cycle needs in addition to dependencies.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Order {
@@ -374,6 +377,7 @@ impl fmt::Display for Anomaly {
 }
 
 /// The models that the anomalies of a history refute.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Refuted {
