@@ -122,7 +122,7 @@
 //! | `workbench` | `workbench::TestCluster`, `workbench::simulate`, checkers, reports |
 //! | `cli` (default) | the command `messenger`; includes `args`, `serde` and `workbench` |
 #![forbid(unsafe_code)]
-#![warn(unreachable_pub)]
+#![cfg_attr(feature = "internals", warn(unreachable_pub))]
 
 #[cfg(feature = "args")]
 pub mod args;

@@ -266,28 +266,29 @@ fn records_become_durable_while_a_node_polls() {
     assert_eq!(summary(cluster.take()), [sent(5, "c1", "keep_ok")]);
 }
 
+/// Returns the text of the panic.
+fn error(step: impl FnOnce(&mut TestCluster)) -> String {
+    let mut cluster = n1();
+    let panic = catch_unwind(AssertUnwindSafe(|| step(&mut cluster))).unwrap_err();
+    panic.downcast::<String>().map_or_else(|_| "no text".to_owned(), |text| *text)
+}
+
+/// Returns the text of the panic if a node responds with this message.
+fn error_of(message: Value) -> String {
+    error(|of| {
+        let script = move |_, line: &str| {
+            let is_init = line.contains("node_ids");
+            let init_ok = json!({"src": "n2", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 2}});
+            let response = if is_init { init_ok.to_string() } else { message.to_string() };
+            vec![(Duration::ZERO, response)]
+        };
+        of.start_node("n2", Box::new(ScriptedNode::new(script)));
+        of.tell("c1", "n2", json!({"type": "ping", "msg_id": 1}));
+    })
+}
+
 #[test]
 fn mistakes_of_tests_and_nodes_have_clear_errors() {
-    /// Returns the text of the panic.
-    fn error(step: impl FnOnce(&mut TestCluster)) -> String {
-        let mut cluster = n1();
-        let panic = catch_unwind(AssertUnwindSafe(|| step(&mut cluster))).unwrap_err();
-        panic.downcast::<String>().map_or_else(|_| "no text".to_owned(), |text| *text)
-    }
-    /// Returns the text of the panic if a node responds with this message.
-    fn error_of(message: Value) -> String {
-        error(|of| {
-            let script = move |_, line: &str| {
-                let is_init = line.contains("node_ids");
-                let init_ok =
-                    json!({"src": "n2", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 2}});
-                let response = if is_init { init_ok.to_string() } else { message.to_string() };
-                vec![(Duration::ZERO, response)]
-            };
-            of.start_node("n2", Box::new(ScriptedNode::new(script)));
-            of.tell("c1", "n2", json!({"type": "ping", "msg_id": 1}));
-        })
-    }
     let ping = || json!({"type": "ping"});
     let flood = |times: u64| json!({"type": "send", "to": "n2", "times": times});
     // The limit itself is allowed.

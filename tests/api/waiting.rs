@@ -100,21 +100,6 @@ impl Handler for Waiting {
                 cx.after(Duration::from_millis(7), move |_, cx| cx.answer(later, "after_ok").send().unwrap());
                 Ok(())
             }
-            "lin" => cx.wait(request, async |node| {
-                let kv = Kv::<Lin, _>::new(&node);
-                let before: i64 = kv.read_or("k", 0).await?;
-                let outcome = kv.cas_or_create("k", before, before + 1).await?;
-                Ok(Answer::new("lin_ok").field("before", before).field("swapped", outcome == Cas::Swapped))
-            }),
-            "update" => cx.wait(request, async |node| {
-                #[derive(Default, Deserialize, Serialize)]
-                struct Document {
-                    count: i64,
-                }
-                let next = |document: &Document| Document { count: document.count + 1 };
-                let document = Kv::<Lin, _>::new(&node).update("k", Document::default(), next).await?;
-                Ok(Answer::new("update_ok").field("count", document.count))
-            }),
             "drop_call" => cx.wait(request, async |node| {
                 let call = node.call("n2", "read").into_future();
                 let pause = pin!(node.sleep(std::time::Duration::from_millis(100)));
@@ -122,21 +107,42 @@ impl Handler for Waiting {
                 let pending = node.with(|_, cx| cx.pending_calls()).await;
                 Ok(Answer::new("drop_call_ok").field("pending", pending))
             }),
-            "seq" => cx.wait(request, async |node| {
-                let kv = Kv::<Seq, _>::new(&node);
-                kv.write(1, vec!["x"]).await?;
-                let value: Vec<String> = kv.read(1).await?;
-                Ok(Answer::new("seq_ok").field("value", value))
-            }),
-            "lww" => cx.wait(request, async |node| {
-                let outcome = Kv::<Lww, _>::new(&node).cas("k", 1, 2).await?;
-                Ok(Answer::new("lww_ok").field("missing", outcome == Cas::Missing))
-            }),
-            "tso" => {
-                cx.wait(request, async |node| Ok(Answer::new("tso_ok").field("ts", timestamp(&node).await?)))
-            }
-            kind => Err(RpcError::not_supported(kind)),
+            _ => use_service(request, cx),
         }
+    }
+}
+
+fn use_service(request: &Request<'_>, cx: &mut Context<'_, Waiting>) -> Result<(), RpcError> {
+    match request.kind() {
+        "lin" => cx.wait(request, async |node| {
+            let kv = Kv::<Lin, _>::new(&node);
+            let before: i64 = kv.read_or("k", 0).await?;
+            let outcome = kv.cas_or_create("k", before, before + 1).await?;
+            Ok(Answer::new("lin_ok").field("before", before).field("swapped", outcome == Cas::Swapped))
+        }),
+        "update" => cx.wait(request, async |node| {
+            #[derive(Default, Deserialize, Serialize)]
+            struct Document {
+                count: i64,
+            }
+            let next = |document: &Document| Document { count: document.count + 1 };
+            let document = Kv::<Lin, _>::new(&node).update("k", Document::default(), next).await?;
+            Ok(Answer::new("update_ok").field("count", document.count))
+        }),
+        "seq" => cx.wait(request, async |node| {
+            let kv = Kv::<Seq, _>::new(&node);
+            kv.write(1, vec!["x"]).await?;
+            let value: Vec<String> = kv.read(1).await?;
+            Ok(Answer::new("seq_ok").field("value", value))
+        }),
+        "lww" => cx.wait(request, async |node| {
+            let outcome = Kv::<Lww, _>::new(&node).cas("k", 1, 2).await?;
+            Ok(Answer::new("lww_ok").field("missing", outcome == Cas::Missing))
+        }),
+        "tso" => {
+            cx.wait(request, async |node| Ok(Answer::new("tso_ok").field("ts", timestamp(&node).await?)))
+        }
+        kind => Err(RpcError::not_supported(kind)),
     }
 }
 

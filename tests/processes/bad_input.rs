@@ -24,6 +24,7 @@ fn request(body: &str) -> String {
     format!(r#"{{"src":"c9","dest":"n1","body":{body}}}"#)
 }
 
+#[expect(clippy::too_many_lines, reason = "one table")]
 fn rows() -> Vec<Row> {
     let mut rows = vec![
         // Not JSON, or not an object.

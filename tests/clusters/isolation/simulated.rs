@@ -76,16 +76,7 @@ pub(super) fn history(database: Database, seed: u64, count: usize) -> Vec<Txn> {
                 }
                 continue;
             }
-            let ops = (0..rng.usize(1..=4)).map(|_| {
-                let key = rng.i64(0..3);
-                if rng.bool() {
-                    return Op::Read(key, None);
-                }
-                let value = written.entry(key).or_default();
-                *value += 1;
-                Op::Write(key, *value)
-            });
-            let ops: Vec<Op> = ops.collect();
+            let ops = random_ops(&mut rng, &mut written);
             let only_reads = ops.iter().all(|op| matches!(op, Op::Read(..)));
             let snapshot = match database {
                 Database::Stale if only_reads => {
@@ -133,17 +124,7 @@ pub(super) fn history(database: Database, seed: u64, count: usize) -> Vec<Txn> {
                 continue;
             }
         }
-        let changed = |key: &i64| state.get(key) != txn.snapshot.get(key);
-        fails |= record.ops.iter().any(|op| match (database, op) {
-            (Database::Serializable | Database::Stale | Database::Snapshots, Op::Write(key, _)) => {
-                changed(key)
-            }
-            (Database::Serializable, Op::Read(key, _)) => changed(key),
-            (Database::Stale, Op::Read(key, _)) => {
-                changed(key) && record.ops.iter().any(|op| matches!(op, Op::Write(..)))
-            }
-            _ => false,
-        });
+        fails |= conflicts(database, &record.ops, &txn.snapshot, &state);
         fails |= database == Database::Anything && rng.u8(..10) == 0;
         if !fails && database != Database::Anything {
             for op in &record.ops {
@@ -168,6 +149,34 @@ pub(super) fn history(database: Database, seed: u64, count: usize) -> Vec<Txn> {
         }
     }
     history
+}
+
+/// Returns one to four operations. `written` has the last value of each key.
+fn random_ops(rng: &mut Rng, written: &mut BTreeMap<i64, i64>) -> Vec<Op> {
+    let ops = (0..rng.usize(1..=4)).map(|_| {
+        let key = rng.i64(0..3);
+        if rng.bool() {
+            return Op::Read(key, None);
+        }
+        let value = written.entry(key).or_default();
+        *value += 1;
+        Op::Write(key, *value)
+    });
+    ops.collect()
+}
+
+/// Returns `true` if the database aborts a transaction for the changes since its snapshot.
+fn conflicts(database: Database, ops: &[Op], snapshot: &State, state: &State) -> bool {
+    let writes = ops.iter().any(|op| matches!(op, Op::Write(..)));
+    ops.iter().any(|op| {
+        let (Op::Read(key, _) | Op::Write(key, _)) = op;
+        let is_checked = match (database, op) {
+            (Database::Serializable, _) | (Database::Stale | Database::Snapshots, Op::Write(..)) => true,
+            (Database::Stale, Op::Read(..)) => writes,
+            _ => false,
+        };
+        is_checked && state.get(key) != snapshot.get(key)
+    })
 }
 
 pub(super) fn check(history: &[Txn], has_lists: bool, model: Model) -> IsolationResults {
