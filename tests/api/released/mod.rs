@@ -3,6 +3,7 @@
 //! The wording of explanations is not promised, so nothing here asserts it.
 #![allow(dead_code, unused_imports, clippy::all, clippy::pedantic)]
 
+mod hidden;
 mod items;
 
 /// Written for 8cc9a31.
