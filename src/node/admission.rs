@@ -15,6 +15,13 @@ pub(super) enum Admitted {
     Other(usize),
 }
 
+/// What the messages that pass the boundary are.
+#[derive(Clone, Copy)]
+enum Output {
+    Replies,
+    Rejection,
+}
+
 impl Core {
     /// Passes a received message through the boundary. Returns `None` if the boundary is off.
     #[inline(always)]
@@ -57,7 +64,7 @@ impl Core {
         out: &mut OutBuffer,
     ) {
         let (Admitted::NewRequest(start) | Admitted::Duplicate(start) | Admitted::Other(start)) = admitted;
-        self.pass_output(Some(start), true, out);
+        self.pass_output(Some(start), out);
         if matches!(admitted, Admitted::NewRequest(_)) && !is_deferred {
             self.boundary.mark_handled(envelope);
         }
@@ -73,10 +80,20 @@ impl Core {
         Some(out.end())
     }
 
-    /// Passes the messages since [`watch_output`](Self::watch_output) through the boundary. `are_replies` is `true` if they
-    /// can be replies to admitted requests.
-    pub(super) fn pass_output(&mut self, start: Option<usize>, are_replies: bool, out: &mut OutBuffer) {
+    /// Passes the messages since [`watch_output`](Self::watch_output) through the boundary. They can be replies to
+    /// admitted requests.
+    pub(super) fn pass_output(&mut self, start: Option<usize>, out: &mut OutBuffer) {
+        self.pass(start, Output::Replies, out);
+    }
+
+    /// Like [`pass_output`](Self::pass_output), for the error about a line that was not admitted.
+    pub(super) fn pass_rejection(&mut self, start: Option<usize>, out: &mut OutBuffer) {
+        self.pass(start, Output::Rejection, out);
+    }
+
+    fn pass(&mut self, start: Option<usize>, output: Output, out: &mut OutBuffer) {
         let Some(start) = start else { return };
+        let are_replies = matches!(output, Output::Replies);
         self.boundary.pass(self.now, self.writer.trace.take_sent(), are_replies, start, out);
 
         let ChaosStats { dropped, duplicated, .. } = self.boundary.chaos.stats();

@@ -137,7 +137,7 @@ fn handle_due<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     settle(handler, cx);
     run_timers(handler, cx);
     run_remote_commands(handler, cx);
-    cx.core.pass_output(start, true, cx.out);
+    cx.core.pass_output(start, cx.out);
 }
 
 #[inline(always)]
@@ -183,7 +183,7 @@ fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     if !cx.core.abandoned.borrow().is_empty() {
         cx.core.answer_abandoned(cx.out);
     }
-    cx.core.pass_output(start, true, cx.out);
+    cx.core.pass_output(start, cx.out);
 }
 
 /// Runs [`Handler::on_shutdown`].
@@ -191,7 +191,7 @@ fn shut_down<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
     let _ = guard(cx, |cx| handler.on_shutdown(cx));
     settle(handler, cx);
-    cx.core.pass_output(start, true, cx.out);
+    cx.core.pass_output(start, cx.out);
 }
 
 /// Runs [`Handler::recover`]. A panic becomes an error.

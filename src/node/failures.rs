@@ -60,7 +60,7 @@ impl Core {
         let start = self.watch_output(out);
         let error = RpcError::malformed(error.to_string());
         self.reply_error(&src, dest.as_deref().unwrap_or_default(), msg_id, &error, out);
-        self.pass_output(start, false, out);
+        self.pass_rejection(start, out);
     }
 
     #[cold]

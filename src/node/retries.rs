@@ -75,7 +75,7 @@ impl<H> Context<'_, H> {
             let error = core.handle_error(call.peer, msg_id, call.retries.as_deref_mut(), &envelope.body)?;
             Err(final_error(call, error))
         } else {
-            core.record_outcome(call.peer, true);
+            core.record_success(call.peer);
             Ok(Reply { body: &envelope.body, attempts, waits })
         };
         Some((self.end_call(key)?, outcome))
@@ -98,7 +98,7 @@ impl<H> Context<'_, H> {
 
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
         if refusal.is_none() && call.callback.is_some() {
-            core.record_outcome(peer, false);
+            core.record_failure(peer);
         }
 
         let Some(retries) = retries.filter(|_| core.breaker_allows(peer)) else {
@@ -167,7 +167,7 @@ impl Core {
         let error = remote_error(body);
         let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
         let Some(retries) = retries else {
-            self.record_outcome(peer, !is_refusal);
+            self.record_error(peer, is_refusal);
             return Some(error);
         };
 
@@ -179,7 +179,7 @@ impl Core {
         }
 
         if !is_refusal || retries.refusal.is_none() {
-            self.record_outcome(peer, !is_refusal);
+            self.record_error(peer, is_refusal);
         }
         if allows_retry && retries.has_attempts_left(self.now) {
             // The next attempt starts when this attempt times out.
@@ -194,13 +194,27 @@ impl Core {
         self.peers[peer.0].breaker.as_mut().is_none_or(|breaker| breaker.allows(now))
     }
 
-    /// Records in the peer's breaker whether a call succeeded.
+    /// Records a successful call in the peer's breaker.
     #[inline]
-    fn record_outcome(&mut self, peer: PeerId, is_success: bool) {
-        match &mut self.peers[peer.0].breaker {
-            Some(breaker) if is_success => breaker.succeeded(),
-            Some(breaker) => breaker.failed(self.now, &mut self.rng),
-            None => {}
+    fn record_success(&mut self, peer: PeerId) {
+        if let Some(breaker) = &mut self.peers[peer.0].breaker {
+            breaker.succeeded();
+        }
+    }
+
+    /// Records a failed call in the peer's breaker.
+    fn record_failure(&mut self, peer: PeerId) {
+        if let Some(breaker) = &mut self.peers[peer.0].breaker {
+            breaker.failed(self.now, &mut self.rng);
+        }
+    }
+
+    /// Records an error in the peer's breaker. Only a refusal counts as a failure.
+    fn record_error(&mut self, peer: PeerId, is_refusal: bool) {
+        if is_refusal {
+            self.record_failure(peer);
+        } else {
+            self.record_success(peer);
         }
     }
 }

@@ -91,7 +91,7 @@ impl<'a> Body<'a> {
     ///
     /// # Errors
     /// If the field is missing or not a string, or has half of a surrogate pair.
-    #[inline]
+    #[inline(always)]
     pub fn string(&self, name: &str) -> Result<Cow<'a, str>, SchemaError> {
         self.typed(name, "a string", Value::as_str)
     }
@@ -134,7 +134,7 @@ impl<'a> Body<'a> {
     ///
     /// # Errors
     /// If the field is missing or not an object.
-    #[inline]
+    #[inline(always)]
     pub fn object(&self, name: &str) -> Result<Value<'a>, SchemaError> {
         self.typed(name, "an object", |value| (value.kind() == Kind::Object).then_some(value))
     }

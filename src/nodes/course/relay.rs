@@ -29,7 +29,7 @@ const SCHEDULE_MAX: i64 = 10_000;
 
 /// `relay`: returns the reply and the number of attempts.
 pub(super) fn relay<H: 'static>(request: &Request<'_>, cx: &mut Context<'_, H>) -> Result<(), RpcError> {
-    relay_by(RELAY, request, cx, |reply| {
+    relay_with_policy(RELAY, request, cx, |reply| {
         Answer::new("relay_ok").field("attempts", reply.attempts).field("result", reply.body().value())
     })
 }
@@ -39,14 +39,14 @@ pub(super) fn backoff_relay<H: 'static>(
     request: &Request<'_>,
     cx: &mut Context<'_, H>,
 ) -> Result<(), RpcError> {
-    relay_by(BACKOFF_RELAY, request, cx, |reply| {
+    relay_with_policy(BACKOFF_RELAY, request, cx, |reply| {
         let waits = reply.waits.as_micros() / 1000;
         Answer::new("backoff_relay_ok").field("attempts", reply.attempts).field("total_delay_ms", waits)
     })
 }
 
 /// Sends `payload` to `target`, with retries.
-fn relay_by<H: 'static>(
+fn relay_with_policy<H: 'static>(
     policy: Policy,
     request: &Request<'_>,
     cx: &mut Context<'_, H>,

@@ -17,6 +17,9 @@ const INIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for the response to `init` if the node lacks processor time.
 const SLOW_INIT_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The timeout of a slow node is extended in steps of this length.
+const INIT_EXTENSION: Duration = Duration::from_secs(1);
+
 /// Minimum number of unread messages from one sender that count as a flood.
 const FLOOD_MIN: usize = 1_000;
 
@@ -119,7 +122,7 @@ impl<E> Cluster<E> {
         let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
         let waited = self.now - *started;
         if *is_slow && waited < SLOW_INIT_TIMEOUT {
-            init.timeout = self.agenda.insert(self.now + Duration::from_secs(1), Event::InitTimeout(node));
+            init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
         } else {
             self.fail_for_timeout(node, "init", waited);
         }

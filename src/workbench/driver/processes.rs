@@ -28,6 +28,9 @@ use crate::workbench::world::World;
 /// Interval of the checks for processes that have exited and for missing responses to `init`.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
+/// How long a node can take to write its stderr after a failure.
+const STDERR_DELAY: Duration = Duration::from_millis(50);
+
 /// Maximum reads from a pipe in a turn.
 const READS_MAX: usize = 16;
 
@@ -270,7 +273,7 @@ impl<'a> Processes<'a> {
     /// Reads the rest of the nodes' stderr, which can arrive after a failure.
     fn drain_stderr(&mut self, world: &mut World) -> io::Result<()> {
         if world.failure().is_some() {
-            thread::sleep(Duration::from_millis(50));
+            thread::sleep(STDERR_DELAY);
         }
 
         // After an error, read the other nodes too.

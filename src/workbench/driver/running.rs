@@ -13,6 +13,10 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 use crate::assertions::WORKBENCH;
 
+/// How often the exit status is polled, and the pause after each poll.
+const EXIT_POLLS: u32 = 20;
+const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
+
 /// A process. Dropping it kills the process and its children.
 pub(crate) struct Running {
     child: Child,
@@ -46,13 +50,13 @@ impl Running {
         self.child.try_wait()
     }
 
-    /// Waits up to 100 ms for the process to exit. Returns its exit status.
+    /// Waits briefly for the process to exit. Returns its exit status.
     pub(crate) fn wait_briefly(&mut self) -> io::Result<Option<ExitStatus>> {
-        for _ in 0..20 {
+        for _ in 0..EXIT_POLLS {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(Some(status));
             }
-            thread::sleep(Duration::from_millis(5));
+            thread::sleep(EXIT_POLL_PAUSE);
         }
         Ok(None)
     }

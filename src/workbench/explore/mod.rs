@@ -131,7 +131,7 @@ pub struct Tried {
 pub struct FoundFailure {
     /// The plan that repeats the test.
     pub plan: Plan,
-    /// The kind of failure: see [`signature`].
+    /// The kind of failure. Failures of one kind have the same text.
     pub signature: String,
 }
 

@@ -16,6 +16,9 @@ use crate::workbench::environment::network::{Latency, mix};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::world::plan::Plan;
 
+/// A plan is not shortened to less than this.
+const TIME_LIMIT_MIN: Duration = Duration::from_millis(100);
+
 /// The result of [`shrink`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -243,13 +246,13 @@ fn earlier(plan: &Plan) -> Option<Plan> {
     (first > Duration::ZERO).then(|| with_times(plan, |at| at - first))
 }
 
-/// Halves all times, unless the test would take less than 100 ms.
+/// Halves all times, unless the test would become too short.
 fn denser(plan: &Plan) -> Option<Plan> {
     let mut plan = with_times(plan, half);
     for fault in &mut plan.settings.planned_faults {
         fault.lasts = fault.lasts.map(half);
     }
-    (plan.settings.time_limit >= Duration::from_millis(100)).then_some(plan)
+    (plan.settings.time_limit >= TIME_LIMIT_MIN).then_some(plan)
 }
 
 const fn half(time: Duration) -> Duration {

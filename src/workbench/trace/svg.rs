@@ -40,6 +40,10 @@ const STEP_MIN: usize = 8;
 const STEP_MAX: usize = 40;
 const BREAK_HEIGHT: usize = 52;
 
+/// The size of the loop that shows a message of a node to itself.
+const LOOP_WIDTH: usize = 34;
+const LOOP_HEIGHT_MIN: usize = 8;
+
 struct Diagram<'a> {
     transfers: &'a [Transfer],
     start: Instant,
@@ -292,8 +296,8 @@ fn arrow_path(from: Point, to: Point) -> String {
         return format!("M{start_x} {top}L{end_x} {}", to.y);
     }
 
-    let right = from.x + 34;
-    let bottom = to.y.max(top + 8);
+    let right = from.x + LOOP_WIDTH;
+    let bottom = to.y.max(top + LOOP_HEIGHT_MIN);
     format!("M{start_x} {top}C{right} {top} {right} {bottom} {end_x} {bottom}")
 }
 

@@ -6,7 +6,7 @@ use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, OneOf, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
-use super::transactions::{self, TransactionClient, TransactionGenerator};
+use super::transactions::{self, TransactionClient, TransactionGenerator, Values};
 use crate::time::Duration;
 use crate::workbench::checker::list_append;
 use crate::workbench::environment::settings::Settings;
@@ -52,7 +52,7 @@ impl Workload for ListAppend {
     }
 
     fn client(&self, _: &Settings) -> Box<dyn Client> {
-        Box::new(TransactionClient { rpc: &TXN, has_lists: true })
+        Box::new(TransactionClient { rpc: &TXN, values: Values::Lists })
     }
 
     fn may_need_a_leader(&self) -> bool {
@@ -68,7 +68,7 @@ impl Workload for ListAppend {
     }
 
     fn misfit(&self, operation: &Operation, response: Option<&Data>) -> Option<&'static str> {
-        transactions::expected_shape(operation, response, true)
+        transactions::expected_shape(operation, response, Values::Lists)
     }
 
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
@@ -81,7 +81,7 @@ impl Workload for ListAppend {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let mut transactions = transactions::from_history(history, true).with_names(names);
+        let mut transactions = transactions::from_history(history, Values::Lists).with_names(names);
         Box::new(list_append::check(&mut transactions, &settings.transactions.models))
     }
 }

@@ -6,7 +6,7 @@ use super::contract::{Client, Fact, Finding, Generator, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
-use super::transactions::{self, TransactionClient, TransactionGenerator};
+use super::transactions::{self, TransactionClient, TransactionGenerator, Values};
 use crate::time::Duration;
 use crate::workbench::checker::rw_register::{self, Assumptions};
 use crate::workbench::environment::settings::Settings;
@@ -54,7 +54,7 @@ impl Workload for RwRegister {
     }
 
     fn client(&self, _: &Settings) -> Box<dyn Client> {
-        Box::new(TransactionClient { rpc: &TXN, has_lists: false })
+        Box::new(TransactionClient { rpc: &TXN, values: Values::Registers })
     }
 
     fn may_need_a_leader(&self) -> bool {
@@ -70,7 +70,7 @@ impl Workload for RwRegister {
     }
 
     fn misfit(&self, operation: &Operation, response: Option<&Data>) -> Option<&'static str> {
-        transactions::expected_shape(operation, response, false)
+        transactions::expected_shape(operation, response, Values::Registers)
     }
 
     fn notes(&self, history: &[Invocation]) -> Vec<String> {
@@ -92,7 +92,7 @@ impl Workload for RwRegister {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let mut transactions = transactions::from_history(history, false).with_names(names);
+        let mut transactions = transactions::from_history(history, Values::Registers).with_names(names);
         let models = &settings.transactions.models;
         Box::new(rw_register::check(&mut transactions, models, Assumptions::default()))
     }

@@ -31,10 +31,20 @@ const FINAL_READS: usize = 8;
 /// Maximum attempts of a final transaction.
 const FINAL_ATTEMPTS: u32 = 3;
 
+/// How long an idle client waits before it looks for a final read again.
+const FINAL_PAUSE: Duration = Duration::from_millis(100);
+
 /// Maximum cycles with a picture.
 const PICTURES_MAX: usize = 4;
 
 pub(super) const ERRORS: &[(ErrorCode, &str)] = &[(ErrorCode::TXN_CONFLICT, "the transaction was aborted")];
+
+/// What a key holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Values {
+    Registers,
+    Lists,
+}
 
 /// Generates transactions, with as many reads as writes. No value is written to a key twice.
 #[derive(Debug)]
@@ -135,7 +145,7 @@ impl Generator for TransactionGenerator {
 
         // Wait, because the transaction of another client can fail and need another attempt.
         if self.running_reads.iter().any(Option::is_some) {
-            return FinalStep::Wait(Duration::from_millis(100));
+            return FinalStep::Wait(FINAL_PAUSE);
         }
         FinalStep::Done
     }
@@ -149,8 +159,7 @@ impl Generator for TransactionGenerator {
 #[derive(Debug)]
 pub(super) struct TransactionClient {
     pub rpc: &'static Rpc,
-    /// Whether reads return lists.
-    pub has_lists: bool,
+    pub values: Values,
 }
 
 impl Client for TransactionClient {
@@ -172,7 +181,7 @@ impl Client for TransactionClient {
             else {
                 return Err(MalformedReply(format!(
                     "txn[{index}]: expected a micro-operation of the request, a read with {} or null; found {}",
-                    if self.has_lists { "a list of integers" } else { "an integer" },
+                    if self.values == Values::Lists { "a list of integers" } else { "an integer" },
                     excerpt(&returned.to_string())
                 )));
             };
@@ -198,7 +207,7 @@ impl TransactionClient {
         returned.item_count() == Some(3)
             && requested.item(0) == returned.item(0)
             && requested.item(1) == returned.item(1)
-            && returned.item(2).is_some_and(|value| is_result(&value, self.has_lists))
+            && returned.item(2).is_some_and(|value| is_result(&value, self.values))
     }
 }
 
@@ -207,11 +216,11 @@ fn is_read(micro_op: &Data) -> bool {
 }
 
 /// Whether a read can return this value.
-const fn is_result(value: &Data, has_lists: bool) -> bool {
+const fn is_result(value: &Data, values: Values) -> bool {
     match value {
         Data::Null => true,
-        Data::Ints(_) => has_lists,
-        Data::Int(_) => !has_lists,
+        Data::Ints(_) => matches!(values, Values::Lists),
+        Data::Int(_) => matches!(values, Values::Registers),
         _ => false,
     }
 }
@@ -220,23 +229,23 @@ const fn is_result(value: &Data, has_lists: bool) -> bool {
 pub(super) fn expected_shape(
     operation: &Operation,
     response: Option<&Data>,
-    has_lists: bool,
+    values: Values,
 ) -> Option<&'static str> {
     let value = response.unwrap_or(&operation.value);
     if value.item_count().is_some()
-        && value.items().all(|item| is_micro_op(&item, response.is_some(), has_lists))
+        && value.items().all(|item| is_micro_op(&item, response.is_some(), values))
     {
         return None;
     }
 
-    Some(if has_lists {
+    Some(if values == Values::Lists {
         "the value to be a list of [\"append\", key, element] and [\"r\", key, list or null], of integers of 64 bits"
     } else {
         "the value to be a list of [\"w\", key, value] and [\"r\", key, value or null], of integers of 64 bits"
     })
 }
 
-fn is_micro_op(data: &Data, is_response: bool, has_lists: bool) -> bool {
+fn is_micro_op(data: &Data, is_response: bool, values: Values) -> bool {
     let [Some(function), Some(key), Some(value)] = [0, 1, 2].map(|index| data.item(index)) else {
         return false;
     };
@@ -244,9 +253,9 @@ fn is_micro_op(data: &Data, is_response: bool, has_lists: bool) -> bool {
         return false;
     }
 
-    let write = if has_lists { "append" } else { "w" };
+    let write = if values == Values::Lists { "append" } else { "w" };
     match function.as_text() {
-        Some("r") => !is_response || is_result(&value, has_lists),
+        Some("r") => !is_response || is_result(&value, values),
         function => function == Some(write) && value.as_int().is_some(),
     }
 }
@@ -274,9 +283,9 @@ pub(super) fn initial_value(history: &[Invocation]) -> Option<i64> {
 }
 
 /// Converts a history to the input of the checkers.
-pub(super) fn from_history(history: &[Invocation], has_lists: bool) -> Transactions {
+pub(super) fn from_history(history: &[Invocation], values: Values) -> Transactions {
     let mut transactions =
-        if has_lists { Transactions::over_lists() } else { Transactions::over_registers() };
+        if values == Values::Lists { Transactions::over_lists() } else { Transactions::over_registers() };
     let initial = initial_value(history);
 
     for invocation in history.iter().filter(|invocation| invocation.operation.f == TXN) {
@@ -292,7 +301,7 @@ pub(super) fn from_history(history: &[Invocation], has_lists: bool) -> Transacti
                 }
             } else if invocation.answer().is_none() {
                 transactions.read_unknown(key);
-            } else if has_lists {
+            } else if values == Values::Lists {
                 transactions.read_list(key, value.as_ints().unwrap_or_default());
             } else {
                 transactions.read(key, value.as_int().filter(|value| Some(*value) != initial));

@@ -2,6 +2,10 @@
 
 use crate::workbench::checker::transactions::{Action, NONE, Transactions};
 
+/// How many elements of a list are shown before and after the one that matters.
+const ELEMENTS_BEFORE: usize = 4;
+const ELEMENTS_AFTER: usize = 1;
+
 impl Transactions {
     /// The client of a transaction: `c3`.
     pub(super) fn client(&self, index: u32) -> String {
@@ -62,8 +66,8 @@ impl Transactions {
             };
         }
 
-        let start = index.saturating_sub(4);
-        let end = elements.len().min(index + 2);
+        let start = index.saturating_sub(ELEMENTS_BEFORE);
+        let end = elements.len().min(index + 1 + ELEMENTS_AFTER);
         let values: Vec<String> =
             elements[start..end].iter().map(|&version| self.value_name(version)).collect();
         let before = if start > 0 { "… " } else { "" };

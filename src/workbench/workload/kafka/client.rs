@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::messages::{COMMIT, LIST, POLL, SEND};
 use super::polls::Polls;
-use super::value::{Sent, assign, assigned, highest_offsets, keys_of, sent};
+use super::value::{Sent, assign, assigned, highest_offsets, keys_of, requested_send};
 use crate::workbench::checker::kafka::Start;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{NO_ANSWER, Operation, Outcome};
@@ -24,7 +24,7 @@ impl Client for Consumer {
     fn begin(&mut self, operation: &Operation, request: &mut RequestBody) -> Step {
         match operation.f {
             "send" => {
-                let Some(Sent { key, message, .. }) = sent(&operation.value, false) else {
+                let Some(Sent { key, message, .. }) = requested_send(&operation.value) else {
                     return unknown_operation();
                 };
                 request.call(&SEND).field("key", &*key).field("msg", &message);
@@ -115,7 +115,9 @@ impl Consumer {
 }
 
 fn handle_send_ok(operation: &Operation, offset: Data) -> Step {
-    let Some(Sent { key, message, .. }) = sent(&operation.value, false) else { return unknown_operation() };
+    let Some(Sent { key, message, .. }) = requested_send(&operation.value) else {
+        return unknown_operation();
+    };
     let send = Data::List(vec!["send".into(), Data::Text(key), Data::list([offset, message])]);
     Step::ok(Data::List(vec![send]))
 }

@@ -1,6 +1,6 @@
 //! Conversion of a history for the checker.
 
-use super::value::{assigned, key_text, messages, polled, sent};
+use super::value::{acknowledged_send, assigned, key_text, messages, polled, requested_send};
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::kafka::{self, Action, Commit, History, Key, Message, Payload};
 use crate::workbench::history::Invocation;
@@ -39,7 +39,7 @@ fn message(history: &mut History, key: Key, value: &Data) -> Message {
 }
 
 fn send_action(history: &mut History, value: &Data, is_acknowledged: bool) -> Option<Action> {
-    let sent = sent(value, is_acknowledged)?;
+    let sent = if is_acknowledged { acknowledged_send(value)? } else { requested_send(value)? };
     let key = history.key(&sent.key);
     Some(Action::Send { message: message(history, key, &sent.message), offset: sent.offset })
 }

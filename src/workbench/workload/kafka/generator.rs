@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::polls::Polls;
-use super::value::{assign, highest_offsets, sent};
+use super::value::{acknowledged_send, assign, highest_offsets};
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
@@ -204,7 +204,7 @@ impl Generator for Logs {
                 self.clients[client].assigned = None;
             }
             ("send", Outcome::Ok(result)) => {
-                if let Some(sent) = sent(result, true) {
+                if let Some(sent) = acknowledged_send(result) {
                     self.raise_ends(sent.key, sent.offset, None);
                 }
             }

@@ -34,17 +34,24 @@ pub(super) struct Sent {
     pub(super) message: Data,
 }
 
-pub(super) fn sent(value: &Data, is_acknowledged: bool) -> Option<Sent> {
+/// Reads the value of a `send` before its response. The result has no offset.
+pub(super) fn requested_send(value: &Data) -> Option<Sent> {
     let send = value.item(0)?;
     let key = key_text(&*send.item(1)?);
-    let argument = send.item(2)?;
+    Some(Sent { key, offset: None, message: send.item(2)?.into_owned() })
+}
+
+/// Reads the result of a `send`, which pairs the offset with the message.
+pub(super) fn acknowledged_send(result: &Data) -> Option<Sent> {
+    let sent = requested_send(result)?;
 
     // Jepsen omits an unknown offset.
-    if !is_acknowledged || argument.item_count().is_none() {
-        return Some(Sent { key, offset: None, message: argument.into_owned() });
+    if sent.message.item_count().is_none() {
+        return Some(sent);
     }
-    let offset = argument.item(0)?.as_int();
-    Some(Sent { key, offset, message: argument.item(1)?.into_owned() })
+    let offset = sent.message.item(0)?.as_int();
+    let message = sent.message.item(1)?.into_owned();
+    Some(Sent { key: sent.key, offset, message })
 }
 
 /// Describes the form that the value or the result of an operation must have. Returns `None` if it has this form.
