@@ -102,12 +102,13 @@ fn operation_list() -> Markup {
 /// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON.
 fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
     let mut content = String::from("\n");
-    for mut line in lines {
-        if memchr::memchr2(b'&', b'<', line.as_bytes()).is_some() {
-            line = line.replace('&', "\\u0026").replace('<', "\\u003c");
-        }
+    for line in lines {
         content.push_str(&line);
         content.push('\n');
+    }
+
+    if memchr::memchr2(b'&', b'<', content.as_bytes()).is_some() {
+        content = content.replace('&', "\\u0026").replace('<', "\\u003c");
     }
     PreEscaped(content)
 }
