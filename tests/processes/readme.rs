@@ -24,6 +24,13 @@ fn the_example_in_the_docs_is_the_compiled_one() {
 }
 
 #[test]
+fn the_node_in_the_readme_is_the_compiled_one() {
+    let example = include_str!("../nodes/typed/echo.rs");
+    let code = &example[example.find("use ").unwrap()..];
+    assert!(README.contains(code), "expected in README.md:\n{code}");
+}
+
+#[test]
 fn the_readme_is_short_and_its_links_lead_to_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     assert!(README.lines().count() <= 120, "{} lines", README.lines().count());
