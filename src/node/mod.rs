@@ -59,6 +59,7 @@ use self::context::{Backlog, Continuations};
 use self::core::Core;
 pub use self::deferred::Deferred;
 use self::dispatch::{TakeLine, dispatch, recover, take_line};
+#[cfg(unix)]
 pub(crate) use self::failures::panic_text;
 pub(crate) use self::handle::PendingCall;
 pub use self::handle::{Handle, OwnedReply, WaitingCall};

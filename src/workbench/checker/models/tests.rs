@@ -123,3 +123,10 @@ fn a_model_has_its_least_grave_cycle_and_its_strongest_order() {
         assert_eq!(model.needs_realtime_order(), order == Order::Realtime, "{model}");
     }
 }
+
+#[test]
+fn the_error_for_an_unknown_model_lists_the_known_ones() {
+    let error = Model::parse("serialisable").unwrap_err().to_string();
+    assert!(error.starts_with("unknown consistency model: \"serialisable\", expected one of "), "{error}");
+    assert!(error.contains("read-committed, "), "{error}");
+}
