@@ -210,24 +210,31 @@ impl Search<'_> {
 
     /// Removes transactions as long as the others have no possible order. Returns the remaining transactions.
     fn core(&self, members: &[u32], ranks: &[u32], class: Class, order: Order) -> Vec<u32> {
-        let mut members = members.to_vec();
         let mut budget = STEPS_MAX;
-        let mut chunk_len = members.len().div_ceil(2);
-        while chunk_len > 0 {
-            let mut start = 0;
-            while start < members.len() {
-                let end = (start + chunk_len).min(members.len());
-                let rest = [&members[..start], &members[end..]].concat();
-                if matches!(self.polygraph(&rest, class, order).solve(ranks, &mut budget), Ok(None)) {
-                    members = rest;
-                } else {
-                    start = end;
-                }
-            }
-            chunk_len /= 2;
-        }
-        members
+        minimize(members, |rest| {
+            matches!(self.polygraph(rest, class, order).solve(ranks, &mut budget), Ok(None))
+        })
     }
+}
+
+/// Removes ever smaller chunks of the members as long as the rest still fails.
+fn minimize(members: &[u32], mut fails: impl FnMut(&[u32]) -> bool) -> Vec<u32> {
+    let mut members = members.to_vec();
+    let mut chunk_len = members.len().div_ceil(2);
+    while chunk_len > 0 {
+        let mut start = 0;
+        while start < members.len() {
+            let end = (start + chunk_len).min(members.len());
+            let rest = [&members[..start], &members[end..]].concat();
+            if fails(&rest) {
+                members = rest;
+            } else {
+                start = end;
+            }
+        }
+        chunk_len /= 2;
+    }
+    members
 }
 
 /// Splits a group into parts of at most [`GROUP_MAX`] transactions. Consecutive rounds split it at different indices.
@@ -312,6 +319,12 @@ mod tests {
         assert_eq!(groups.join(vec![vec![1, 0]]), [].into());
         assert_eq!(groups.join(vec![vec![1, 4], vec![4, 2]]), [3].into());
         assert_eq!(groups.members[3], [0, 1, 4, 2, 3]);
+    }
+
+    #[test]
+    fn only_the_members_that_a_failure_needs_remain() {
+        let members = [0, 1, 2, 3, 4, 5, 6, 7];
+        assert_eq!(minimize(&members, |rest| rest.contains(&1) && rest.contains(&6)), [1, 6]);
     }
 
     #[test]

@@ -356,3 +356,23 @@ fn by_action(mut operations: Vec<&RegisterOperation>) -> Vec<Vec<&RegisterOperat
     }
     groups.into_values().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::interval;
+
+    fn operation(action: Action, completion: Completion) -> RegisterOperation {
+        RegisterOperation { key: 0, process: 0, action, interval: interval(0, 10), completion }
+    }
+
+    #[test]
+    fn an_indeterminate_cas_needs_only_the_value_that_it_expects() {
+        let cas = operation(Action::Cas { from: 1, to: 2 }, Completion::Info);
+        let read = operation(Action::Read(Some(2)), Completion::Ok);
+        let mut search = Search::new(&[&cas, &read], 100);
+
+        assert!(search.is_needed(1));
+        assert!(!search.is_needed(3));
+    }
+}
