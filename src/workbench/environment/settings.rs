@@ -57,6 +57,8 @@ pub struct Settings {
     pub max_writes_per_key: usize,
     /// Options of transactions.
     pub transactions: TxnOptions,
+    /// What the tested object holds before the first operation.
+    pub initial: InitialState,
     /// Seed of the random number generators.
     pub seed: u64,
     /// Maximum messages in the journal. Later messages are only counted. Explanations need the journal.
@@ -89,6 +91,7 @@ impl Default for Settings {
             max_txn_length: 4,
             max_writes_per_key: 16,
             transactions: TxnOptions::default(),
+            initial: InitialState::default(),
             seed: 0,
             journal_size: 200_000,
             logging: Logging { sent: false, received: false },
@@ -112,6 +115,18 @@ impl Default for TxnOptions {
     fn default() -> Self {
         Self { models: vec![Model::StrictSerializable], zipf_writes: false }
     }
+}
+
+/// What the tested object holds before the first operation. Checks of recorded histories need it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct InitialState {
+    /// The value of each register. With `None`, a register does not exist until it is written.
+    pub register: Option<i64>,
+    /// The sum of all balances of a bank. With `None`, the first read of a recorded history gives it.
+    pub total: Option<i64>,
+    /// The number of accounts of a bank. With `None`, the first read of a recorded history gives it.
+    pub accounts: Option<usize>,
 }
 
 /// An invalid setting.
