@@ -21,6 +21,8 @@ mod own_workbench;
 mod reactor;
 mod readme;
 mod released_commands;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod scenarios;
 mod trace;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

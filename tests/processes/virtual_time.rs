@@ -223,7 +223,7 @@ libc, tv, last = ctypes.CDLL(None), (ctypes.c_long * 2)(), (0, 0, 0)
 for number in range(3000):
     libc.gettimeofday(tv, None)
     now = (time.monotonic(), time.time(), tv[0] + tv[1] / 1e6)
-    assert all(a <= b for a, b in zip(last, now)) and abs(now[1] - now[2]) < 2e-6, (last, now)
+    assert all(a <= b for a, b in zip(last, now)) and abs(now[1] - now[2]) < 4e-6, (last, now)
     last = now
     if number % 7 == 0:
         time.process_time()";

@@ -19,7 +19,7 @@ use crate::assertions::WORKBENCH;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::LineBuffer;
 use crate::workbench::environment::nemesis::ProcessCommand;
-use crate::workbench::tracer::{Node, Tracer};
+use crate::workbench::tracer::Tracer;
 use crate::workbench::world::World;
 
 /// A note for the reports of tests in virtual time.
@@ -52,7 +52,7 @@ fn can_trace_sleep() -> io::Result<bool> {
     let mut command = Command::new("sleep");
     command.arg("1000");
 
-    let mut tracer = Tracer::new(1)?;
+    let mut tracer = Tracer::new(1, 0)?;
     tracer.start(0, &command, 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
@@ -93,7 +93,7 @@ pub fn run(
     let mut test = Test {
         program,
         seed: world.settings().seed,
-        tracer: Tracer::new(nodes.end)?,
+        tracer: Tracer::new(nodes.end, world.settings().seed)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
         messages: 0,
@@ -200,6 +200,10 @@ impl Test<'_> {
             let Some(due) = self.tracer.next_due().into_iter().chain(world.poll_timeout()).min() else {
                 break;
             };
+            if self.tracer.needs_check_before(due) {
+                continue;
+            }
+
             let earliest = Instant::START + TIME_PER_MESSAGE * self.messages.saturating_sub(FREE_MESSAGES);
             self.now = self.now.max(due).max(earliest);
             self.tracer.advance(self.now);
@@ -249,12 +253,12 @@ impl Test<'_> {
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         let output = self.outputs.get_mut(&number).expect("each node has one");
-        output.stderr.handle_output(&node.err, world)?;
-        let line_count = output.handle_stdout(&node.out, world, number, self.now);
+        output.stderr.handle_output(&node.pipes.err, world)?;
+        let line_count = output.handle_stdout(&node.pipes.out, world, number, self.now);
         self.messages = self.messages.saturating_add(line_count);
-        let is_busy = fed > 0 || !node.out.is_empty();
-        node.out.clear();
-        node.err.clear();
+        let is_busy = fed > 0 || !node.pipes.out.is_empty();
+        node.pipes.out.clear();
+        node.pipes.err.clear();
 
         if let Some(feature) = &node.unsupported {
             let text = format!(
@@ -262,7 +266,7 @@ impl Test<'_> {
             );
             return Err(io::Error::other(text));
         }
-        if node.status.is_some() || node.is_closed {
+        if node.status.is_some() || node.pipes.is_closed {
             world.fail(number, describe_exit(node.status), None);
         }
         Ok(is_busy)
@@ -274,7 +278,7 @@ impl Test<'_> {
         let Some(output) = self.outputs.get_mut(&failure.node) else { return Ending::default() };
 
         let node = self.tracer.nodes[failure.node].as_ref();
-        let unread = node.map_or(0, Node::unread);
+        let unread = node.map_or(0, |node| node.pipes.unread());
         let hint = output.written.hint(world, failure.node, self.now - output.started, unread);
         Ending {
             cut_short: None,

@@ -8,11 +8,18 @@ use nix::unistd::Pid;
 use seccompiler::TargetArch;
 
 use super::memory;
+use super::stop::run_to_edge;
 
 /// This processor in a seccomp filter.
 pub(super) const TARGET: TargetArch = TargetArch::x86_64;
 
-/// A call that not all processors have.
+/// Calls that not all processors have.
+pub(super) const SYS_ALARM: i64 = libc::SYS_alarm;
+pub(super) const SYS_EPOLL_WAIT: i64 = libc::SYS_epoll_wait;
+pub(super) const SYS_PAUSE: i64 = libc::SYS_pause;
+pub(super) const SYS_POLL: i64 = libc::SYS_poll;
+pub(super) const SYS_SELECT: i64 = libc::SYS_select;
+pub(super) const SYS_SIGNALFD: i64 = libc::SYS_signalfd;
 pub(super) const SYS_TIME: i64 = libc::SYS_time;
 
 /// Calls that the kernel has since 6.7.
@@ -21,15 +28,6 @@ pub(super) const SYS_FUTEX_WAIT: i64 = 455;
 
 /// Bytes of the instruction `syscall`.
 const SYSCALL_BYTES: u64 = 2;
-
-/// The result of an interrupted call. The signal's handler determines if the call is repeated or returns `EINTR`.
-const ERESTARTSYS: i64 = -512;
-
-/// The result of an interrupted call that the kernel repeats only if the signal has no handler.
-const ERESTARTNOHAND: i64 = -514;
-
-/// The lowest of the results of interrupted calls.
-const ERESTART_RESTARTBLOCK: i64 = -516;
 
 /// The registers of a thread at a system call.
 #[derive(Clone, Copy, Debug)]
@@ -46,10 +44,17 @@ impl Call {
         Ok(ptrace::setregs(tid, self.0)?)
     }
 
-    /// Sets the registers of a stopped thread, and lets it run.
-    pub(super) fn resume(self, tid: Pid) -> io::Result<()> {
-        self.write(tid)?;
-        Ok(ptrace::cont(tid, None)?)
+    /// Prepares a thread at the entry of this call for registers that [return](Self::returned) from it or
+    /// [repeat](Self::again) it. On this processor, these registers skip the call themselves.
+    #[allow(clippy::unnecessary_wraps, clippy::unused_self, reason = "other processors need a stop")]
+    pub(super) const fn skip(&self, _tid: Pid) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Moves a thread from the entry of this call to its exit, without making the call.
+    pub(super) fn leave(&self, tid: Pid) -> io::Result<()> {
+        self.returned(0).write(tid)?;
+        run_to_edge(tid)
     }
 
     pub(super) const fn number(&self) -> i64 {
@@ -86,15 +91,9 @@ impl Call {
         self.0.rsp
     }
 
-    /// The address of 64 bytes that the thread does not use during the call: on its stack, below the red zone.
+    /// The address of 128 bytes that the thread does not use during the call: on its stack, below the red zone.
     pub(super) const fn scratch(&self) -> u64 {
         (self.0.rsp - 256) & !15
-    }
-
-    /// Writes a `timespec` or `timeval` of 0 to the [scratch](Self::scratch) memory. Returns its address.
-    pub(super) fn zero_timeout(&self, tid: Pid) -> u64 {
-        memory::write_timespec(tid, self.scratch(), 0);
-        self.scratch()
     }
 
     /// Moves the thread to another instruction.
@@ -117,27 +116,10 @@ impl Call {
         again
     }
 
-    /// The registers after a signal has interrupted the call.
-    pub(super) const fn interrupted(mut self) -> Self {
-        let may_restart = matches!(
-            self.number(),
-            libc::SYS_futex
-                | libc::SYS_read
-                | libc::SYS_readv
-                | libc::SYS_recvfrom
-                | libc::SYS_recvmsg
-                | libc::SYS_accept
-                | libc::SYS_accept4
-                | libc::SYS_wait4
-                | libc::SYS_waitid
-        );
-        self.0.rax = (if may_restart { ERESTARTSYS } else { ERESTARTNOHAND }).cast_unsigned();
+    /// The registers at the exit of the call, with a result that the kernel may still handle.
+    pub(super) const fn with_result(mut self, result: i64) -> Self {
+        self.0.rax = result.cast_unsigned();
         self
-    }
-
-    /// Whether the call was interrupted before it had any effect.
-    pub(super) const fn is_interrupted(&self) -> bool {
-        matches!(self.result(), ERESTART_RESTARTBLOCK..=ERESTARTSYS) && self.number() >= 0
     }
 
     /// Changes the registers, so that the thread makes system call `number` instead of its own.

@@ -1,87 +1,170 @@
 //! Examines the descriptors of a node without running one of its threads.
 
-use std::fs::File;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt as _;
 
 use nix::unistd::Pid;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat, makedev, stat};
+use rustix::io::Errno;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, Resource, getrlimit, pidfd_getfd, pidfd_open};
+use rustix::time::{Itimerspec, TimerfdTimerFlags, timerfd_settime};
+use smallvec::SmallVec;
 
-use super::procfs::{field, is_nonblocking_in};
+use super::procfs::{file_name, is_nonblocking};
 
 /// Descriptors that the tracer may need for each node, with a margin for tests that run side by side.
-const PER_NODE: u64 = 16;
+const PER_NODE: u64 = 32;
 
-/// See the [module](self). Each method can fail, so its caller needs a slower alternative.
+/// Maximum descriptors that the tracer polls in place of a thread.
+pub(super) const WATCHED_MAX: usize = 4;
+
+/// The major and minor numbers of `/dev/random` and `/dev/urandom`.
+const RANDOM_DEVICES: [(u32, u32); 2] = [(1, 8), (1, 9)];
+
+/// The major number of `/dev/null`, `/dev/zero` and other devices that never block.
+const MEMORY_DEVICES: u32 = 1;
+
+/// See the [module](self). It uses copies of the descriptors if the system allows it, because `/proc` is slower.
 pub(super) struct Descriptors {
-    /// The inode of the node's stdin, in decimal.
-    stdin_inode: String,
-    /// The descriptor that read stdin last.
-    reader: Option<Reader>,
+    stdin_inode: u64,
     /// The process whose descriptor was copied last.
     pidfd: Option<(Pid, OwnedFd)>,
-    /// Whether the limit of open files allows `reader` and `pidfd`.
-    has_room: bool,
-    /// `false` if the system refuses copies, or the node has a `signalfd`, whose state depends on the thread that polls.
-    pub(super) may_copy: bool,
+    /// `false` if the system refuses copies, or the limit of open files is low.
+    may_copy: bool,
+    /// Whether the node has a `signalfd`, whose state depends on the thread that polls.
+    pub(super) has_signalfd: bool,
 }
 
-struct Reader {
-    process: Pid,
-    fd: i32,
-    /// The descriptor's file in `/proc/*/fdinfo`.
-    info: File,
+/// What a descriptor refers to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum File {
+    Stdin {
+        is_nonblocking: bool,
+    },
+    /// Another pipe, a socket, a terminal, or an object such as an `eventfd`.
+    Stream {
+        is_nonblocking: bool,
+    },
+    /// A device with random bytes.
+    Random,
+    /// The file in `/proc` that has another UUID at each read.
+    Uuid,
+    /// A regular file.
+    Regular,
+    /// Another file that never blocks, or a descriptor that is not open.
+    Other,
+}
+
+/// What can end the wait of a blocked call. It saves repetitions of the call that could not succeed.
+#[derive(Default)]
+pub(super) enum Watch {
+    #[default]
+    Anything,
+    /// A signal, also the one for the exit of a child.
+    Signal,
+    /// One of these events. The descriptors are copies.
+    Events(SmallVec<[(OwnedFd, PollFlags); WATCHED_MAX]>),
+}
+
+impl Watch {
+    /// Whether the call may succeed. This check consumes no event.
+    pub(super) fn may_succeed(&self) -> bool {
+        match self {
+            Self::Anything => true,
+            Self::Signal => false,
+            Self::Events(events) => {
+                let mut fds: SmallVec<[_; WATCHED_MAX]> =
+                    events.iter().map(|(fd, flags)| PollFd::new(fd, *flags)).collect();
+                poll(&mut fds, Some(&Timespec::default())) != Ok(0)
+            }
+        }
+    }
 }
 
 impl Descriptors {
     pub(super) fn new(stdin_inode: u64, node_number: u64) -> Self {
-        let has_room = getrlimit(Resource::Nofile).current.is_none_or(|limit| node_number < limit / PER_NODE);
-        Self { stdin_inode: stdin_inode.to_string(), reader: None, pidfd: None, has_room, may_copy: has_room }
+        let may_copy = getrlimit(Resource::Nofile).current.is_none_or(|limit| node_number < limit / PER_NODE);
+        Self { stdin_inode, pidfd: None, may_copy, has_signalfd: false }
     }
 
-    /// Notes that a process reads the node's stdin by this descriptor.
-    pub(super) fn note_stdin(&mut self, process: Pid, fd: i32) {
-        if self.has_room {
-            let info = File::open(format!("/proc/{process}/fdinfo/{fd}"));
-            self.reader = info.ok().map(|info| Reader { process, fd, info });
+    /// Returns what a descriptor of a thread refers to.
+    pub(super) fn file(&mut self, process: Pid, tid: Pid, fd: i32) -> File {
+        let copy = self.copy(process, fd);
+        let status = match &copy {
+            Some(copy) => fstat(copy),
+            None => stat(format!("/proc/{tid}/fd/{fd}")),
+        };
+        let Ok(status) = status else { return File::Other };
+
+        let is_nonblocking = || match &copy {
+            Some(copy) => fcntl_getfl(copy).is_ok_and(|flags| flags.contains(OFlags::NONBLOCK)),
+            None => is_nonblocking(tid, fd),
+        };
+        match FileType::from_raw_mode(status.st_mode) {
+            FileType::Fifo if status.st_ino == self.stdin_inode => {
+                File::Stdin { is_nonblocking: is_nonblocking() }
+            }
+            FileType::CharacterDevice if is_random(&status) => File::Random,
+            FileType::CharacterDevice if rustix::fs::major(status.st_rdev) == MEMORY_DEVICES => File::Other,
+            FileType::Directory | FileType::BlockDevice => File::Other,
+            FileType::RegularFile if status.st_size > 0 => File::Regular,
+            // The files of `/proc` are empty. Some kernels report an `eventfd` as an empty file, too.
+            FileType::RegularFile => match file_name(tid, fd) {
+                name if name.as_os_str() == "/proc/sys/kernel/random/uuid" => File::Uuid,
+                name if name.has_root() => File::Regular,
+                _ => File::Stream { is_nonblocking: is_nonblocking() },
+            },
+            _ => File::Stream { is_nonblocking: is_nonblocking() },
         }
     }
 
-    /// Whether the noted descriptor is non-blocking. `None` for other descriptors, and if it is not the node's stdin.
-    pub(super) fn is_stdin_nonblocking(&self, process: Pid, fd: i32) -> Option<bool> {
-        let reader = self.reader.as_ref()?;
-        if reader.process != process || reader.fd != fd {
-            return None;
+    /// Returns a watch for events of descriptors of a process.
+    pub(super) fn watch(&mut self, process: Pid, events: &[(i32, PollFlags)]) -> Watch {
+        if self.has_signalfd || events.len() > WATCHED_MAX {
+            return Watch::Anything;
         }
-
-        let mut info = [0; 128];
-        let length = reader.info.read_at(&mut info, 0).ok()?;
-        let info = str::from_utf8(&info[..length]).ok()?;
-        if field(info, "ino:")? != self.stdin_inode {
-            return None;
-        }
-        Some(is_nonblocking_in(info))
+        let copies = events.iter().map(|&(fd, flags)| Some((self.copy(process, fd)?, flags)));
+        copies.collect::<Option<_>>().map_or(Watch::Anything, Watch::Events)
     }
 
-    /// Whether an epoll instance of a process has events. This check consumes no event.
-    pub(super) fn has_events(&mut self, process: Pid, epoll: i32) -> Option<bool> {
+    /// Makes a `timerfd` readable. Returns `false` if only its process can do that.
+    pub(super) fn expire_timerfd(&mut self, process: Pid, fd: i32) -> bool {
+        let Some(timer) = self.copy(process, fd) else { return self.may_copy };
+
+        let at_once =
+            Itimerspec { it_interval: Timespec::default(), it_value: Timespec { tv_sec: 0, tv_nsec: 1 } };
+        // The node may have closed the descriptor and reused its number for another file.
+        if timerfd_settime(&timer, TimerfdTimerFlags::empty(), &at_once).is_ok() {
+            while poll(&mut [PollFd::new(&timer, PollFlags::IN)], None) == Err(Errno::INTR) {}
+        }
+        true
+    }
+
+    /// Copies a descriptor of a process.
+    fn copy(&mut self, process: Pid, fd: i32) -> Option<OwnedFd> {
         if !self.may_copy {
             return None;
         }
-
-        if self.pidfd.as_ref().is_none_or(|(owner, _)| *owner != process) {
-            let id = rustix::process::Pid::from_raw(process.as_raw())?;
-            self.pidfd = Some((process, pidfd_open(id, PidfdFlags::empty()).ok()?));
-        }
-        let (_, pidfd) = self.pidfd.as_ref()?;
-
-        // Docker refuses this call by default.
-        let Ok(copy) = pidfd_getfd(pidfd, epoll, PidfdGetfdFlags::empty()) else {
-            self.may_copy = false;
-            return None;
-        };
-        let ready = poll(&mut [PollFd::new(&copy, PollFlags::IN)], Some(&Timespec::default())).ok()?;
-        Some(ready > 0)
+        let copy = self.try_copy(process, fd);
+        // Docker refuses the call by default.
+        self.may_copy = !matches!(copy, Err(Errno::PERM | Errno::NOSYS | Errno::MFILE));
+        copy.ok()
     }
+
+    fn try_copy(&mut self, process: Pid, fd: i32) -> Result<OwnedFd, Errno> {
+        let pidfd = match self.pidfd.take() {
+            Some((owner, pidfd)) if owner == process => pidfd,
+            _ => {
+                let id = rustix::process::Pid::from_raw(process.as_raw()).ok_or(Errno::SRCH)?;
+                pidfd_open(id, PidfdFlags::empty())?
+            }
+        };
+        let copy = pidfd_getfd(&pidfd, fd, PidfdGetfdFlags::empty());
+        self.pidfd = Some((process, pidfd));
+        copy
+    }
+}
+
+fn is_random(device: &Stat) -> bool {
+    RANDOM_DEVICES.iter().any(|&(major, minor)| device.st_rdev == makedev(major, minor))
 }

@@ -6,29 +6,15 @@ use std::process::ExitStatus;
 
 use nix::libc;
 use nix::sys::ptrace;
-use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
-use super::arch::{Call, after_rdtsc, to_arg};
-use super::clock::MONOTONIC_START;
-use super::futex::ALL_BITS;
-use super::memory::{self, MILLISECOND};
-use super::node::{Node, OUT_MAX, ignore_killed};
-use super::procfs::{is_blocked, processor_time, state_letter};
+use super::arch::{Call, to_arg};
+use super::memory;
+use super::node::{Node, ignore_killed};
+use super::procfs::state_letter;
+use super::signals::Receiver;
 use super::stop::{Stop, new_child, wait};
-use super::thread::{Interrupted, NEVER, State, Thread, Wait};
-use super::vdso::ClockPage;
-
-/// Maximum processor time of a thread without a stop, in nanoseconds. Then other threads run and time advances.
-///
-/// The limit halves after each input that makes a thread of the node reach it.
-const BUSY_MAX: u64 = 500_000_000;
-
-/// The limit of a node that has reached [`BUSY_MAX`] since its last input.
-const BUSY_AGAIN_MAX: u64 = 500_000;
-
-/// Time for which a thread in a busy loop is held, in nanoseconds. It doubles after every four turns, three times.
-const BUSY_DELAY: u64 = 10 * MILLISECOND;
+use super::thread::{Resume, State, Thread};
 
 impl Node {
     pub(super) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
@@ -39,16 +25,26 @@ impl Node {
             return Ok(());
         };
 
-        self.has_output = true;
+        self.pipes.has_output = true;
         self.idle_until = None;
-        self.threads[index].busy_since = None;
+        let activity = &mut self.threads[index].activity;
+        activity.busy_since = None;
+        // Any stop cancels an interrupt.
+        let interrupted = activity.interrupted.take();
+
+        if matches!(stop, Stop::Call | Stop::Child { .. } | Stop::Interrupted | Stop::Signal(_)) {
+            self.count_reads(index);
+        }
+        if !matches!(stop, Stop::Call | Stop::CallEdge) {
+            self.note_change();
+        }
 
         ignore_killed(match stop {
             Stop::Call => self.handle_call(index),
-            Stop::CallEdge => self.handle_result(index),
+            Stop::CallEdge => self.handle_call_edge(index),
             Stop::Child { is_vfork } => self.handle_child(index, is_vfork),
             Stop::VforkDone => {
-                self.make_ready(index, None);
+                self.handle_vfork_done(index);
                 Ok(())
             }
             Stop::Exec => {
@@ -58,7 +54,7 @@ impl Node {
                 self.begin_program(tid)?;
                 ptrace::cont(tid, None).map_err(io::Error::from)
             }
-            Stop::Interrupted => self.handle_interrupted(index),
+            Stop::Interrupted => self.handle_interrupted(index, interrupted),
             Stop::Signal(signal) => self.handle_signal(index, signal),
             Stop::Ended(status) => self.handle_end(index, status),
         })
@@ -66,31 +62,38 @@ impl Node {
 
     /// Handles a thread that has started a thread or process.
     fn handle_child(&mut self, index: usize, is_vfork: bool) -> io::Result<()> {
-        let Thread { tid, process, parent, is_piped, is_go, .. } = self.threads[index];
+        let Thread { tid, process, parent, is_go, .. } = self.threads[index];
         let child = new_child(tid)?;
         let args = CloneArgs::read(tid)?;
         self.await_first_stop(child)?;
 
         let mut thread = if args.has(libc::CLONE_THREAD) {
-            Thread::new(child, process, parent, State::Running)
+            Thread::new(child, process, parent)
         } else {
             if let Some(&page) = self.pages.iter().find(|page| page.process == process) {
-                self.pages.push(ClockPage { process: child, ..page });
+                self.pages.push(page.inherited(child));
             }
-            Thread::new(child, child, process, State::Running)
+            Thread::new(child, child, process)
         };
         if args.has(libc::CLONE_CHILD_CLEARTID) {
             thread.exit_futex = args.child_tid;
         }
-        thread.is_piped = is_piped;
         thread.is_go = is_go;
         self.threads.push(thread);
-        self.make_ready(self.threads.len() - 1, None);
+        self.make_ready(self.threads.len() - 1, Resume::Continue);
 
         if is_vfork {
             self.threads[index].state = State::Vfork(child);
         }
         Ok(ptrace::cont(tid, None)?)
+    }
+
+    fn handle_vfork_done(&mut self, index: usize) {
+        let process = self.threads[index].process;
+        if let Some(page) = self.pages.iter_mut().find(|page| page.process == process) {
+            page.invalidate();
+        }
+        self.make_ready(index, Resume::Continue);
     }
 
     /// Waits until a new thread stops, unless it has already stopped.
@@ -144,7 +147,7 @@ impl Node {
         self.threads.remove(index);
 
         if exit_futex != 0 {
-            self.wake(process, exit_futex, u32::MAX, ALL_BITS);
+            self.wake_joiners(process, exit_futex);
         }
         if tid == process {
             self.handle_process_end(process, parent, status);
@@ -161,99 +164,20 @@ impl Node {
         {
             last.state = State::Running;
         }
-
-        self.note_change();
         Ok(())
     }
 
     fn handle_process_end(&mut self, process: Pid, parent: Pid, status: ExitStatus) {
         self.pages.retain(|page| page.process != process);
-        if process == self.main() {
+        self.timers.remove(process, |_| true);
+        if process == self.main {
             self.status = Some(status);
         }
         if status.signal() == Some(libc::SIGSYS) {
-            self.unsupported = Some("a 32-bit program".to_owned());
+            self.unsupported =
+                Some("a 32-bit program, or a system call that is forbidden (SIGSYS)".to_owned());
         }
-        self.interrupt(parent, None);
-    }
-
-    fn handle_signal(&mut self, index: usize, number: i32) -> io::Result<()> {
-        let thread = &mut self.threads[index];
-        let tid = thread.tid;
-        if number == libc::SIGSEGV
-            && let Some(registers) = after_rdtsc(tid, self.clock + MONOTONIC_START)
-        {
-            return self.handle_rdtsc(index, registers);
-        }
-
-        // The thread was held in a call and has not repeated it: the signal interrupts the call.
-        if thread.is_repeated
-            && let Some(call) = thread.call
-        {
-            call.interrupted().write(tid)?;
-        }
-
-        if let Ok(signal) = Signal::try_from(number) {
-            ptrace::cont(tid, signal)?;
-        } else {
-            thread.state = State::Held(Wait::Sleep);
-            self.unsupported = Some(format!("the real-time signal {number}"));
-        }
-        Ok(())
-    }
-
-    /// Handles a tick of real time: a thread has run or waited in the kernel for long without a stop.
-    pub(super) fn handle_tick(&mut self) -> io::Result<()> {
-        if self.drain() > 0 && self.out.len() < OUT_MAX {
-            return Ok(());
-        }
-
-        let is_busy = self.busy_turns > 0 || self.out.len() >= OUT_MAX;
-        let limit = if is_busy { BUSY_AGAIN_MAX } else { BUSY_MAX >> self.busy_inputs.min(8) };
-        for thread in self.threads.iter_mut().filter(|thread| thread.is_running()) {
-            let used = processor_time(thread.tid);
-            let busy_since = *thread.busy_since.get_or_insert(used);
-            if thread.interrupted.is_some() {
-                continue;
-            }
-
-            if used - busy_since > limit {
-                thread.interrupted = Some(Interrupted::Busy);
-            } else if is_blocked(thread.tid) {
-                thread.interrupted = Some(Interrupted::Blocked);
-            } else {
-                continue;
-            }
-            ignore_killed(ptrace::interrupt(thread.tid).map_err(io::Error::from))?;
-        }
-        Ok(())
-    }
-
-    fn handle_interrupted(&mut self, index: usize) -> io::Result<()> {
-        let thread = &mut self.threads[index];
-        let reason = thread.interrupted.take().filter(|_| thread.is_running());
-        let call = Call::read(thread.tid)?;
-        match reason {
-            // The thread was blocked in a call that is not traced, such as a write to a full pipe.
-            Some(_) if call.is_interrupted() => {
-                thread.call = Some(call);
-                thread.deadline = NEVER;
-                thread.is_at_epoll = false;
-                thread.state = State::Held(Wait::Change { is_stale: false });
-            }
-            // Time advances even if other threads are ready, because they may be in busy loops, too.
-            Some(Interrupted::Busy) => {
-                thread.call = None;
-                thread.deadline = self.clock + (BUSY_DELAY << (self.busy_turns / 4).min(3));
-                thread.state = State::Held(Wait::Turn);
-                if self.busy_turns == 0 {
-                    self.busy_inputs += 1;
-                }
-                self.busy_turns += 1;
-            }
-            Some(Interrupted::Blocked) | None => ptrace::cont(thread.tid, None)?,
-        }
-        Ok(())
+        self.note_signal(Receiver::Process(parent));
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::io;
 
-use fastrand::Rng;
 use nix::libc;
 use nix::unistd::Pid;
 
 use super::arch::Call;
 use super::memory;
 use super::node::Node;
-use super::thread::{NEVER, State, Thread};
+use super::thread::Thread;
+use super::timers::TimerId;
 use super::vdso::{ClockPage, map_clock_page};
 
 const WORD_BYTES: u64 = 8;
@@ -26,9 +26,8 @@ impl Node {
     pub(super) fn begin_program(&mut self, tid: Pid) -> io::Result<()> {
         let index = self.find(tid).expect("its first thread stays");
         let parent = self.threads[index].parent;
-        self.threads[index] = Thread::new(tid, tid, parent, State::Running);
-        self.threads[index].is_piped = !self.shares_stdout(tid);
-        self.rng = Rng::with_seed(self.seed);
+        self.threads[index] = Thread::new(tid, tid, parent);
+        self.timers.remove(tid, |id| matches!(id, TimerId::Posix(_)));
         self.pages.retain(|page| page.process != tid);
 
         let mut vdso = None;
@@ -46,7 +45,7 @@ impl Node {
 
         if let Some(vdso) = vdso {
             match map_clock_page(tid, vdso.value) {
-                Some(addr) => self.pages.push(ClockPage { process: tid, addr, shown: NEVER }),
+                Some(addr) => self.pages.push(ClockPage::new(tid, addr)),
                 // Without a vDSO, the program reads the time by system calls.
                 None => memory::write_words(tid, vdso.addr, [libc::AT_IGNORE]),
             }

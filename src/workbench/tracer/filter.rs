@@ -8,30 +8,46 @@ use seccompiler::{
     SeccompRule, sock_filter,
 };
 
-use super::arch::{SYS_FUTEX_WAIT, SYS_FUTEX_WAKE, SYS_TIME, TARGET};
+use super::arch::{self, TARGET};
 
-/// System calls that always stop the thread.
-const TRACED: [i64; 49] = [
+/// Maximum bytes that one write puts into a pipe completely or not at all.
+const PIPE_BUF: u64 = 4096;
+
+/// System calls that always stop the thread. If another call blocks, a tick finds it.
+const TRACED: &[i64] = &[
     libc::SYS_clock_gettime,
     libc::SYS_gettimeofday,
-    SYS_TIME,
+    arch::SYS_TIME,
     libc::SYS_clock_nanosleep,
     libc::SYS_nanosleep,
     libc::SYS_futex,
-    libc::SYS_epoll_wait,
+    arch::SYS_EPOLL_WAIT,
     libc::SYS_epoll_pwait,
     libc::SYS_epoll_pwait2,
-    libc::SYS_poll,
+    arch::SYS_POLL,
     libc::SYS_ppoll,
-    libc::SYS_select,
+    arch::SYS_SELECT,
     libc::SYS_pselect6,
     libc::SYS_read,
     libc::SYS_readv,
+    libc::SYS_writev,
     libc::SYS_recvfrom,
     libc::SYS_recvmsg,
+    libc::SYS_recvmmsg,
+    libc::SYS_sendto,
+    libc::SYS_sendmsg,
+    libc::SYS_sendmmsg,
     libc::SYS_accept,
     libc::SYS_accept4,
     libc::SYS_connect,
+    libc::SYS_listen,
+    libc::SYS_flock,
+    libc::SYS_semop,
+    libc::SYS_semtimedop,
+    libc::SYS_msgsnd,
+    libc::SYS_msgrcv,
+    libc::SYS_mq_timedsend,
+    libc::SYS_mq_timedreceive,
     libc::SYS_sched_yield,
     libc::SYS_sched_getaffinity,
     libc::SYS_getrandom,
@@ -46,32 +62,25 @@ const TRACED: [i64; 49] = [
     libc::SYS_pidfd_send_signal,
     libc::SYS_rt_sigtimedwait,
     libc::SYS_rt_sigsuspend,
-    libc::SYS_signalfd,
+    arch::SYS_SIGNALFD,
     libc::SYS_signalfd4,
-    libc::SYS_pause,
-    libc::SYS_alarm,
+    arch::SYS_PAUSE,
+    arch::SYS_ALARM,
     libc::SYS_setitimer,
+    libc::SYS_getitimer,
     libc::SYS_timer_create,
     libc::SYS_timer_settime,
+    libc::SYS_timer_gettime,
     libc::SYS_timer_delete,
+    libc::SYS_timerfd_create,
     libc::SYS_timerfd_settime,
+    libc::SYS_timerfd_gettime,
     libc::SYS_exit,
     libc::SYS_exit_group,
     libc::SYS_io_uring_setup,
     libc::SYS_futex_waitv,
-    SYS_FUTEX_WAKE,
-    SYS_FUTEX_WAIT,
-];
-
-/// Calls after which another descriptor may be readable. They stop the thread if their own descriptor is above 2.
-const OUTPUT: [i64; 7] = [
-    libc::SYS_write,
-    libc::SYS_writev,
-    libc::SYS_sendto,
-    libc::SYS_sendmsg,
-    libc::SYS_close,
-    libc::SYS_shutdown,
-    libc::SYS_splice,
+    arch::SYS_FUTEX_WAKE,
+    arch::SYS_FUTEX_WAIT,
 ];
 
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
@@ -80,17 +89,24 @@ pub(super) fn filter() -> Vec<[u8; 8]> {
 }
 
 fn compile() -> Result<BpfProgram, BackendError> {
-    const FD_ARG: u8 = 0;
     const STDERR: u64 = 2;
-
-    let is_above_stderr = SeccompCondition::new(FD_ARG, SeccompCmpArgLen::Dword, SeccompCmpOp::Gt, STDERR)?;
-    let output_rule = SeccompRule::new(vec![is_above_stderr])?;
+    let is_command = |command: i32| rule(1, SeccompCmpOp::Eq, command.cast_unsigned().into());
 
     // A call without rules always matches.
-    let mut rules = BTreeMap::from(TRACED.map(|call| (call, Vec::new())));
-    rules.extend(OUTPUT.map(|call| (call, vec![output_rule.clone()])));
+    let mut rules: BTreeMap<_, _> = TRACED.iter().map(|&call| (call, Vec::new())).collect();
+    // A short line on stdout or stderr needs no stop: it is written completely or not at all.
+    rules.insert(
+        libc::SYS_write,
+        vec![rule(0, SeccompCmpOp::Gt, STDERR)?, rule(2, SeccompCmpOp::Gt, PIPE_BUF)?],
+    );
+    rules.insert(libc::SYS_fcntl, vec![is_command(libc::F_SETLKW)?, is_command(libc::F_OFD_SETLKW)?]);
 
     SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TARGET)?.try_into()
+}
+
+/// Returns a rule that compares the lower 32 bits of the argument with this index.
+fn rule(index: u8, comparison: SeccompCmpOp, value: u64) -> Result<SeccompRule, BackendError> {
+    SeccompRule::new(vec![SeccompCondition::new(index, SeccompCmpArgLen::Dword, comparison, value)?])
 }
 
 /// Returns the bytes of an instruction, as in `linux/filter.h`.

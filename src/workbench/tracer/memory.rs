@@ -14,6 +14,23 @@ pub(super) const SECOND: u64 = 1_000_000_000;
 /// Bytes of a `timespec` or `timeval`.
 pub(super) const TIME_BYTES: u64 = 16;
 
+/// Maximum buffers of one call in Linux.
+const BUFFERS_MAX: u64 = 1024;
+
+/// A range of memory.
+#[derive(Clone, Copy)]
+pub(super) struct Buffer {
+    pub(super) addr: u64,
+    pub(super) length: u64,
+}
+
+impl Buffer {
+    /// The part after the first `count` bytes, unless it is empty.
+    pub(super) fn after(self, count: u64) -> Option<Self> {
+        (count < self.length).then(|| Self { addr: self.addr + count, length: self.length - count })
+    }
+}
+
 /// Fills `to` with memory, up to the first byte that is not readable. Returns the number of bytes.
 pub(super) fn read(tid: Pid, addr: u64, to: &mut [u8]) -> usize {
     let remote = [RemoteIoVec { base: addr as usize, len: to.len() }];
@@ -44,16 +61,32 @@ pub(super) fn write_words<const COUNT: usize>(tid: Pid, addr: u64, words: [u64; 
     write(tid, addr, words.map(u64::to_ne_bytes).as_flattened());
 }
 
-/// Reads a `timespec`. Returns nanoseconds.
-pub(super) fn read_timespec(tid: Pid, addr: u64) -> u64 {
-    let [seconds, nanos] = read_words(tid, addr);
-    seconds.saturating_mul(SECOND).saturating_add(nanos)
+/// Reads a `timespec`. Returns nanoseconds, or `None` if it is invalid.
+pub(super) fn read_timespec(tid: Pid, addr: u64) -> Option<u64> {
+    read_time(tid, addr, 1)
 }
 
-/// Reads a `timeval`. Returns nanoseconds.
-pub(super) fn read_timeval(tid: Pid, addr: u64) -> u64 {
-    let [seconds, micros] = read_words(tid, addr);
-    seconds.saturating_mul(SECOND).saturating_add(micros.saturating_mul(MICROSECOND))
+/// Reads a `timeval`. Returns nanoseconds, or `None` if it is invalid.
+pub(super) fn read_timeval(tid: Pid, addr: u64) -> Option<u64> {
+    read_time(tid, addr, MICROSECOND)
+}
+
+/// Reads seconds and a fraction in this unit.
+fn read_time(tid: Pid, addr: u64, unit: u64) -> Option<u64> {
+    let [seconds, fraction] = read_words(tid, addr);
+    let is_valid = addr != 0 && seconds.cast_signed() >= 0 && fraction < SECOND / unit;
+    is_valid.then(|| seconds.saturating_mul(SECOND).saturating_add(fraction * unit))
+}
+
+/// Reads an array of `struct iovec`.
+pub(super) fn read_buffers(tid: Pid, addr: u64, count: u64) -> Vec<Buffer> {
+    let mut words = vec![[[0; 8]; 2]; count.min(BUFFERS_MAX) as usize];
+    read(tid, addr, words.as_flattened_mut().as_flattened_mut());
+    let buffer = |[addr, length]: [[u8; 8]; 2]| Buffer {
+        addr: u64::from_ne_bytes(addr),
+        length: u64::from_ne_bytes(length),
+    };
+    words.into_iter().map(buffer).collect()
 }
 
 pub(super) fn write_timespec(tid: Pid, addr: u64, nanos: u64) {

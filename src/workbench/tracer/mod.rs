@@ -8,23 +8,33 @@
     reason = "registers and words of memory are 64 bits wide, as `usize` is on x86-64"
 )]
 
+mod action;
 mod arch;
+mod blocked;
+mod busy;
 mod clock;
+mod control;
 mod descriptors;
+mod effort;
+mod epoch;
 mod events;
 mod exec;
 mod filter;
-mod futex;
+mod inject;
 mod launch;
 mod memory;
 mod monitor;
 mod node;
+mod pipes;
 mod processor;
 mod procfs;
+mod schedule;
+mod signals;
 mod stop;
 mod syscalls;
 mod thread;
 mod ticker;
+mod timers;
 mod vdso;
 
 use std::io;
@@ -33,44 +43,65 @@ use std::process::Command;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
+use self::epoch::Epochs;
 pub(crate) use self::node::Node;
 use self::processor::Processor;
 use self::stop::{Stop, try_wait, wait};
 use self::ticker::Ticker;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// Up to this number of nodes, a wait for any thread costs less than an additional system call.
 const FEW_NODES: usize = 5;
+
+/// Maximum time for which a blocked call is not checked, if nothing happens in its own node.
+///
+/// Other nodes and other programs can end a wait, for example by releasing the lock of a file.
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The nodes of a test. The tracer belongs to the OS thread that created it.
 pub(crate) struct Tracer {
     pub(crate) nodes: Vec<Option<Node>>,
     now: Instant,
+    /// The latest time that a node has seen, in nanoseconds. As on one machine, no node sees an earlier time.
+    clock: u64,
+    epochs: Epochs,
+    /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
+    checked: (Instant, u64),
     ticker: Ticker,
     _processor: Option<Processor>,
 }
 
 impl Tracer {
-    pub(crate) fn new(nodes: usize) -> io::Result<Self> {
+    pub(crate) fn new(nodes: usize, seed: u64) -> io::Result<Self> {
         let processor = Processor::take();
-        let nodes = (0..nodes).map(|_| None).collect();
-        Ok(Self { nodes, now: Instant::START, ticker: Ticker::start()?, _processor: processor })
+        Ok(Self {
+            nodes: (0..nodes).map(|_| None).collect(),
+            now: Instant::START,
+            clock: 0,
+            epochs: Epochs::new(seed),
+            checked: (Instant::START, 0),
+            ticker: Ticker::start()?,
+            _processor: processor,
+        })
     }
 
     /// Starts a program as a node, and kills the node's earlier processes.
     pub(crate) fn start(&mut self, number: usize, command: &Command, seed: u64) -> io::Result<()> {
         self.nodes[number] = None;
-        self.nodes[number] = Some(Node::start(command, number as u64, seed, nanos(self.now))?);
+        self.nodes[number] = Some(Node::start(command, number as u64, seed, self.epochs, nanos(self.now))?);
         Ok(())
     }
 
     /// Lets a node run until it waits.
     pub(crate) fn settle(&mut self, number: usize) -> io::Result<()> {
+        if let Some(node) = &mut self.nodes[number] {
+            node.clock = node.clock.max(self.clock);
+        }
+
         while let Some(node) = &mut self.nodes[number]
             && let Some(running) = node.run_next()?
         {
             let (tid, stop) = self.next_stop(running)?;
-            self.ticker.note_stop();
             if tid == self.ticker.tid {
                 self.handle_tick(number)?;
                 continue;
@@ -82,12 +113,31 @@ impl Tracer {
             }
         }
 
-        if let Some(node) = &mut self.nodes[number]
-            && node.has_output
-        {
-            node.drain();
+        if let Some(node) = &self.nodes[number] {
+            self.clock = node.clock;
         }
         Ok(())
+    }
+
+    /// Prepares a step of time to `due`. Returns whether the nodes have to check their blocked calls first.
+    pub(crate) fn needs_check_before(&mut self, due: Instant) -> bool {
+        let (checked_at, _) = self.checked;
+        if due <= checked_at + CHECK_INTERVAL || self.checked == (self.now, self.changes()) {
+            return false;
+        }
+
+        let mut has_blocked_call = false;
+        for node in self.nodes.iter_mut().flatten().filter(|node| !node.is_paused && node.has_blocked_call())
+        {
+            node.note_change();
+            has_blocked_call = true;
+        }
+        self.checked = (self.now, self.changes());
+        has_blocked_call
+    }
+
+    fn changes(&self) -> u64 {
+        self.nodes.iter().flatten().map(|node| node.changes).sum()
     }
 
     /// Waits until any thread stops. Usually, this is the `running` thread.
@@ -105,7 +155,7 @@ impl Tracer {
         ptrace::cont(self.ticker.tid, None)?;
         if let Some(node) = &mut self.nodes[running_node] {
             node.handle_tick()?;
-            if node.busy_inputs > 0 {
+            if node.effort.is_endless() {
                 self.ticker.speed_up();
             }
         }

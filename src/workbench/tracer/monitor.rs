@@ -44,11 +44,11 @@ impl Node {
             let may_block_goroutines = match (thread.state, &thread.call) {
                 (State::Held(Wait::Stdin), _) => {
                     readers += 1;
-                    readers > 1 || !self.has_spare_processor
+                    readers > 1 || !self.go.has_spare_processor
                 }
                 // Idle threads of the runtime use `FUTEX_WAIT`. The C library waits with `FUTEX_WAIT_BITSET`.
-                (State::Held(Wait::Futex { .. }), Some(call)) => call.futex_command() != libc::FUTEX_WAIT,
-                (State::Held(Wait::Change { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
+                (State::Held(Wait::Futex(_)), Some(call)) => call.futex_command() != libc::FUTEX_WAIT,
+                (State::Held(Wait::Kernel { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
                 _ => true,
             };
             if may_block_goroutines {
@@ -60,12 +60,12 @@ impl Node {
 
     /// Notes that a thread blocks in a read of stdin, where it keeps its processor.
     pub(super) fn note_reader(&mut self) {
-        if self.turn.has_woken {
+        if self.go.has_woken {
             // Go wakes a thread only if there is a processor for it.
-            self.has_spare_processor = true;
-        } else if self.turn.follows_poll {
+            self.go.has_spare_processor = true;
+        } else if self.go.follows_poll {
             // Perhaps no thread waits for timers and sockets in place of this one.
-            self.has_spare_processor = false;
+            self.go.has_spare_processor = false;
         }
     }
 }

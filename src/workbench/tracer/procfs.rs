@@ -14,14 +14,15 @@ pub(super) fn state_letter(tid: Pid) -> u8 {
     name_end.and_then(|end| stat.get(end + 2).copied()).unwrap_or(b'X')
 }
 
-/// Whether a thread waits in a call. State `S` alone is not enough, because some calls check their condition once more
-/// in this state.
-pub(super) fn is_blocked(tid: Pid) -> bool {
+/// Returns the number of the call in which a thread waits. State `S` alone is not enough, because some calls check
+/// their condition once more in this state.
+pub(super) fn blocked_call(tid: Pid) -> Option<i64> {
     if state_letter(tid) != b'S' {
-        return false;
+        return None;
     }
-    let is_in_call = fs::read(format!("/proc/{tid}/syscall")).is_ok_and(|call| !call.starts_with(b"running"));
-    is_in_call && state_letter(tid) == b'S'
+    let call = fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
+    let number = call.split(' ').next()?.parse().ok()?;
+    (state_letter(tid) == b'S').then_some(number)
 }
 
 /// Processor time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
@@ -45,13 +46,41 @@ pub(super) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
     // The flags are in the second line, so one short read is enough.
     let mut info = [0; 64];
     let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
-    is_nonblocking_in(&String::from_utf8_lossy(&info[..length.unwrap_or(0)]))
+    let info = String::from_utf8_lossy(&info[..length.unwrap_or(0)]);
+    let flags = field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok());
+    flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0)
 }
 
-/// Whether the text of a file in `fdinfo` has the flag `O_NONBLOCK`.
-pub(super) fn is_nonblocking_in(info: &str) -> bool {
-    let flags = field(info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok());
-    flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0)
+/// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.
+pub(super) fn timerfd_clock(tid: Pid, fd: i32) -> Option<i32> {
+    let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
+    field(&info, "clockid:")?.parse().ok()
+}
+
+/// A byte of a file that processes have mapped into their memory.
+#[derive(PartialEq, Eq)]
+pub(super) struct Location {
+    device: String,
+    inode: String,
+    offset: u64,
+}
+
+/// Returns the location of an address, if it is in shared memory.
+pub(super) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
+    let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
+
+    let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
+    for line in String::from_utf8_lossy(&maps).lines() {
+        let fields: Vec<&str> = line.split(' ').take(5).collect();
+        let [range, permissions, offset, device, inode] = fields[..] else { continue };
+        let (start, end) = range.split_once('-')?;
+        let start = number(start)?;
+        if permissions.ends_with('s') && (start..number(end)?).contains(&addr) {
+            let offset = number(offset)? + addr - start;
+            return Some(Location { device: device.to_owned(), inode: inode.to_owned(), offset });
+        }
+    }
+    None
 }
 
 /// Masks with a bit for each signal.
@@ -60,10 +89,18 @@ pub(super) struct Signals {
     pub(super) pending: u64,
     /// The signals that the thread blocks.
     pub(super) blocked: u64,
+    /// The signals that have a handler.
+    caught: u64,
+}
+
+impl Signals {
+    pub(super) const fn has_handler(&self, signal: i32) -> bool {
+        self.caught >> (signal - 1) & 1 == 1
+    }
 }
 
 pub(super) fn signals(tid: Pid) -> Signals {
     let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
-    Signals { pending: mask("SigPnd:") | mask("ShdPnd:"), blocked: mask("SigBlk:") }
+    Signals { pending: mask("SigPnd:") | mask("ShdPnd:"), blocked: mask("SigBlk:"), caught: mask("SigCgt:") }
 }

@@ -4,8 +4,10 @@ use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 
+use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, waitpid};
 
@@ -48,6 +50,28 @@ pub(super) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
             }
             Ok(None) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// Lets a thread at the entry of a call run to its exit.
+pub(super) fn run_to_edge(tid: Pid) -> io::Result<()> {
+    ptrace::syscall(tid, None)?;
+    match peek(tid)? {
+        WaitStatus::Exited(..) | WaitStatus::Signaled(..) => Err(io::Error::from_raw_os_error(libc::ESRCH)),
+        _ => wait(Some(tid)).map(drop),
+    }
+}
+
+/// Waits for the next stop of a thread, but leaves it for the next [`wait`].
+fn peek(tid: Pid) -> io::Result<WaitStatus> {
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WSTOPPED | WaitPidFlag::WNOWAIT | WaitPidFlag::__WALL;
+    loop {
+        match waitid(Id::Pid(tid), flags) {
+            Err(Errno::EINTR) => {}
+            // The library does not know each kind of stop.
+            Err(Errno::EINVAL) => return Ok(WaitStatus::StillAlive),
+            status => return Ok(status?),
         }
     }
 }

@@ -1,15 +1,13 @@
-//! A thread of a node: its state, the call that it makes, and the timers of the node.
+//! A thread of a node: its state, and the call that it makes.
 
-use nix::libc;
 use nix::unistd::Pid;
 
 use super::arch::Call;
-use super::memory::{read_u32, write};
+use super::descriptors::Watch;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
 pub(super) const NEVER: u64 = u64::MAX;
 
-#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Thread {
     pub(super) tid: Pid,
     /// The process that the thread belongs to.
@@ -17,33 +15,133 @@ pub(super) struct Thread {
     /// The parent of that process.
     pub(super) parent: Pid,
     pub(super) state: State,
-    /// Whether the thread's stdout is not the node's. Other threads may read this stdout, but writes to it are not traced.
-    pub(super) is_piped: bool,
-    /// The thread's registers at its latest traced call.
+    pub(super) position: Position,
+    /// The thread's registers at the entry of its latest call.
     pub(super) call: Option<Call>,
-    /// When the call times out. A repeated call keeps this time.
+    pub(super) progress: Progress,
+    /// When the thread's wait ends. A repeated call keeps this time.
     pub(super) deadline: u64,
-    /// The result of the call after a timeout.
-    pub(super) result: i64,
-    /// Whether the tracer has made the thread repeat its call.
-    pub(super) is_repeated: bool,
-    /// Whether the thread is held at the start of a wait for an epoll instance, which the tracer can poll itself.
-    pub(super) is_at_epoll: bool,
-    /// The call that the thread makes without waiting.
-    pub(super) attempt: Option<Attempt>,
-    /// Whether the thread's call reads from a descriptor that has data.
-    pub(super) is_readable: bool,
+    /// How the thread continues after the deadline.
+    pub(super) expiry: Resume,
+    pub(super) signal: PendingSignal,
     /// Address of a futex that is cleared and woken when the thread exits.
     pub(super) exit_futex: u64,
-    /// Number of calls that read the time, yielded or polled, since the thread last waited or read stdin.
-    pub(super) spins: u32,
-    /// Number of consecutive sleeps of at most 0.1 ms.
-    pub(super) short_sleeps: u32,
+    pub(super) activity: Activity,
     /// Whether the thread belongs to a Go program.
     pub(super) is_go: bool,
     /// Whether the thread is the [monitor](super::monitor) of a Go program.
     pub(super) is_monitor: bool,
-    /// The thread's processor time at the first tick that found it running, in nanoseconds.
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum State {
+    /// The thread runs, or is about to exit.
+    Running,
+    /// The thread waits for its turn.
+    Ready(Resume),
+    /// The thread waits for this event, its deadline or a signal.
+    Held(Wait),
+    /// The kernel resumes the thread when its child has started a program or exited.
+    Vfork(Pid),
+    /// A main thread that has exited before other threads of its process.
+    Zombie,
+}
+
+/// Where a thread is stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Position {
+    /// Between two instructions of the program.
+    Program,
+    /// At the entry of its call, which the kernel has not made.
+    Entry,
+    /// At the exit of its call. If the call was interrupted, the kernel repeats it or runs a signal's handler.
+    Exit,
+}
+
+/// How a thread continues in its turn.
+#[derive(Clone, Copy)]
+pub(super) enum Resume {
+    /// From where it is stopped. At the entry of a call, the kernel makes the call.
+    Continue,
+    /// The tracer handles the call at whose entry the thread is stopped.
+    Dispatch,
+    /// The call returns this result.
+    Return(i64),
+    /// The thread receives its signals, and makes its call again unless a handler ends the call.
+    Repeat,
+    /// The call returns this result, unless it can succeed.
+    TimeOut(i64),
+}
+
+/// What a thread waits for, apart from its deadline and signals.
+#[derive(Clone, Copy)]
+pub(super) enum Wait {
+    Futex(FutexWait),
+    Sleep,
+    /// The thread spins or is busy. It waits for a later time or for input.
+    Turn,
+    Stdin,
+    /// The call would block in the kernel. It was last checked after this number of [changes](super::blocked).
+    Kernel {
+        checked: u64,
+    },
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct FutexWait {
+    pub(super) addr: u64,
+    pub(super) bits: u32,
+    /// Whether other processes may wake the futex.
+    pub(super) is_shared: bool,
+    /// Waiters with lower tickets have waited longer.
+    pub(super) ticket: u64,
+}
+
+/// The state of a call that takes several stops.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// Whether the thread's next call is a repetition of this one.
+    pub(super) is_repeated: bool,
+    /// The number of a call that has blocked, but that the filter does not stop.
+    pub(super) untraced: Option<i64>,
+    /// Why the thread stops at the exit of the call.
+    pub(super) exit: Option<ExitStop>,
+    /// Bytes that earlier attempts have sent or received.
+    pub(super) transferred: u64,
+    /// What can end the wait of a call that would block.
+    pub(super) watch: Watch,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum ExitStop {
+    /// The call is made without waiting. After its deadline, it returns this result.
+    Try {
+        timed_out: i64,
+    },
+    Observe,
+}
+
+/// Whether a signal may be pending for a thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PendingSignal {
+    None,
+    Unchecked,
+    /// A signal is pending, but the thread blocks it during its wait.
+    Blocked,
+}
+
+/// Counts by which the tracer recognises a thread that never waits.
+#[derive(Default)]
+pub(super) struct Activity {
+    /// Number of calls that polled, yielded or read the time, since the thread last waited.
+    pub(super) spins: u32,
+    /// Number of further such calls that do not count, because the node has new input.
+    pub(super) free_spins: u32,
+    /// Number of consecutive short sleeps.
+    pub(super) short_sleeps: u32,
+    /// The thread's processor time at the latest tick that found it running, in nanoseconds.
+    pub(super) processor_time: u64,
+    /// The thread's processor time at the first tick after its latest stop, in nanoseconds.
     pub(super) busy_since: Option<u64>,
     /// Why a tick interrupted the thread.
     pub(super) interrupted: Option<Interrupted>,
@@ -53,65 +151,28 @@ pub(super) struct Thread {
 pub(super) enum Interrupted {
     /// The thread used much processor time without a stop.
     Busy,
-    /// The thread waits in a call that is not traced.
-    Blocked,
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum State {
-    /// The thread runs, or is about to exit.
-    Running,
-    /// The thread waits for its turn. Then it continues with these registers, or with its own registers.
-    Ready(Option<Call>),
-    /// The thread waits for this event, a timeout or a signal.
-    Held(Wait),
-    /// The kernel resumes the thread when its child has started a program or exited.
-    Vfork(Pid),
-    /// A main thread that has exited before other threads of its process.
-    Zombie,
-}
-
-/// What a thread waits for, apart from its deadline and signals.
-#[derive(Clone, Copy)]
-pub(super) enum Wait {
-    Futex {
-        /// `None` if processes may share the futex.
-        private_to: Option<Pid>,
-        addr: u64,
-        bits: u32,
-    },
-    Sleep,
-    /// The thread spins. It waits for a later time or for input.
-    Turn,
-    Stdin,
-    /// A change in the node, after which the call may succeed. Then the wait is stale, and the call is repeated.
-    Change {
-        is_stale: bool,
-    },
+    /// The thread waits in the kernel, in the call with this number.
+    Blocked(i64),
 }
 
 impl Thread {
-    pub(super) const fn new(tid: Pid, process: Pid, parent: Pid, state: State) -> Self {
+    /// Returns a running thread.
+    pub(super) fn new(tid: Pid, process: Pid, parent: Pid) -> Self {
         Self {
             tid,
             process,
             parent,
-            state,
-            is_piped: false,
+            state: State::Running,
+            position: Position::Program,
             call: None,
+            progress: Progress::default(),
             deadline: NEVER,
-            result: 0,
-            is_repeated: false,
-            is_at_epoll: false,
-            attempt: None,
-            is_readable: false,
+            expiry: Resume::Continue,
+            signal: PendingSignal::None,
             exit_futex: 0,
-            spins: 0,
-            short_sleeps: 0,
+            activity: Activity::default(),
             is_go: false,
             is_monitor: false,
-            busy_since: None,
-            interrupted: None,
         }
     }
 
@@ -123,144 +184,34 @@ impl Thread {
         matches!(self.state, State::Held(_))
     }
 
-    /// Whether a process that wakes this futex with these bits wakes the thread.
-    pub(super) fn waits_for_futex(&self, process: Pid, futex: u64, wake_bits: u32) -> bool {
-        let State::Held(Wait::Futex { private_to, addr, bits }) = self.state else { return false };
-        addr == futex && private_to.is_none_or(|owner| owner == process) && bits & wake_bits != 0
+    /// The registers at the entry of the call in which the thread is stopped.
+    pub(super) const fn call(&self) -> Call {
+        self.call.expect("the thread is in a call")
     }
 
-    /// Notes the call at which the thread has stopped. Returns whether it repeats the thread's previous call.
-    pub(super) fn begin_call(&mut self, call: Call) -> bool {
-        self.attempt = None;
-        self.is_at_epoll = false;
-
-        let may_poll_by_sleeping = matches!(
-            call.number(),
-            libc::SYS_clock_gettime | libc::SYS_nanosleep | libc::SYS_clock_nanosleep | libc::SYS_epoll_pwait
-        );
-        if !may_poll_by_sleeping {
-            self.short_sleeps = 0;
-        }
-
+    /// Notes the call at whose entry the thread has stopped.
+    pub(super) fn begin_call(&mut self, call: Call) {
         let previous = self.call.replace(call);
         let is_same = previous.is_some_and(|previous| previous.number() == call.number());
-        std::mem::take(&mut self.is_repeated) && is_same
+        if !(is_same && self.progress.is_repeated) {
+            self.progress = Progress::default();
+            self.deadline = NEVER;
+        }
+        self.position = Position::Entry;
     }
 
-    /// Holds the thread until an event or the deadline. After the deadline, its call returns `result`.
-    pub(super) const fn hold(&mut self, wait: Wait, deadline: u64, result: i64) {
+    /// Holds the thread until an event or the deadline.
+    pub(super) fn hold(&mut self, wait: Wait, deadline: u64, expiry: Resume) {
         self.state = State::Held(wait);
         self.deadline = deadline;
-        self.result = result;
-    }
-}
+        self.expiry = expiry;
 
-/// Facts about the turn of the running thread.
-#[derive(Default)]
-pub(super) struct Turn {
-    /// Whether the thread has waited for an epoll instance before this turn.
-    pub(super) follows_poll: bool,
-    /// Whether the thread has woken another thread.
-    pub(super) has_woken: bool,
-}
-
-/// The tracer's reaction to a call.
-#[allow(clippy::large_enum_variant, reason = "it lives for one call")]
-pub(super) enum Action {
-    /// Make the call.
-    Make,
-    /// Skip the call and return this result.
-    Return(i64),
-    /// Skip the call. The call returns this result after the turns of the other threads.
-    Yield(i64),
-    /// Hold the thread until an event or the deadline. After the deadline, the call returns `result`.
-    Hold { wait: Wait, deadline: u64, result: i64 },
-    /// Make this call instead, which does not wait. If it finds no event, hold the thread until the deadline.
-    Try { call: Call, deadline: u64, attempt: Attempt },
-    /// Let the thread exit, alone or with its whole process.
-    Exit { is_process: bool },
-    /// End the test, because this feature is not supported.
-    Refuse(&'static str),
-}
-
-impl Action {
-    /// Skips the call, which fails with this error number.
-    pub(super) fn error(errno: i32) -> Self {
-        Self::Return(-i64::from(errno))
-    }
-
-    /// Holds the thread in a call that returns 0 after the deadline.
-    pub(super) const fn hold(wait: Wait, deadline: u64) -> Self {
-        Self::Hold { wait, deadline, result: 0 }
-    }
-}
-
-/// A call that is made without waiting.
-pub(super) enum Attempt {
-    /// A poll. It overwrites sets of descriptors, which have to be restored before the poll is repeated.
-    Poll(Vec<DescriptorSet>),
-    /// A poll of the descriptor of a call that reads. If there is data, that call is made next.
-    Read,
-    /// `wait4`.
-    Child,
-    /// `waitid`, with the address of its result.
-    ChildInfo(u64),
-    /// `rt_sigtimedwait`.
-    Signal,
-    /// A call that does not wait.
-    Once,
-    /// Sends a signal to a process, or to one of its threads.
-    Send { process: Pid, thread: Option<Pid>, is_kill: bool },
-}
-
-/// A copy of an `fd_set` in the memory of a thread.
-pub(super) struct DescriptorSet {
-    pub(super) addr: u64,
-    pub(super) bytes: Vec<u8>,
-}
-
-impl Attempt {
-    /// Restores the arguments that the call has overwritten.
-    pub(super) fn restore(&self, tid: Pid) {
-        if let Self::Poll(sets) = self {
-            for set in sets {
-                write(tid, set.addr, &set.bytes);
-            }
+        if !matches!(wait, Wait::Turn) {
+            self.activity.spins = 0;
+        }
+        // The call may have a mask of its own.
+        if self.signal == PendingSignal::Blocked {
+            self.signal = PendingSignal::Unchecked;
         }
     }
-
-    /// Whether a call with this result has to wait.
-    pub(super) fn has_found_nothing(&self, tid: Pid, result: i64) -> bool {
-        /// Offset of the process id in `siginfo_t`.
-        const SI_PID: u64 = 16;
-
-        match self {
-            Self::Poll(_) | Self::Read | Self::Child => result == 0,
-            Self::ChildInfo(addr) => result == 0 && read_u32(tid, addr + SI_PID) == 0,
-            Self::Signal => result == -i64::from(libc::EAGAIN),
-            Self::Once | Self::Send { .. } => false,
-        }
-    }
-}
-
-/// A timer of a node.
-pub(super) struct Timer {
-    pub(super) process: Pid,
-    pub(super) kind: TimerKind,
-    /// The signal that the timer sends, or 0.
-    pub(super) signal: i32,
-    /// In nanoseconds since the start of the test, or [`NEVER`].
-    pub(super) due: u64,
-    /// The timer's period in nanoseconds. 0 if the timer expires only once.
-    pub(super) period: u64,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum TimerKind {
-    /// The timer of `alarm` and `setitimer`.
-    Alarm,
-    /// A timer of `timer_create`, with its number.
-    Posix(i32),
-    /// A `timerfd`, with its descriptor.
-    File(i32),
 }

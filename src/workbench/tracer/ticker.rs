@@ -3,7 +3,7 @@
 use std::io;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -24,16 +24,9 @@ pub(super) struct Ticker {
     child: Child,
     /// The idle process. Each of its stops is a tick.
     pub(super) tid: Pid,
-    shared: Arc<Shared>,
+    is_fast: Arc<AtomicBool>,
     /// The thread that sends the signals. It ends when the sender is dropped.
     thread: Option<(Sender<()>, JoinHandle<()>)>,
-}
-
-#[derive(Default)]
-struct Shared {
-    /// Number of stops. While it grows, no tick is needed.
-    stops: AtomicU64,
-    is_fast: AtomicBool,
 }
 
 impl Ticker {
@@ -41,22 +34,18 @@ impl Ticker {
         let child = Command::new("/bin/sh").args(["-c", "read -r _"]).stdin(Stdio::piped()).spawn()?;
         let tid = Pid::from_raw(child.id().cast_signed());
         // Create the ticker first, so that an error drops it and kills the process.
-        let mut ticker = Self { child, tid, shared: Arc::default(), thread: None };
+        let mut ticker = Self { child, tid, is_fast: Arc::default(), thread: None };
         ptrace::seize(tid, ptrace::Options::PTRACE_O_EXITKILL)?;
 
-        let shared = Arc::clone(&ticker.shared);
+        let is_fast = Arc::clone(&ticker.is_fast);
         let (sender, receiver) = channel();
-        ticker.thread = Some((sender, thread::spawn(move || send_ticks(tid, &shared, &receiver))));
+        ticker.thread = Some((sender, thread::spawn(move || send_ticks(tid, &is_fast, &receiver))));
         Ok(ticker)
-    }
-
-    pub(super) fn note_stop(&self) {
-        self.shared.stops.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Uses [`FAST_INTERVAL`] for the rest of the test.
     pub(super) fn speed_up(&self) {
-        self.shared.is_fast.store(true, Ordering::Relaxed);
+        self.is_fast.store(true, Ordering::Relaxed);
     }
 }
 
@@ -74,19 +63,13 @@ impl Drop for Ticker {
     }
 }
 
-/// Sends a signal after each interval without a stop, until the channel is closed.
-fn send_ticks(tid: Pid, shared: &Shared, channel: &Receiver<()>) {
-    let mut previous_stops = 0;
+/// Sends a signal after each interval, until the channel is closed.
+fn send_ticks(tid: Pid, is_fast: &AtomicBool, channel: &Receiver<()>) {
     loop {
-        let interval = if shared.is_fast.load(Ordering::Relaxed) { FAST_INTERVAL } else { INTERVAL };
+        let interval = if is_fast.load(Ordering::Relaxed) { FAST_INTERVAL } else { INTERVAL };
         if channel.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
             return;
         }
-
-        let stops = shared.stops.load(Ordering::Relaxed);
-        if stops == previous_stops {
-            let _ = kill(tid, Signal::SIGWINCH);
-        }
-        previous_stops = stops;
+        let _ = kill(tid, Signal::SIGWINCH);
     }
 }

@@ -12,12 +12,21 @@ use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object as _, ObjectSymbol as _};
 
 use super::arch::{Call, to_arg};
-use super::launch::run_call;
-use super::memory::{self, MICROSECOND, SECOND};
+use super::epoch::{Clock, Epochs};
+use super::inject::run_call;
+use super::memory::{self, SECOND};
 use super::stop::wait;
 
-/// Every 256th read of the clock is a system call. The reads between use the clock page.
-pub(super) const READS_PER_CALL: u32 = 256;
+/// The time that a read of a clock takes, in nanoseconds.
+///
+/// Some runtimes, such as .NET, repeat a loop with ever more steps until it takes more than a microsecond.
+pub(super) const READ_TIME: u64 = 1_100;
+
+/// Maximum reads of a clock page after the tracer has written it. The next read is a system call.
+const READS_MAX: u64 = 255;
+
+/// The page has the times of the clocks with lower ids than this one.
+const CLOCK_IDS: usize = 8;
 
 const PAGE_BYTES: u64 = 4096;
 
@@ -31,23 +40,26 @@ const JUMP_BYTES: u64 = 5;
 /// Offset of the address of the page in [`CLOCK_GETTIME`] and [`GETTIMEOFDAY`].
 const PAGE_OPERAND: u64 = 2;
 
-/// `clock_gettime`. Each read returns one nanosecond more. The 256th read is a system call, which stops the thread.
+/// `clock_gettime`.
 #[rustfmt::skip]
-const CLOCK_GETTIME: [u8; 57] = [
+const CLOCK_GETTIME: [u8; 76] = [
     0x49, 0xB8, 0, 0, 0, 0, 0, 0, 0, 0, // mov r8, the address of the page
-    0x83, 0xFF, 0x01,                   // cmp edi, 1: CLOCK_REALTIME is 0, CLOCK_MONOTONIC is 1
-    0x77, 0x22,                         // ja to the call
-    0x41, 0xFF, 0x00,                   // inc dword [r8]
-    0x41, 0x8B, 0x08,                   // mov ecx, [r8]
-    0x84, 0xED,                         // test ch, ch
-    0x75, 0x18,                         // jnz to the call
+    0x83, 0xFF, 0x07,                   // cmp edi, 7
+    0x77, 0x35,                         // ja to the call
+    0x8D, 0x47, 0xFE,                   // lea eax, [rdi - 2]: 2 and 3 are clocks of processor time
+    0x83, 0xF8, 0x01,                   // cmp eax, 1
+    0x76, 0x2D,                         // jbe to the call
+    0x49, 0x8B, 0x08,                   // mov rcx, [r8]: the elapsed time
+    0x48, 0x81, 0xC1, 0x4C, 0x04, 0, 0, // add rcx, READ_TIME
+    0x49, 0x3B, 0x48, 0x08,             // cmp rcx, [r8 + 8]: its limit
+    0x77, 0x1D,                         // ja to the call
+    0x49, 0x89, 0x08,                   // mov [r8], rcx
     0xC1, 0xE7, 0x04,                   // shl edi, 4
-    0x49, 0x01, 0xF8,                   // add r8, rdi
-    0x49, 0x8B, 0x40, 0x10,             // mov rax, [r8 + 16]
-    0x49, 0x03, 0x48, 0x18,             // add rcx, [r8 + 24]
+    0x49, 0x8B, 0x44, 0x38, 0x10,       // mov rax, [r8 + rdi + 16]
+    0x49, 0x03, 0x4C, 0x38, 0x18,       // add rcx, [r8 + rdi + 24]
     0x48, 0x89, 0x06,                   // mov [rsi], rax
     0x48, 0x89, 0x4E, 0x08,             // mov [rsi + 8], rcx
-    0x31, 0xC0,                         // xor eax, eax
+    0xB8, 0x00, 0x00, 0x00, 0x00,       // mov eax, 0
     0xC3,                               // ret
     0xB8, 0xE4, 0x00, 0x00, 0x00,       // mov eax, 228
     0x0F, 0x05,                         // syscall
@@ -56,18 +68,23 @@ const CLOCK_GETTIME: [u8; 57] = [
 
 /// `gettimeofday`, which works in the same way as [`CLOCK_GETTIME`].
 #[rustfmt::skip]
-const GETTIMEOFDAY: [u8; 51] = [
+const GETTIMEOFDAY: [u8; 70] = [
     0x49, 0xB8, 0, 0, 0, 0, 0, 0, 0, 0, // mov r8, the address of the page
     0x48, 0x85, 0xFF,                   // test rdi, rdi
-    0x74, 0x1C,                         // jz to the call
-    0x41, 0xFF, 0x00,                   // inc dword [r8]
-    0x41, 0xF6, 0x40, 0x01, 0xFF,       // test byte [r8 + 1], 255
-    0x75, 0x12,                         // jnz to the call
-    0x49, 0x8B, 0x40, 0x30,             // mov rax, [r8 + 48]
-    0x48, 0x89, 0x07,                   // mov [rdi], rax
-    0x49, 0x8B, 0x40, 0x38,             // mov rax, [r8 + 56]
+    0x74, 0x2F,                         // jz to the call
+    0x49, 0x8B, 0x00,                   // mov rax, [r8]
+    0x48, 0x05, 0x4C, 0x04, 0x00, 0x00, // add rax, READ_TIME
+    0x49, 0x3B, 0x40, 0x08,             // cmp rax, [r8 + 8]
+    0x77, 0x20,                         // ja to the call
+    0x49, 0x89, 0x00,                   // mov [r8], rax
+    0x41, 0x03, 0x40, 0x18,             // add eax, [r8 + 24]
+    0x99,                               // cdq
+    0xB9, 0xE8, 0x03, 0x00, 0x00,       // mov ecx, 1000
+    0xF7, 0xF1,                         // div ecx
     0x48, 0x89, 0x47, 0x08,             // mov [rdi + 8], rax
-    0x31, 0xC0,                         // xor eax, eax
+    0x49, 0x8B, 0x40, 0x10,             // mov rax, [r8 + 16]
+    0x48, 0x89, 0x07,                   // mov [rdi], rax
+    0xB8, 0x00, 0x00, 0x00, 0x00,       // mov eax, 0
     0xC3,                               // ret
     0xB8, 0x60, 0x00, 0x00, 0x00,       // mov eax, 96
     0x0F, 0x05,                         // syscall
@@ -90,12 +107,64 @@ const GETRANDOM: [u8; 8] = [
 ];
 
 /// The clock page of a process.
+///
+/// It has the time that reads have taken since it was written, the limit of that time, and a `timespec` for each clock.
 #[derive(Clone, Copy)]
 pub(super) struct ClockPage {
     pub(super) process: Pid,
-    pub(super) addr: u64,
-    /// The time of the test that the page shows, in nanoseconds. `u64::MAX` for a new page.
-    pub(super) shown: u64,
+    addr: u64,
+    /// The time of the test that was written to the page, in nanoseconds. `None` for a new page.
+    shown: Option<u64>,
+    /// The part of the page's elapsed time that the tracer has counted.
+    counted: u64,
+}
+
+impl ClockPage {
+    pub(super) const fn new(process: Pid, addr: u64) -> Self {
+        Self { process, addr, shown: None, counted: 0 }
+    }
+
+    /// The copy of the page in a new process.
+    pub(super) const fn inherited(self, process: Pid) -> Self {
+        Self::new(process, self.addr)
+    }
+
+    /// Returns the time that reads have taken since the previous call, in nanoseconds.
+    pub(super) fn take_elapsed(&mut self, tid: Pid) -> u64 {
+        let [elapsed] = memory::read_words(tid, self.addr);
+        // A `vfork` child shares the page of its parent, and the memory of a thread that has exited reads as zero.
+        let new = elapsed.min(READS_MAX * READ_TIME).saturating_sub(self.counted);
+        self.counted += new;
+        new
+    }
+
+    /// Forgets what the page shows, because another process has written to it.
+    pub(super) const fn invalidate(&mut self) {
+        self.shown = None;
+        self.counted = u64::MAX;
+    }
+
+    /// Writes a time of the test to the page, unless the page shows it.
+    pub(super) fn show(&mut self, tid: Pid, epochs: Epochs, now: u64) {
+        if self.shown.is_some_and(|shown| shown + self.counted == now) {
+            return;
+        }
+        self.shown = Some(now);
+        self.counted = 0;
+
+        let realtime = epochs.realtime + now;
+        let monotonic = epochs.monotonic + now;
+        // The functions do not carry nanoseconds over into seconds.
+        let until_next_second = SECOND - 1 - (realtime % SECOND).max(monotonic % SECOND);
+
+        let mut fields = [[0, until_next_second.min(READS_MAX * READ_TIME)]; 1 + CLOCK_IDS];
+        for (id, field) in (0..).zip(&mut fields[1..]) {
+            let time = if Clock::from_id(id) == Some(Clock::Realtime) { realtime } else { monotonic };
+            *field = [time / SECOND, time % SECOND];
+        }
+        let bytes = fields.map(|field| field.map(u64::to_ne_bytes));
+        memory::write(tid, self.addr, bytes.as_flattened().as_flattened());
+    }
 }
 
 /// Maps the clock page into a process that has just loaded a program.
@@ -137,23 +206,6 @@ fn map_page(tid: Pid, after_syscall: u64) -> Option<u64> {
 
     registers.returned(0).write(tid).ok()?;
     Some(page.ok()?.cast_unsigned())
-}
-
-/// Writes the times of both clocks, in nanoseconds, to a clock page.
-pub(super) fn write_clock_page(tid: Pid, page: u64, realtime: u64, monotonic: u64) {
-    let reads = [0, 0];
-    let realtime = timespec(realtime);
-    let [seconds, nanos] = realtime;
-    let timeval = [seconds, nanos / MICROSECOND];
-
-    let fields = [reads, realtime, timespec(monotonic), timeval];
-    let bytes = fields.map(|field| field.map(u64::to_ne_bytes));
-    memory::write(tid, page, bytes.as_flattened().as_flattened());
-}
-
-/// Returns seconds and nanoseconds. The nanoseconds stay below a second if the number of reads is added to them.
-fn timespec(nanos: u64) -> [u64; 2] {
-    [nanos / SECOND, (nanos % SECOND).min(SECOND - u64::from(READS_PER_CALL))]
 }
 
 /// The vDSO of a process.

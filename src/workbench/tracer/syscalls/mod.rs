@@ -1,36 +1,112 @@
 //! The tracer's reaction to each traced system call.
 //!
-//! The function for a call names the arguments as its manual page does, and returns an [`Action`].
+//! The function for a call names the arguments as its manual page does, and returns an [`Action`]. If the arguments
+//! are invalid, it lets the kernel make the call, which returns the error.
 
+mod futex;
 mod io;
+mod ipc;
 mod poll;
 mod process;
+mod random;
 mod signal;
+mod socket;
+mod time;
 mod timer;
+mod transfer;
 
 use nix::libc;
 use nix::sys::ptrace;
 
-use super::arch::{Call, SYS_FUTEX_WAIT, SYS_FUTEX_WAKE, SYS_TIME};
-use super::clock::POLL_SPINS;
+use super::action::Action;
+use super::arch::{self, Call};
+use super::control::restart_code;
+use super::descriptors::Watch;
 use super::node::Node;
-use super::thread::{Action, Attempt, State, Wait};
+use super::thread::{ExitStop, NEVER, Position, Resume, Wait};
 
 impl Node {
     /// Handles a thread that is about to make a traced system call.
     pub(super) fn handle_call(&mut self, index: usize) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
         let call = Call::read(thread.tid)?;
-        let is_repeated = thread.begin_call(call);
-        let is_readable = std::mem::take(&mut thread.is_readable);
-        let kept_deadline = is_repeated.then_some(thread.deadline);
+        thread.begin_call(call);
+        thread.progress.untraced = None;
+        thread.progress.exit = None;
 
-        if thread.is_piped && !is_repeated {
-            self.note_change();
+        if self.expire_own_timerfds(index) {
+            return self.threads[index].rewind();
+        }
+        if self.threads[index].progress.is_repeated {
+            return self.dispatch(index);
         }
 
-        let action = if is_readable { Action::Make } else { self.decide(index, &call) };
-        self.perform(index, &call, action, kept_deadline)
+        self.note_change();
+        self.count_sleeps(index, &call);
+        let deadline = match self.effort.count_call() {
+            Some(delay) => Some(self.clock + delay),
+            None if poll::is_poll(&call) => self.spin(index),
+            None => None,
+        };
+        match deadline {
+            Some(deadline) => self.perform(index, Action::delay(deadline, Resume::Dispatch)),
+            None => self.dispatch(index),
+        }
+    }
+
+    /// Handles a thread that has stopped at the entry or exit of a call, as the tracer has requested.
+    pub(super) fn handle_call_edge(&mut self, index: usize) -> std::io::Result<()> {
+        let thread = &mut self.threads[index];
+        let registers = Call::read(thread.tid)?;
+        let Some(exit) = thread.progress.exit.take() else {
+            return self.handle_untraced_call(index, &registers);
+        };
+
+        thread.position = Position::Exit;
+        let result = registers.result();
+        match (exit, restart_code(result)) {
+            (ExitStop::Try { timed_out }, Some(code)) => self.block(index, result, code, timed_out),
+            (ExitStop::Observe, Some(code)) => {
+                thread.suspend(code)?;
+                thread.resume()
+            }
+            (_, None) => self.complete(index, result),
+        }
+    }
+
+    /// Handles the entry of a call that has blocked although the filter does not stop it.
+    fn handle_untraced_call(&mut self, index: usize, call: &Call) -> std::io::Result<()> {
+        let thread = &mut self.threads[index];
+        if thread.progress.untraced.take() != Some(call.number()) {
+            // The call has ended on its own.
+            return Ok(ptrace::cont(thread.tid, None)?);
+        }
+
+        thread.begin_call(*call);
+        thread.progress.untraced = Some(call.number());
+        if !thread.progress.is_repeated {
+            self.note_change();
+            if let Some(delay) = self.effort.count_call() {
+                self.threads[index].progress.untraced = None;
+                return self.perform(index, Action::delay(self.clock + delay, Resume::Continue));
+            }
+        }
+        self.perform(index, Action::block(call))
+    }
+
+    /// Handles the call at whose entry a thread is stopped.
+    pub(super) fn dispatch(&mut self, index: usize) -> std::io::Result<()> {
+        let call = self.threads[index].call();
+        let action = self.decide(index, &call);
+        self.perform(index, action)
+    }
+
+    /// Handles the result of a call that was observed or tried.
+    pub(super) fn complete(&mut self, index: usize, result: i64) -> std::io::Result<()> {
+        self.note_change();
+        let call = self.threads[index].call();
+        let action = self.decide_on_result(index, &call, result);
+        self.perform(index, action)
     }
 
     fn decide(&mut self, index: usize, call: &Call) -> Action {
@@ -38,139 +114,126 @@ impl Node {
         match call.number() {
             libc::SYS_futex => self.futex(index, call),
 
+            libc::SYS_read | libc::SYS_readv => self.read(index, call),
+            libc::SYS_write | libc::SYS_writev => self.write(index, call),
+            libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_sendto | libc::SYS_sendmsg => {
+                self.transfer(index, call)
+            }
+            libc::SYS_connect => self.connect(index, call),
+            libc::SYS_listen => self.listen(index, call),
+            libc::SYS_getrandom => self.getrandom(tid, call),
+
+            arch::SYS_EPOLL_WAIT | libc::SYS_epoll_pwait => self.epoll_wait(index, call),
+            libc::SYS_epoll_pwait2 => self.epoll_pwait2(tid, call),
+            arch::SYS_POLL => self.poll(call),
+            libc::SYS_ppoll => self.ppoll(tid, call),
+            arch::SYS_SELECT | libc::SYS_pselect6 => self.select(tid, call),
+
             libc::SYS_clock_gettime => self.clock_gettime(index, call),
             libc::SYS_gettimeofday => self.gettimeofday(index, call),
-            SYS_TIME => self.time(index, call),
+            arch::SYS_TIME => self.time(index, call),
             libc::SYS_nanosleep => self.nanosleep(index, call),
             libc::SYS_clock_nanosleep => self.clock_nanosleep(index, call),
-            libc::SYS_alarm => self.alarm(index, call),
+
+            arch::SYS_ALARM => self.alarm(index, call),
             libc::SYS_setitimer => self.setitimer(index, call),
+            libc::SYS_getitimer => self.getitimer(index, call),
             libc::SYS_timer_create => self.timer_create(index, call),
             libc::SYS_timer_delete => self.timer_delete(index, call),
             libc::SYS_timer_settime => self.timer_settime(index, call),
-            libc::SYS_timerfd_settime => self.timerfd_settime(index, call),
+            libc::SYS_timer_gettime => self.timer_gettime(index, call),
+            libc::SYS_timerfd_create | libc::SYS_timerfd_gettime => Action::Observe(*call),
+            libc::SYS_timerfd_settime => timer::timerfd_settime(tid, call),
 
-            libc::SYS_epoll_wait | libc::SYS_epoll_pwait => self.epoll_wait(index, call),
-            libc::SYS_epoll_pwait2 => self.epoll_pwait2(tid, call),
-            libc::SYS_poll => self.poll(index, call),
-            libc::SYS_ppoll => self.ppoll(tid, call),
-            libc::SYS_select | libc::SYS_pselect6 => self.select(tid, call),
-
-            libc::SYS_read | libc::SYS_readv => self.read(index, call),
-            libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_accept | libc::SYS_accept4 => {
-                io::read_when_ready(tid, call)
-            }
-            libc::SYS_getrandom => self.getrandom(tid, call),
-            libc::SYS_connect => self.connect(tid, call),
-            libc::SYS_write => self.write(tid, call),
-
-            libc::SYS_sched_yield => self.sched_yield(index),
+            libc::SYS_sched_yield => Action::Yield(0),
             libc::SYS_sched_getaffinity => process::sched_getaffinity(tid, call),
             libc::SYS_getpid => self.getpid(index),
-            libc::SYS_wait4 => process::wait4(call),
-            libc::SYS_waitid => process::waitid(call),
             libc::SYS_exit => Action::Exit { is_process: false },
             libc::SYS_exit_group => Action::Exit { is_process: true },
 
             libc::SYS_rt_sigtimedwait => self.sigtimedwait(tid, call),
-            libc::SYS_pause => signal::pause(tid),
-            libc::SYS_rt_sigsuspend => signal::sigsuspend(tid, call),
-            libc::SYS_kill | libc::SYS_rt_sigqueueinfo => self.kill(call),
-            libc::SYS_tkill => self.tkill(call),
-            libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => self.tgkill(call),
-            libc::SYS_pidfd_send_signal => signal::pidfd_send_signal(call),
-            libc::SYS_signalfd | libc::SYS_signalfd4 => self.signalfd(),
+            libc::SYS_kill | libc::SYS_rt_sigqueueinfo | libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => {
+                self.kill(call)
+            }
+            libc::SYS_tkill | libc::SYS_pidfd_send_signal => Action::Observe(*call),
+            arch::SYS_SIGNALFD | libc::SYS_signalfd4 => self.signalfd(),
+
+            libc::SYS_semtimedop => self.semtimedop(tid, call),
+            libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive => self.mq_timed(tid, call),
 
             // Programs have an alternative to these calls.
-            libc::SYS_io_uring_setup | libc::SYS_futex_waitv | SYS_FUTEX_WAKE | SYS_FUTEX_WAIT => {
-                Action::error(libc::ENOSYS)
-            }
-            // The other calls write to a descriptor or close it.
-            _ => {
-                self.note_change();
-                Action::Make
-            }
+            libc::SYS_io_uring_setup
+            | libc::SYS_futex_waitv
+            | arch::SYS_FUTEX_WAKE
+            | arch::SYS_FUTEX_WAIT => Action::error(libc::ENOSYS),
+            // The other calls can block, and have no timeout.
+            _ => Action::block(call),
         }
     }
 
-    /// Performs an action. A repeated call has a `kept_deadline`, which replaces that of the action.
-    fn perform(
-        &mut self,
-        index: usize,
-        call: &Call,
-        action: Action,
-        kept_deadline: Option<u64>,
-    ) -> std::io::Result<()> {
+    fn decide_on_result(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        match call.number() {
+            libc::SYS_read => self.finish_read(index, call, result),
+            libc::SYS_write
+            | libc::SYS_writev
+            | libc::SYS_sendto
+            | libc::SYS_sendmsg
+            | libc::SYS_recvfrom => self.finish_transfer(index, call, result),
+            arch::SYS_SELECT | libc::SYS_pselect6 => self.finish_select(index, call, result),
+            libc::SYS_timerfd_create => self.finish_timerfd_create(index, result),
+            libc::SYS_timerfd_settime => self.finish_timerfd_settime(index, call, result),
+            libc::SYS_timerfd_gettime => self.finish_timerfd_gettime(index, call, result),
+            libc::SYS_kill
+            | libc::SYS_rt_sigqueueinfo
+            | libc::SYS_tkill
+            | libc::SYS_tgkill
+            | libc::SYS_rt_tgsigqueueinfo
+            | libc::SYS_pidfd_send_signal => self.finish_kill(call, result),
+            _ => Action::Return(result),
+        }
+    }
+
+    /// Returns what can end the wait of a thread's blocked call.
+    pub(super) fn watch(&mut self, index: usize) -> Watch {
+        let thread = &self.threads[index];
+        let call = thread.call();
+        let events = match call.number() {
+            libc::SYS_wait4
+            | libc::SYS_waitid
+            | libc::SYS_rt_sigtimedwait
+            | libc::SYS_rt_sigsuspend
+            | arch::SYS_PAUSE => return Watch::Signal,
+            _ => poll::awaited_events(thread.tid, &call),
+        };
+        events.map_or(Watch::Anything, |events| self.descriptors.watch(thread.process, &events))
+    }
+
+    fn perform(&mut self, index: usize, action: Action) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
-        let tid = thread.tid;
+        let kept_deadline = thread.progress.is_repeated.then_some(thread.deadline);
         match action {
-            Action::Make => ptrace::cont(tid, None)?,
-            Action::Return(result) => call.returned(result).resume(tid)?,
-            Action::Yield(result) => self.make_ready(index, Some(call.returned(result))),
-            Action::Hold { wait, deadline, result } => {
-                if !matches!(wait, Wait::Turn) {
-                    thread.spins = 0;
-                }
-                thread.hold(wait, kept_deadline.unwrap_or(deadline), result);
-            }
-            Action::Try { call, deadline, attempt } => {
+            Action::Make => thread.resume()?,
+            Action::Observe(call) => thread.make(&call, ExitStop::Observe)?,
+            Action::Try { call, deadline, timed_out } => {
                 thread.deadline = kept_deadline.unwrap_or(deadline);
-                thread.attempt = Some(attempt);
-                call.write(tid)?;
-                ptrace::syscall(tid, None)?;
+                thread.make(&call, ExitStop::Try { timed_out })?;
+            }
+            Action::Return(result) => thread.finish(result)?,
+            Action::Yield(result) => self.make_ready(index, Resume::Return(result)),
+            Action::Hold { wait: Wait::Turn, deadline, expiry } => thread.hold(Wait::Turn, deadline, expiry),
+            Action::Hold { wait, deadline, expiry } => {
+                thread.hold(wait, kept_deadline.unwrap_or(deadline), expiry)
+            }
+            Action::Rewind => {
+                thread.progress.is_repeated = true;
+                thread.rewind()?;
             }
             Action::Exit { is_process } => self.begin_exit(index, is_process)?,
             Action::Refuse(feature) => {
-                thread.state = State::Held(Wait::Sleep);
+                thread.hold(Wait::Turn, NEVER, Resume::Continue);
                 self.unsupported = Some(feature.to_owned());
             }
         }
-        Ok(())
-    }
-
-    /// Handles a thread that has made the call of an [`Action::Try`].
-    pub(super) fn handle_result(&mut self, index: usize) -> std::io::Result<()> {
-        let thread = &mut self.threads[index];
-        let tid = thread.tid;
-        let (Some(attempt), Some(call)) = (thread.attempt.take(), thread.call) else {
-            return Ok(ptrace::cont(tid, None)?);
-        };
-        let result = Call::read(tid)?.result();
-
-        if attempt.has_found_nothing(tid, result) {
-            if thread.deadline <= self.clock {
-                return self.finish_poll(index, &call, result, POLL_SPINS);
-            }
-            thread.spins = 0;
-            thread.attempt = Some(attempt);
-            thread.hold(Wait::Change { is_stale: false }, thread.deadline, result);
-            return Ok(());
-        }
-
-        match attempt {
-            // V8 collects garbage in steps: it wakes its own poll until enough time has passed.
-            Attempt::Poll(_) => self.finish_poll(index, &call, result, 1),
-            Attempt::Read => {
-                thread.is_readable = true;
-                call.again().resume(tid)
-            }
-            Attempt::Send { process, thread, is_kill } => {
-                if is_kill {
-                    self.note_killed();
-                }
-                self.interrupt(process, thread);
-                call.returned(result).resume(tid)
-            }
-            _ => call.returned(result).resume(tid),
-        }
-    }
-
-    /// Returns from a call that did not wait. If the thread spins, the call returns later.
-    fn finish_poll(&mut self, index: usize, call: &Call, result: i64, weight: u32) -> std::io::Result<()> {
-        let Some(deadline) = self.spin(index, weight) else {
-            return call.returned(result).resume(self.threads[index].tid);
-        };
-        self.threads[index].hold(Wait::Turn, deadline, result);
         Ok(())
     }
 }

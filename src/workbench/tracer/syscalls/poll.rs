@@ -1,70 +1,103 @@
-//! Calls that wait for descriptors. Each is made with a timeout of 0, and repeated after each change in the node.
+//! Calls that wait for descriptors. Each is made without its timeout, which becomes the deadline of the thread.
 
 use nix::libc;
 use nix::unistd::Pid;
+use rustix::event::PollFlags;
+use smallvec::{SmallVec, smallvec};
 
-use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::clock::POLL_SPINS;
+use crate::workbench::tracer::action::Action;
+use crate::workbench::tracer::arch::{self, Call, int, to_arg, uint};
+use crate::workbench::tracer::descriptors::{WATCHED_MAX, Watch};
 use crate::workbench::tracer::memory::{self, MILLISECOND};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{Action, Attempt, DescriptorSet, NEVER, Wait};
+use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
+
+/// A timeout in milliseconds that never ends.
+const NO_TIMEOUT: u64 = to_arg(-1);
+
+/// Maximum descriptors of a process in Linux. `select` ignores higher numbers.
+const DESCRIPTORS_MAX: u32 = 1 << 20;
+
+/// Descriptors, each with the events that a call waits for.
+type Events = SmallVec<[(i32, PollFlags); WATCHED_MAX]>;
 
 impl Node {
     /// `epoll_wait` and `epoll_pwait`.
     pub(super) fn epoll_wait(&mut self, index: usize, call: &Call) -> Action {
-        let [epoll, events, events_max, timeout, ..] = call.args();
-        if int(timeout) == 0 && self.may_poll(index, POLL_SPINS) {
+        let [epoll, events, events_max, timeout, mask, _] = call.args();
+        if int(timeout) == 0 {
             return Action::Make;
         }
         let deadline = self.deadline_after_millis(int(timeout));
 
         // If the tracer can poll the instance, the wait takes one stop instead of four.
-        if deadline > self.clock {
-            match self.descriptors.has_events(self.threads[index].process, int(epoll)) {
-                Some(true) if self.may_poll(index, 1) => return Action::Make,
-                Some(false) => {
-                    self.threads[index].is_at_epoll = true;
-                    return Action::hold(Wait::Change { is_stale: false }, deadline);
+        let has_mask = call.number() == libc::SYS_epoll_pwait && mask != 0;
+        if !has_mask && int(events_max) > 0 {
+            match self.watch(index) {
+                watch @ Watch::Events(_) if watch.may_succeed() => return Action::Make,
+                watch @ Watch::Events(_) => {
+                    self.threads[index].progress.watch = watch;
+                    let wait = Wait::Kernel { checked: self.changes };
+                    return Action::Hold { wait, deadline, expiry: Resume::TimeOut(0) };
                 }
                 _ => {}
             }
         }
-
-        try_poll(call.with_args(&[epoll, events, events_max, 0]), deadline)
+        self.try_poll(call.with_args(&[epoll, events, events_max, NO_TIMEOUT]), Some(deadline))
     }
 
     pub(super) fn epoll_pwait2(&self, tid: Pid, call: &Call) -> Action {
         let [epoll, events, events_max, timeout, ..] = call.args();
-        let deadline = self.deadline_after_timespec(tid, timeout);
-        try_poll(call.with_args(&[epoll, events, events_max, call.zero_timeout(tid)]), deadline)
+        self.try_poll(
+            call.with_args(&[epoll, events, events_max, 0]),
+            self.deadline_after_timespec(tid, timeout),
+        )
     }
 
-    pub(super) fn poll(&mut self, index: usize, call: &Call) -> Action {
+    pub(super) fn poll(&self, call: &Call) -> Action {
         let [fds, count, timeout, ..] = call.args();
-        if int(timeout) == 0 && self.may_poll(index, POLL_SPINS) {
-            return Action::Make;
-        }
-        try_poll(call.with_args(&[fds, count, 0]), self.deadline_after_millis(int(timeout)))
+        self.try_poll(
+            call.with_args(&[fds, count, NO_TIMEOUT]),
+            Some(self.deadline_after_millis(int(timeout))),
+        )
     }
 
     pub(super) fn ppoll(&self, tid: Pid, call: &Call) -> Action {
         let [fds, count, timeout, ..] = call.args();
-        let deadline = self.deadline_after_timespec(tid, timeout);
-        try_poll(call.with_args(&[fds, count, call.zero_timeout(tid)]), deadline)
+        self.try_poll(call.with_args(&[fds, count, 0]), self.deadline_after_timespec(tid, timeout))
     }
 
     /// `select` and `pselect6`.
     pub(super) fn select(&self, tid: Pid, call: &Call) -> Action {
         let [count, read_set, write_set, error_set, timeout, _] = call.args();
-        let deadline = if call.number() == libc::SYS_select && timeout != 0 {
-            self.deadline_after(memory::read_timeval(tid, timeout))
+        let deadline = if call.number() == arch::SYS_SELECT && timeout != 0 {
+            memory::read_timeval(tid, timeout).map(|nanos| self.deadline_after(nanos))
         } else {
             self.deadline_after_timespec(tid, timeout)
         };
+        self.try_poll(call.with_args(&[count, read_set, write_set, error_set, 0]), deadline)
+    }
 
-        let sets = save_sets(tid, int(count), [read_set, write_set, error_set]);
-        let call = call.with_args(&[count, read_set, write_set, error_set, call.zero_timeout(tid)]);
-        Action::Try { call, deadline, attempt: Attempt::Poll(sets) }
+    /// After a timeout, the sets of a `select` are empty.
+    pub(super) fn finish_select(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let [count, read_set, write_set, error_set, ..] = call.args();
+        if result == 0 {
+            let empty =
+                vec![0; uint(count).min(DESCRIPTORS_MAX).div_ceil(u64::BITS) as usize * size_of::<u64>()];
+            for set in [read_set, write_set, error_set].into_iter().filter(|&set| set != 0) {
+                memory::write(self.threads[index].tid, set, &empty);
+            }
+        }
+        self.write_time_left(index);
+        Action::Return(result)
+    }
+
+    /// Tries a poll without a timeout. The original call is made if its timeout is invalid or 0.
+    fn try_poll(&self, call: Call, deadline: Option<u64>) -> Action {
+        match deadline {
+            Some(deadline) if deadline > self.clock => Action::Try { call, deadline, timed_out: 0 },
+            _ => Action::Make,
+        }
     }
 
     /// Returns the deadline for a timeout in milliseconds. A negative timeout never ends.
@@ -76,20 +109,58 @@ impl Node {
     }
 }
 
-const fn try_poll(call: Call, deadline: u64) -> Action {
-    Action::Try { call, deadline, attempt: Attempt::Poll(Vec::new()) }
+/// Whether a thread can make this call in a loop without ever waiting.
+pub(super) const fn is_poll(call: &Call) -> bool {
+    matches!(
+        call.number(),
+        arch::SYS_EPOLL_WAIT
+            | libc::SYS_epoll_pwait
+            | libc::SYS_epoll_pwait2
+            | arch::SYS_POLL
+            | libc::SYS_ppoll
+            | arch::SYS_SELECT
+            | libc::SYS_pselect6
+            | libc::SYS_sched_yield
+    )
 }
 
-/// Copies the sets of a `select`. Each has a bit for `count` descriptors, in words of 64 bits.
-fn save_sets(tid: Pid, count: i32, addresses: [u64; 3]) -> Vec<DescriptorSet> {
-    let words = usize::try_from(count).unwrap_or(0).div_ceil(64);
-    let mut bytes = vec![0; words * 8];
-    let mut sets = Vec::new();
-    for addr in addresses {
-        if addr != 0 {
-            memory::read(tid, addr, &mut bytes);
-            sets.push(DescriptorSet { addr, bytes: bytes.clone() });
-        }
+/// Returns the events without which a blocked call cannot succeed, if they are known and few.
+pub(super) fn awaited_events(tid: Pid, call: &Call) -> Option<Events> {
+    let [fd, ..] = call.args();
+    match call.number() {
+        arch::SYS_EPOLL_WAIT
+        | libc::SYS_epoll_pwait
+        | libc::SYS_epoll_pwait2
+        | libc::SYS_read
+        | libc::SYS_readv
+        | libc::SYS_accept
+        | libc::SYS_accept4 => Some(smallvec![(int(fd), PollFlags::IN)]),
+        libc::SYS_recvfrom | libc::SYS_recvmsg => Some(smallvec![(int(fd), PollFlags::IN | PollFlags::PRI)]),
+        arch::SYS_POLL | libc::SYS_ppoll => polled_events(tid, call),
+        arch::SYS_SELECT | libc::SYS_pselect6 => selected_events(tid, call),
+        _ => None,
     }
-    sets
+}
+
+fn polled_events(tid: Pid, call: &Call) -> Option<Events> {
+    let [fds, count, ..] = call.args();
+    // A `struct pollfd` has a descriptor of 32 bits, and the requested events in the next 16 bits.
+    let entries: [u64; WATCHED_MAX] = memory::read_words(tid, fds);
+    let open = entries.get(..uint(count) as usize)?.iter().filter(|&&entry| int(entry) >= 0);
+    Some(open.map(|&entry| (int(entry), PollFlags::from_bits_retain((entry >> 32) as u16))).collect())
+}
+
+fn selected_events(tid: Pid, call: &Call) -> Option<Events> {
+    let [count, read_set, write_set, error_set, ..] = call.args();
+    if uint(count) > u64::BITS {
+        return None;
+    }
+
+    let mut events = Events::new();
+    for (set, flags) in [(read_set, PollFlags::IN), (write_set, PollFlags::OUT), (error_set, PollFlags::PRI)]
+    {
+        let [bits] = if set == 0 { [0] } else { memory::read_words(tid, set) };
+        events.extend((0..int(count)).filter(|fd| bits >> fd & 1 == 1).map(|fd| (fd, flags)));
+    }
+    Some(events)
 }

@@ -3,80 +3,62 @@
 use nix::libc;
 use nix::unistd::Pid;
 
+use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{Action, Attempt, NEVER, Wait};
-use crate::workbench::tracer::{memory, procfs};
+use crate::workbench::tracer::signals::Receiver;
 
 impl Node {
     pub(super) fn sigtimedwait(&self, tid: Pid, call: &Call) -> Action {
         let [set, info, timeout, ..] = call.args();
-        let deadline = self.deadline_after_timespec(tid, timeout);
-        let call = call.with_args(&[set, info, call.zero_timeout(tid)]);
-        Action::Try { call, deadline, attempt: Attempt::Signal }
+        let Some(deadline) = self.deadline_after_timespec(tid, timeout) else { return Action::Make };
+        Action::Try { call: call.with_args(&[set, info, 0]), deadline, timed_out: failure(libc::EAGAIN) }
     }
 
-    /// `kill` and `rt_sigqueueinfo`.
+    /// `kill`, `rt_sigqueueinfo`, `tgkill` and `rt_tgsigqueueinfo`.
     pub(super) fn kill(&self, call: &Call) -> Action {
-        let [process, signal, ..] = call.args();
-        let process = self.real_pid(process);
-        send(call.with_args(&[process]), signal, pid(process), None)
+        let [process, ..] = call.args();
+        Action::Observe(call.with_args(&[to_arg(self.real_pid(process).as_raw())]))
     }
 
-    pub(super) fn tkill(&self, call: &Call) -> Action {
-        let [thread, signal, ..] = call.args();
-        let thread = pid(thread);
-        let process = self.find(thread).map_or(thread, |index| self.threads[index].process);
-        send(*call, signal, process, Some(thread))
-    }
+    /// Wakes the receiver of a signal that a call has sent.
+    pub(super) fn finish_kill(&mut self, call: &Call, result: i64) -> Action {
+        let (receiver, signal) = match (call.number(), call.args()) {
+            (libc::SYS_tkill, [thread, signal, ..])
+            | (libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo, [_, thread, signal, ..]) => {
+                (Receiver::Thread(self.real_pid(thread)), signal)
+            }
+            (libc::SYS_kill | libc::SYS_rt_sigqueueinfo, [process, signal, ..]) if int(process) > 0 => {
+                (Receiver::Process(self.real_pid(process)), signal)
+            }
+            // The call names a group or a descriptor.
+            (_, [_, signal, ..]) => (Receiver::Any, signal),
+        };
+        if result != 0 || int(signal) == 0 {
+            return Action::Return(result);
+        }
 
-    /// `tgkill` and `rt_tgsigqueueinfo`.
-    pub(super) fn tgkill(&self, call: &Call) -> Action {
-        let [process, thread, signal, ..] = call.args();
-        let process = self.real_pid(process);
-        send(call.with_args(&[process]), signal, pid(process), Some(pid(thread)))
+        if int(signal) == libc::SIGKILL {
+            self.note_killed();
+            // The killed threads exit before the sender continues.
+            return Action::Yield(result);
+        }
+        self.note_signal(receiver);
+        // If the sender continued first, it would take a signal that it has sent to its own process.
+        if !matches!(receiver, Receiver::Thread(_)) && self.wake_receiver() {
+            return Action::Yield(result);
+        }
+        Action::Return(result)
     }
 
     /// `signalfd` and `signalfd4`.
-    pub(super) const fn signalfd(&mut self) -> Action {
-        self.descriptors.may_copy = false;
+    pub(super) fn signalfd(&mut self) -> Action {
+        self.descriptors.has_signalfd = true;
         Action::Make
     }
 
     /// Replaces the id that the node sees for its first process by the real id.
-    fn real_pid(&self, process: u64) -> u64 {
-        if process == self.virtual_pid() { to_arg(self.main().as_raw()) } else { process }
+    fn real_pid(&self, process: u64) -> Pid {
+        if process == self.virtual_pid() { self.main } else { Pid::from_raw(int(process)) }
     }
-}
-
-pub(super) fn pidfd_send_signal(call: &Call) -> Action {
-    let [_pidfd, signal, ..] = call.args();
-    // The call identifies the process by a descriptor, so treat every process as a receiver.
-    send(*call, signal, Pid::from_raw(0), None)
-}
-
-pub(super) fn pause(tid: Pid) -> Action {
-    let signals = procfs::signals(tid);
-    wait_for_signal(signals.pending, signals.blocked)
-}
-
-pub(super) fn sigsuspend(tid: Pid, call: &Call) -> Action {
-    let [mask, ..] = call.args();
-    let [blocked] = memory::read_words(tid, mask);
-    wait_for_signal(procfs::signals(tid).pending, blocked)
-}
-
-const fn wait_for_signal(pending: u64, blocked: u64) -> Action {
-    let returns_at_once = pending & !blocked != 0;
-    if returns_at_once { Action::Make } else { Action::hold(Wait::Sleep, NEVER) }
-}
-
-/// Makes a call that sends a signal. Afterwards, the tracer interrupts the receivers that it holds.
-const fn send(call: Call, signal: u64, process: Pid, thread: Option<Pid>) -> Action {
-    let is_kill = signal == to_arg(libc::SIGKILL);
-    Action::Try { call, deadline: 0, attempt: Attempt::Send { process, thread, is_kill } }
-}
-
-const fn pid(arg: u64) -> Pid {
-    Pid::from_raw(int(arg))
 }

@@ -1,209 +1,254 @@
-//! Calls that read a clock, sleep, or set a timer.
+//! Calls that create, set or read a timer.
 
 use nix::libc;
 use nix::unistd::Pid;
 
-use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::clock::{MONOTONIC_START, REALTIME_START};
-use crate::workbench::tracer::memory::{self, MILLISECOND, SECOND, TIME_BYTES};
-use crate::workbench::tracer::monitor;
+use crate::workbench::tracer::action::Action;
+use crate::workbench::tracer::arch::{Call, int, to_arg, uint};
+use crate::workbench::tracer::epoch::Clock;
+use crate::workbench::tracer::memory::{self, MICROSECOND, SECOND, TIME_BYTES};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{Action, Attempt, NEVER, Timer, TimerKind, Wait};
-use crate::workbench::tracer::vdso::READS_PER_CALL;
-
-/// Maximum length of a short sleep, in nanoseconds. Some programs poll with short sleeps.
-const SHORT_SLEEP: u64 = 100_000;
-
-/// Length of the third and later short sleeps in a row, in nanoseconds.
-const POLLING_SLEEP: u64 = 10 * MILLISECOND;
-
-/// An absolute time above this one is a date: monotonic clocks show less.
-const DATE_MIN: u64 = 1_000_000_000 * SECOND;
+use crate::workbench::tracer::procfs::timerfd_clock;
+use crate::workbench::tracer::thread::NEVER;
+use crate::workbench::tracer::timers::{Timer, TimerId};
 
 /// The highest signal that is not a real-time signal.
 const STANDARD_SIGNAL_MAX: i32 = 31;
 
-/// An `itimerspec` or `itimerval` of a timer that is stopped.
-const STOPPED_TIMER: [u64; 4] = [0; 4];
+/// The setting of a timer, in nanoseconds.
+#[derive(Clone, Copy, Default)]
+struct Setting {
+    period: u64,
+    /// The time of the next expiry, or the time until then. 0 stops the timer.
+    value: u64,
+}
 
 impl Node {
-    pub(super) fn clock_gettime(&mut self, index: usize, call: &Call) -> Action {
-        let [clock_id, time, ..] = call.args();
-        let start = match int(clock_id) {
-            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => REALTIME_START,
-            libc::CLOCK_MONOTONIC
-            | libc::CLOCK_MONOTONIC_RAW
-            | libc::CLOCK_MONOTONIC_COARSE
-            | libc::CLOCK_BOOTTIME => MONOTONIC_START,
-            // Clocks of processor time.
-            _ => 0,
-        };
-        let now = start + self.read_clock();
-        memory::write_timespec(self.threads[index].tid, time, now);
-
-        // The clock page has `CLOCK_REALTIME`, which is 0, and `CLOCK_MONOTONIC`, which is 1.
-        let weight = if clock_id < 2 { self.reads_per_call() } else { 1 };
-        self.finish_clock_read(index, weight, 0)
-    }
-
-    pub(super) fn gettimeofday(&mut self, index: usize, call: &Call) -> Action {
-        let [time, ..] = call.args();
-        let now = REALTIME_START + self.read_clock();
-        if time != 0 {
-            memory::write_timeval(self.threads[index].tid, time, now);
-        }
-        self.finish_clock_read(index, self.reads_per_call(), 0)
-    }
-
-    pub(super) fn time(&mut self, index: usize, call: &Call) -> Action {
-        let [time, ..] = call.args();
-        let seconds = (REALTIME_START + self.read_clock()) / SECOND;
-        if time != 0 {
-            memory::write_words(self.threads[index].tid, time, [seconds]);
-        }
-        self.finish_clock_read(index, 1, seconds.cast_signed())
-    }
-
-    /// Number of reads that one call stands for, if it reads a clock of the clock page.
-    const fn reads_per_call(&self) -> u32 {
-        if self.pages.is_empty() { 1 } else { READS_PER_CALL }
-    }
-
-    /// Returns from a call that reads a clock. If the thread spins, the call returns later.
-    fn finish_clock_read(&mut self, index: usize, weight: u32, result: i64) -> Action {
-        self.show_time(index);
-        match self.spin(index, weight) {
-            Some(deadline) => Action::Hold { wait: Wait::Turn, deadline, result },
-            None => Action::Return(result),
-        }
-    }
-
-    pub(super) fn nanosleep(&mut self, index: usize, call: &Call) -> Action {
-        let [duration, ..] = call.args();
-        let nanos = memory::read_timespec(self.threads[index].tid, duration);
-        self.sleep(index, self.deadline_after(nanos))
-    }
-
-    pub(super) fn clock_nanosleep(&mut self, index: usize, call: &Call) -> Action {
-        let [clock_id, flags, time, ..] = call.args();
-        let nanos = memory::read_timespec(self.threads[index].tid, time);
-        let deadline = if is_absolute(flags) {
-            Self::deadline_at(nanos, int(clock_id) == libc::CLOCK_REALTIME)
-        } else {
-            self.deadline_after(nanos)
-        };
-        self.sleep(index, deadline)
-    }
-
-    /// Holds a thread until the deadline. Go's monitor and threads that poll sleep longer.
-    fn sleep(&mut self, index: usize, mut deadline: u64) -> Action {
-        let length = deadline.saturating_sub(self.clock);
-        self.detect_monitor(index, length);
-
-        let thread = &mut self.threads[index];
-        if thread.is_monitor {
-            deadline = deadline.max(self.clock + monitor::DELAY);
-        }
-        if length <= SHORT_SLEEP {
-            thread.short_sleeps += 1;
-            if thread.short_sleeps > 2 {
-                deadline = self.clock + POLLING_SLEEP;
-            }
-        }
-        Action::hold(Wait::Sleep, deadline)
-    }
-
     pub(super) fn alarm(&mut self, index: usize, call: &Call) -> Action {
         let [seconds, ..] = call.args();
-        self.set_alarm(index, seconds * SECOND, 0);
-        Action::Return(0)
+        let id = TimerId::Interval(libc::ITIMER_REAL);
+        let left = self.setting(index, id).value;
+        self.set_interval_timer(
+            index,
+            libc::ITIMER_REAL,
+            Setting { period: 0, value: u64::from(uint(seconds)) * SECOND },
+        );
+
+        // The result is rounded, but it is 0 only without a pending alarm.
+        let seconds_left = (left.saturating_add(SECOND / 2) / SECOND).max(left.min(1));
+        Action::Return(seconds_left.cast_signed())
     }
 
     pub(super) fn setitimer(&mut self, index: usize, call: &Call) -> Action {
         let [which, new_value, old_value, ..] = call.args();
         let tid = self.threads[index].tid;
+        let new =
+            if new_value == 0 { Some(Setting::default()) } else { Setting::read_itimerval(tid, new_value) };
+        let Some(new) = new.filter(|_| is_interval_timer(which)) else { return Action::Make };
 
-        // Timers of processor time never expire, since computing takes no time.
-        if int(which) == libc::ITIMER_REAL && new_value != 0 {
-            let period = memory::read_timeval(tid, new_value);
-            let delay = memory::read_timeval(tid, new_value + TIME_BYTES);
-            self.set_alarm(index, delay, period);
-        }
-
-        write_old_value(tid, old_value);
+        self.setting(index, TimerId::Interval(int(which))).write_itimerval(tid, old_value);
+        self.set_interval_timer(index, int(which), new);
         Action::Return(0)
     }
 
-    /// Sets the timer of `alarm` and `setitimer`, or stops it if `delay` is 0.
-    fn set_alarm(&mut self, index: usize, delay: u64, period: u64) {
-        let due = if delay > 0 { self.clock + delay } else { 0 };
-        self.set_timer(index, TimerKind::Alarm, due, period);
+    pub(super) fn getitimer(&mut self, index: usize, call: &Call) -> Action {
+        let [which, value, ..] = call.args();
+        if !is_interval_timer(which) {
+            return Action::Make;
+        }
+        self.setting(index, TimerId::Interval(int(which))).write_itimerval(self.threads[index].tid, value);
+        Action::Return(0)
+    }
+
+    fn set_interval_timer(&mut self, index: usize, which: i32, setting: Setting) {
+        let process = self.threads[index].process;
+        let id = TimerId::Interval(which);
+        let clock = if which == libc::ITIMER_REAL { Clock::Monotonic } else { Clock::Processor };
+        self.timers.remove(process, |other| other == id);
+        self.timers.add(Timer::stopped(process, id, clock, libc::SIGALRM));
+        self.set_timer(index, id, 0, setting);
     }
 
     pub(super) fn timer_create(&mut self, index: usize, call: &Call) -> Action {
-        let [_clock_id, event, timer_id, ..] = call.args();
+        let [clock_id, event, timer_id, ..] = call.args();
         let tid = self.threads[index].tid;
         let process = self.threads[index].process;
+        let Some(clock) = Clock::from_id(int(clock_id)) else { return Action::Make };
 
         let SignalEvent { signal, notify } = SignalEvent::read(tid, event);
         if notify == libc::SIGEV_THREAD || signal > STANDARD_SIGNAL_MAX {
             return Action::Refuse("timer_create with SIGEV_THREAD");
         }
-
-        let id = self.timers.len() as i32;
         let signal = if notify == libc::SIGEV_NONE { 0 } else { signal };
-        self.timers.push(Timer { process, kind: TimerKind::Posix(id), signal, due: NEVER, period: 0 });
-        memory::write(tid, timer_id, &id.to_ne_bytes());
+
+        let mut number = 0;
+        while self.timers.find(process, TimerId::Posix(number)).is_some() {
+            number += 1;
+        }
+        if self.timers.add(Timer::stopped(process, TimerId::Posix(number), clock, signal)).is_none() {
+            return Action::error(libc::EAGAIN);
+        }
+        memory::write(tid, timer_id, &number.to_ne_bytes());
         Action::Return(0)
     }
 
     pub(super) fn timer_delete(&mut self, index: usize, call: &Call) -> Action {
         let [timer_id, ..] = call.args();
-        self.set_timer(index, TimerKind::Posix(int(timer_id)), 0, 0);
+        let Some(id) = self.posix_timer(index, timer_id) else { return Action::Make };
+        self.timers.remove(self.threads[index].process, |other| other == id);
         Action::Return(0)
     }
 
     pub(super) fn timer_settime(&mut self, index: usize, call: &Call) -> Action {
         let [timer_id, flags, new_value, old_value, ..] = call.args();
-        self.set_timer_from_spec(index, TimerKind::Posix(int(timer_id)), flags, new_value);
-        write_old_value(self.threads[index].tid, old_value);
+        let tid = self.threads[index].tid;
+        let Some(id) = self.posix_timer(index, timer_id) else { return Action::Make };
+        let Some(new) = Setting::read_itimerspec(tid, new_value) else { return Action::Make };
+
+        self.setting(index, id).write_itimerspec(tid, old_value);
+        self.set_timer(index, id, flags, new);
         Action::Return(0)
     }
 
-    pub(super) fn timerfd_settime(&mut self, index: usize, call: &Call) -> Action {
+    pub(super) fn timer_gettime(&mut self, index: usize, call: &Call) -> Action {
+        let [timer_id, value, ..] = call.args();
+        let Some(id) = self.posix_timer(index, timer_id) else { return Action::Make };
+        self.setting(index, id).write_itimerspec(self.threads[index].tid, value);
+        Action::Return(0)
+    }
+
+    /// Returns the id of a timer of `timer_create`, if the thread's process has this timer.
+    fn posix_timer(&mut self, index: usize, timer_id: u64) -> Option<TimerId> {
+        Some(self.timers.find(self.threads[index].process, TimerId::Posix(int(timer_id)))?.id)
+    }
+
+    /// Forgets an earlier timer that had the descriptor of a new one.
+    pub(super) fn finish_timerfd_create(&mut self, index: usize, fd: i64) -> Action {
+        self.timers.remove(self.threads[index].process, |id| id == TimerId::File(fd as i32));
+        Action::Return(fd)
+    }
+
+    pub(super) fn finish_timerfd_settime(&mut self, index: usize, call: &Call, result: i64) -> Action {
         let [fd, flags, new_value, old_value, ..] = call.args();
         let tid = self.threads[index].tid;
-        self.set_timer_from_spec(index, TimerKind::File(int(fd)), flags, new_value);
-        write_old_value(tid, old_value);
-
-        // Stop the real timer. Then its file is not readable.
-        let stopped = call.scratch();
-        memory::write_words(tid, stopped, STOPPED_TIMER);
-        Action::Try { call: call.with_args(&[fd, flags, stopped, 0]), deadline: 0, attempt: Attempt::Once }
-    }
-
-    /// Sets a timer from the `itimerspec` at the address `spec`.
-    fn set_timer_from_spec(&mut self, index: usize, kind: TimerKind, flags: u64, spec: u64) {
-        let tid = self.threads[index].tid;
-        let period = memory::read_timespec(tid, spec);
-        let due = match memory::read_timespec(tid, spec + TIME_BYTES) {
-            0 => 0,
-            time if is_absolute(flags) => Self::deadline_at(time, time > DATE_MIN),
-            delay => self.deadline_after(delay),
-        };
-        self.set_timer(index, kind, due, period);
-    }
-
-    /// Sets a timer, or stops it if `due` is 0. Both times are in nanoseconds.
-    fn set_timer(&mut self, index: usize, kind: TimerKind, due: u64, period: u64) {
         let process = self.threads[index].process;
-        let due = if due > 0 { due } else { NEVER };
-        match self.timers.iter_mut().find(|timer| timer.process == process && timer.kind == kind) {
-            Some(timer) => {
-                timer.due = due;
-                timer.period = period;
+        let id = TimerId::File(int(fd));
+        if result < 0 {
+            return Action::Return(result);
+        }
+        let Some(new) = Setting::read_itimerspec(tid, new_value) else { return Action::error(libc::EINVAL) };
+
+        if self.timers.find(process, id).is_none() {
+            let clock = timerfd_clock(tid, int(fd)).and_then(Clock::from_id).unwrap_or(Clock::Monotonic);
+            if self.timers.add(Timer::stopped(process, id, clock, 0)).is_none() {
+                return Action::error(libc::ENOMEM);
             }
-            None => self.timers.push(Timer { process, kind, signal: libc::SIGALRM, due, period }),
+        }
+        self.setting(index, id).write_itimerspec(tid, old_value);
+        self.set_timer(index, id, flags, new);
+        Action::Return(0)
+    }
+
+    pub(super) fn finish_timerfd_gettime(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let [fd, value, ..] = call.args();
+        if result == 0 {
+            self.setting(index, TimerId::File(int(fd))).write_itimerspec(self.threads[index].tid, value);
+        }
+        Action::Return(result)
+    }
+
+    /// Lets a thread make the expired `timerfd`s of its process readable. Returns whether it has made calls for this.
+    pub(super) fn expire_own_timerfds(&mut self, index: usize) -> bool {
+        /// An `itimerspec` without a period.
+        const IN_ONE_NANOSECOND: [u64; 4] = [0, 0, 0, 1];
+
+        let thread = &mut self.threads[index];
+        let process = thread.process;
+        let mut has_made_calls = false;
+        for (_, fd) in self.timers.expired_files.extract_if(.., |(owner, _)| *owner == process) {
+            has_made_calls = true;
+            let scratch = thread.call().scratch();
+            memory::write_words(thread.tid, scratch, IN_ONE_NANOSECOND);
+            // The node may have closed the descriptor and reused its number for another file.
+            if thread.inject(libc::SYS_timerfd_settime, &[to_arg(fd), 0, scratch, 0]).is_ok() {
+                memory::write_pollfd(thread.tid, scratch, fd);
+                let _ = thread.inject(libc::SYS_ppoll, &[scratch, 1, 0, 0]);
+            }
+        }
+
+        if has_made_calls {
+            self.note_change();
+        }
+        has_made_calls
+    }
+
+    /// Returns the period of a timer, and the time until its next expiry.
+    fn setting(&mut self, index: usize, id: TimerId) -> Setting {
+        match self.timers.find(self.threads[index].process, id) {
+            Some(timer) => Setting { period: timer.period, value: timer.time_left(self.clock) },
+            None => Setting::default(),
+        }
+    }
+
+    /// Sets a timer that exists. A time in the past expires at once.
+    fn set_timer(&mut self, index: usize, id: TimerId, flags: u64, setting: Setting) {
+        let Some(timer) = self.timers.find(self.threads[index].process, id) else { return };
+        timer.period = setting.period;
+        timer.expiries = 0;
+        timer.due = if setting.value == 0 {
+            NEVER
+        } else if int(flags) & libc::TIMER_ABSTIME != 0 {
+            self.epochs.since_start(timer.clock, setting.value)
+        } else {
+            self.clock.saturating_add(setting.value)
+        };
+
+        if timer.due <= self.clock {
+            self.expire_timers(self.clock + 1);
+        }
+    }
+}
+
+/// Stops the real timer, so that its file is not readable. The tracer then sets its own timer.
+pub(super) fn timerfd_settime(tid: Pid, call: &Call) -> Action {
+    let [fd, flags, ..] = call.args();
+    let stopped = call.scratch();
+    Setting::default().write_itimerspec(tid, stopped);
+    Action::Observe(call.with_args(&[fd, flags, stopped, 0]))
+}
+
+const fn is_interval_timer(which: u64) -> bool {
+    matches!(int(which), libc::ITIMER_REAL | libc::ITIMER_VIRTUAL | libc::ITIMER_PROF)
+}
+
+impl Setting {
+    fn read_itimerspec(tid: Pid, addr: u64) -> Option<Self> {
+        Some(Self {
+            period: memory::read_timespec(tid, addr)?,
+            value: memory::read_timespec(tid, addr + TIME_BYTES)?,
+        })
+    }
+
+    fn read_itimerval(tid: Pid, addr: u64) -> Option<Self> {
+        Some(Self {
+            period: memory::read_timeval(tid, addr)?,
+            value: memory::read_timeval(tid, addr + TIME_BYTES)?,
+        })
+    }
+
+    /// Writes the setting, unless `addr` is null.
+    fn write_itimerspec(self, tid: Pid, addr: u64) {
+        if addr != 0 {
+            memory::write_timespec(tid, addr, self.period);
+            memory::write_timespec(tid, addr + TIME_BYTES, self.value);
+        }
+    }
+
+    /// Writes the setting, unless `addr` is null.
+    fn write_itimerval(self, tid: Pid, addr: u64) {
+        if addr != 0 {
+            memory::write_timeval(tid, addr, self.period);
+            memory::write_timeval(tid, addr + TIME_BYTES, self.value.saturating_add(MICROSECOND - 1));
         }
     }
 }
@@ -222,16 +267,5 @@ impl SignalEvent {
         }
         let [_value, fields] = memory::read_words(tid, addr);
         Self { signal: int(fields), notify: int(fields >> 32) }
-    }
-}
-
-const fn is_absolute(flags: u64) -> bool {
-    int(flags) & libc::TIMER_ABSTIME != 0
-}
-
-/// Writes the previous setting of a timer, unless `addr` is null. The timer is always reported as stopped.
-fn write_old_value(tid: Pid, addr: u64) {
-    if addr != 0 {
-        memory::write_words(tid, addr, STOPPED_TIMER);
     }
 }

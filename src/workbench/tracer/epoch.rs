@@ -1,0 +1,66 @@
+//! The clocks of Linux, and what they show at the start of a test. All times are in nanoseconds.
+
+use fastrand::Rng;
+use nix::libc;
+
+use super::memory::SECOND;
+
+/// 2026-01-01 00:00:00 UTC.
+const FIRST_DATE: u64 = 1_767_225_600 * SECOND;
+
+/// The least time since the machine has started.
+const UPTIME_MIN: u64 = 1_000 * SECOND;
+
+/// Tests with different seeds start at different times of this interval: many programs seed a generator from the time.
+const SPREAD: u64 = 12 * 3_600 * SECOND;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Clock {
+    Realtime,
+    Monotonic,
+    /// The processor time of a process or thread.
+    Processor,
+}
+
+impl Clock {
+    /// Returns the clock with a `clockid_t`, if Linux has one.
+    pub(super) const fn from_id(id: i32) -> Option<Self> {
+        match id {
+            libc::CLOCK_REALTIME
+            | libc::CLOCK_REALTIME_COARSE
+            | libc::CLOCK_REALTIME_ALARM
+            | libc::CLOCK_TAI => Some(Self::Realtime),
+            libc::CLOCK_MONOTONIC
+            | libc::CLOCK_MONOTONIC_RAW
+            | libc::CLOCK_MONOTONIC_COARSE
+            | libc::CLOCK_BOOTTIME
+            | libc::CLOCK_BOOTTIME_ALARM => Some(Self::Monotonic),
+            // A negative id contains the id of a process or thread.
+            libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID | ..0 => Some(Self::Processor),
+            _ => None,
+        }
+    }
+}
+
+/// What the clocks of a node show at the start of the test.
+#[derive(Clone, Copy)]
+pub(super) struct Epochs {
+    pub(super) realtime: u64,
+    pub(super) monotonic: u64,
+}
+
+impl Epochs {
+    pub(super) fn new(seed: u64) -> Self {
+        let offset = Rng::with_seed(seed).u64(..SPREAD);
+        Self { realtime: FIRST_DATE + offset, monotonic: UPTIME_MIN + offset }
+    }
+
+    /// Converts a time of a clock to the time since the start of the test. Earlier times become 0.
+    pub(super) const fn since_start(self, clock: Clock, nanos: u64) -> u64 {
+        nanos.saturating_sub(match clock {
+            Clock::Realtime => self.realtime,
+            Clock::Monotonic => self.monotonic,
+            Clock::Processor => 0,
+        })
+    }
+}

@@ -1,0 +1,28 @@
+//! Semaphores and message queues that have a timeout.
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use crate::workbench::tracer::action::{Action, failure};
+use crate::workbench::tracer::arch::Call;
+use crate::workbench::tracer::epoch::Clock;
+use crate::workbench::tracer::node::Node;
+
+impl Node {
+    pub(super) fn semtimedop(&self, tid: Pid, call: &Call) -> Action {
+        let [semaphores, operations, count, timeout, ..] = call.args();
+        let Some(deadline) = self.deadline_after_timespec(tid, timeout) else { return Action::Make };
+        let call = call.with_args(&[semaphores, operations, count, 0]);
+        Action::Try { call, deadline, timed_out: failure(libc::EAGAIN) }
+    }
+
+    /// `mq_timedsend` and `mq_timedreceive`.
+    pub(super) fn mq_timed(&self, tid: Pid, call: &Call) -> Action {
+        let [queue, message, length, priority, time, _] = call.args();
+        let Some(deadline) = self.deadline_at_timespec(tid, time, Clock::Realtime) else {
+            return Action::Make;
+        };
+        let call = call.with_args(&[queue, message, length, priority, 0]);
+        Action::Try { call, deadline, timed_out: failure(libc::ETIMEDOUT) }
+    }
+}

@@ -1,0 +1,112 @@
+//! The timers of a node's processes. All times are in nanoseconds since the start of the test.
+
+use nix::unistd::Pid;
+
+use super::epoch::Clock;
+use super::thread::NEVER;
+
+/// Maximum timers of a node.
+const TIMERS_MAX: usize = 65_536;
+
+#[derive(Default)]
+pub(super) struct Timers {
+    timers: Vec<Timer>,
+    /// The `timerfd`s that have expired, but that only a thread of their process can make readable.
+    pub(super) expired_files: Vec<(Pid, i32)>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Timer {
+    pub(super) process: Pid,
+    pub(super) id: TimerId,
+    pub(super) clock: Clock,
+    /// The signal that the timer sends, or 0.
+    pub(super) signal: i32,
+    /// The next expiry, or [`NEVER`].
+    pub(super) due: u64,
+    /// 0 if the timer expires only once.
+    pub(super) period: u64,
+    /// Number of expiries since the timer was set or read.
+    pub(super) expiries: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TimerId {
+    /// A timer of `alarm` and `setitimer`, such as `ITIMER_REAL`.
+    Interval(i32),
+    /// A timer of `timer_create`, with its number.
+    Posix(i32),
+    /// A `timerfd`, with its descriptor.
+    File(i32),
+}
+
+impl Timer {
+    pub(super) const fn stopped(process: Pid, id: TimerId, clock: Clock, signal: i32) -> Self {
+        Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0 }
+    }
+
+    /// The time until the next expiry. It is 0 only if the timer is stopped.
+    pub(super) fn time_left(&self, now: u64) -> u64 {
+        if self.due == NEVER { 0 } else { self.due.saturating_sub(now).max(1) }
+    }
+
+    /// The time of the next expiry. Timers of processor time never expire, because computing takes no time.
+    fn next_expiry(&self) -> u64 {
+        if self.clock == Clock::Processor { NEVER } else { self.due }
+    }
+}
+
+impl Timers {
+    pub(super) fn find(&mut self, process: Pid, id: TimerId) -> Option<&mut Timer> {
+        self.timers.iter_mut().find(|timer| timer.process == process && timer.id == id)
+    }
+
+    /// Adds a timer. Returns `None` at the limit of timers.
+    pub(super) fn add(&mut self, timer: Timer) -> Option<&mut Timer> {
+        if self.timers.len() == TIMERS_MAX {
+            return None;
+        }
+        self.timers.push(timer);
+        self.timers.last_mut()
+    }
+
+    /// Removes the timers of a process whose ids match.
+    pub(super) fn remove(&mut self, process: Pid, matches: impl Fn(TimerId) -> bool) {
+        self.timers.retain(|timer| timer.process != process || !matches(timer.id));
+        self.expired_files.retain(|&(owner, fd)| owner != process || !matches(TimerId::File(fd)));
+    }
+
+    pub(super) const fn has_expired_files(&self) -> bool {
+        !self.expired_files.is_empty()
+    }
+
+    pub(super) fn next_due(&self) -> u64 {
+        self.timers.iter().map(Timer::next_expiry).min().unwrap_or(NEVER)
+    }
+
+    /// Returns a timer that is due before `now`, and sets its next expiry.
+    pub(super) fn pop_due(&mut self, now: u64) -> Option<Timer> {
+        let timer = self.timers.iter_mut().find(|timer| timer.next_expiry() < now)?;
+        if let Some(missed) = (now - timer.due).checked_div(timer.period) {
+            timer.expiries += missed + 1;
+            timer.due = timer.due.saturating_add((missed + 1).saturating_mul(timer.period));
+        } else {
+            timer.expiries += 1;
+            timer.due = NEVER;
+        }
+        Some(*timer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timers_are_refused_at_the_limit() {
+        let timer = Timer::stopped(Pid::from_raw(1), TimerId::Posix(0), Clock::Monotonic, 0);
+        let mut timers = Timers::default();
+        let added = std::iter::from_fn(|| timers.add(timer).map(drop)).count();
+        assert_eq!(added, TIMERS_MAX);
+    }
+}
