@@ -46,7 +46,7 @@ pub mod test_cluster;
 pub(crate) mod text;
 #[doc(hidden)]
 pub mod trace;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod tracer;
 pub mod verdict;
 pub mod workload;

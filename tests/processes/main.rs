@@ -21,10 +21,10 @@ mod own_workbench;
 mod reactor;
 mod readme;
 mod released_commands;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod scenarios;
 mod trace;
 mod typed_nodes;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod virtual_time;
 mod workbench;

@@ -99,7 +99,7 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
 fn a_panic_of_a_process_ends_its_test() {
     let store = folder("panicking");
     let node = example("panicking");
-    let is_traceable = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+    let is_traceable = cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
     for sim in [None, is_traceable.then_some("--sim")] {
         let mut test = messenger(&["test", "-w", "echo", "--node-count", "1", "--time-limit", "5"]);
         test.args(sim).arg("--bin").arg(node.get_program()).arg("--store").arg(&store);

@@ -155,7 +155,8 @@ fn the_python_nodes_of_the_exercises_are_valid() {
         let node = folder.join("node.py");
         let (code, _) = code.split_once("```").unwrap();
         let Some(()) = python(&node, &format!("#!\n{code}")) else { return };
-        let is_traceable = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+        let is_traceable =
+            cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
         let words = command.split(' ').chain(["--time-limit", "3", "--rate", "50"]);
         let mut process = messenger(&["test"]);
         process.args(words).args(is_traceable.then_some("--sim")).current_dir(&folder);

@@ -16,7 +16,10 @@ pub mod simulation;
 #[cfg(unix)]
 pub(crate) mod stderr;
 #[cfg(unix)]
-#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "untraced.rs")]
+#[cfg_attr(
+    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
+    path = "untraced.rs"
+)]
 pub mod traced;
 
 /// Maximum bytes of a line that a node writes, or that a node in virtual time reads.

@@ -5,7 +5,7 @@
 #![allow(
     clippy::cast_possible_truncation,
     clippy::cast_possible_wrap,
-    reason = "registers and words of memory are 64 bits wide, as `usize` is on x86-64"
+    reason = "registers and words of memory are 64 bits wide, as `usize` is"
 )]
 
 mod action;

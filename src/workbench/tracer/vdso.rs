@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object as _, ObjectSymbol as _};
 
-use super::arch::{Call, to_arg};
+use super::arch::{self, Call, to_arg};
 use super::epoch::{Clock, Epochs};
 use super::inject::run_call;
 use super::memory::{self, SECOND};
@@ -32,79 +32,6 @@ const PAGE_BYTES: u64 = 4096;
 
 /// Maximum bytes of the vDSO. It usually has two pages.
 const IMAGE_MAX: usize = 32 * 1024;
-
-/// The instruction `jmp` with a distance of 32 bits, and its bytes.
-const JUMP: u8 = 0xE9;
-const JUMP_BYTES: u64 = 5;
-
-/// Offset of the address of the page in [`CLOCK_GETTIME`] and [`GETTIMEOFDAY`].
-const PAGE_OPERAND: u64 = 2;
-
-/// `clock_gettime`.
-#[rustfmt::skip]
-const CLOCK_GETTIME: [u8; 76] = [
-    0x49, 0xB8, 0, 0, 0, 0, 0, 0, 0, 0, // mov r8, the address of the page
-    0x83, 0xFF, 0x07,                   // cmp edi, 7
-    0x77, 0x35,                         // ja to the call
-    0x8D, 0x47, 0xFE,                   // lea eax, [rdi - 2]: 2 and 3 are clocks of processor time
-    0x83, 0xF8, 0x01,                   // cmp eax, 1
-    0x76, 0x2D,                         // jbe to the call
-    0x49, 0x8B, 0x08,                   // mov rcx, [r8]: the elapsed time
-    0x48, 0x81, 0xC1, 0x4C, 0x04, 0, 0, // add rcx, READ_TIME
-    0x49, 0x3B, 0x48, 0x08,             // cmp rcx, [r8 + 8]: its limit
-    0x77, 0x1D,                         // ja to the call
-    0x49, 0x89, 0x08,                   // mov [r8], rcx
-    0xC1, 0xE7, 0x04,                   // shl edi, 4
-    0x49, 0x8B, 0x44, 0x38, 0x10,       // mov rax, [r8 + rdi + 16]
-    0x49, 0x03, 0x4C, 0x38, 0x18,       // add rcx, [r8 + rdi + 24]
-    0x48, 0x89, 0x06,                   // mov [rsi], rax
-    0x48, 0x89, 0x4E, 0x08,             // mov [rsi + 8], rcx
-    0xB8, 0x00, 0x00, 0x00, 0x00,       // mov eax, 0
-    0xC3,                               // ret
-    0xB8, 0xE4, 0x00, 0x00, 0x00,       // mov eax, 228
-    0x0F, 0x05,                         // syscall
-    0xC3,                               // ret
-];
-
-/// `gettimeofday`, which works in the same way as [`CLOCK_GETTIME`].
-#[rustfmt::skip]
-const GETTIMEOFDAY: [u8; 70] = [
-    0x49, 0xB8, 0, 0, 0, 0, 0, 0, 0, 0, // mov r8, the address of the page
-    0x48, 0x85, 0xFF,                   // test rdi, rdi
-    0x74, 0x2F,                         // jz to the call
-    0x49, 0x8B, 0x00,                   // mov rax, [r8]
-    0x48, 0x05, 0x4C, 0x04, 0x00, 0x00, // add rax, READ_TIME
-    0x49, 0x3B, 0x40, 0x08,             // cmp rax, [r8 + 8]
-    0x77, 0x20,                         // ja to the call
-    0x49, 0x89, 0x00,                   // mov [r8], rax
-    0x41, 0x03, 0x40, 0x18,             // add eax, [r8 + 24]
-    0x99,                               // cdq
-    0xB9, 0xE8, 0x03, 0x00, 0x00,       // mov ecx, 1000
-    0xF7, 0xF1,                         // div ecx
-    0x48, 0x89, 0x47, 0x08,             // mov [rdi + 8], rax
-    0x49, 0x8B, 0x40, 0x10,             // mov rax, [r8 + 16]
-    0x48, 0x89, 0x07,                   // mov [rdi], rax
-    0xB8, 0x00, 0x00, 0x00, 0x00,       // mov eax, 0
-    0xC3,                               // ret
-    0xB8, 0x60, 0x00, 0x00, 0x00,       // mov eax, 96
-    0x0F, 0x05,                         // syscall
-    0xC3,                               // ret
-];
-
-/// `time`, which always is a system call.
-#[rustfmt::skip]
-const TIME: [u8; 8] = [
-    0xB8, 0xC9, 0x00, 0x00, 0x00,       // mov eax, 201
-    0x0F, 0x05,                         // syscall
-    0xC3,                               // ret
-];
-
-/// `getrandom`, which fails, so that the program makes the system call.
-#[rustfmt::skip]
-const GETRANDOM: [u8; 8] = [
-    0x48, 0xC7, 0xC0, 0xDA, 0xFF, 0xFF, 0xFF, // mov rax, -ENOSYS
-    0xC3,                                     // ret
-];
 
 /// The clock page of a process.
 ///
@@ -175,23 +102,26 @@ pub(super) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
     let length = memory::read(tid, vdso_addr, &mut image);
     let mut vdso = Vdso::open(tid, vdso_addr, &image[..length])?;
 
-    let gettimeofday = vdso.replace("__vdso_gettimeofday", &GETTIMEOFDAY)?;
-    vdso.replace("__vdso_time", &TIME)?;
+    let gettimeofday = vdso.replace("gettimeofday", arch::GETTIMEOFDAY)?;
+    if let Some(time) = arch::TIME {
+        vdso.replace("time", time)?;
+    }
     // Only some kernels have this function.
-    let _ = vdso.replace("__vdso_getrandom", &GETRANDOM);
-    let clock_gettime = vdso.replace("__vdso_clock_gettime", &CLOCK_GETTIME)?;
+    let _ = vdso.replace("getrandom", arch::GETRANDOM);
+    let clock_gettime = vdso.replace("clock_gettime", arch::CLOCK_GETTIME)?;
 
-    // Only a `ret` of one byte follows the `syscall` of this function.
-    let after_syscall = clock_gettime + CLOCK_GETTIME.len() as u64 - 1;
-    let page = map_page(tid, after_syscall)?;
+    let after_syscall = clock_gettime + arch::CLOCK_GETTIME.len() as u64 - arch::RET_BYTES;
+    let page = set_up_process(tid, after_syscall)?;
     for function in [clock_gettime, gettimeofday] {
-        vdso.write(function + PAGE_OPERAND, &page.to_ne_bytes())?;
+        vdso.write(function + arch::PAGE_OPERAND, &page.to_ne_bytes())?;
     }
     Some(page)
 }
 
-/// Runs `mmap` in a process that is in `execve`, with the `syscall` instruction that ends at `after_syscall`.
-fn map_page(tid: Pid, after_syscall: u64) -> Option<u64> {
+/// Maps a page into a process that is in `execve`, and keeps the processor's clock trapped. Returns the page's address.
+///
+/// The calls use the instruction that ends at `after_syscall`.
+fn set_up_process(tid: Pid, after_syscall: u64) -> Option<u64> {
     const NO_FILE: u64 = u64::MAX;
 
     // The program begins when its `execve` returns.
@@ -203,6 +133,11 @@ fn map_page(tid: Pid, after_syscall: u64) -> Option<u64> {
     let flags = to_arg(libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
     let args = [0, PAGE_BYTES, protection, flags, NO_FILE, 0];
     let page = run_call(tid, registers.at(after_syscall), libc::SYS_mmap, &args);
+    if arch::EXEC_RESETS_CLOCK_TRAP {
+        // If the kernel is too old for this, the program can read the real clock.
+        let args = [to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)];
+        let _ = run_call(tid, registers.at(after_syscall), libc::SYS_prctl, &args);
+    }
 
     registers.returned(0).write(tid).ok()?;
     Some(page.ok()?.cast_unsigned())
@@ -229,16 +164,14 @@ impl<'a> Vdso<'a> {
 
     /// Makes a function jump to new code. Returns the address of the new code.
     fn replace(&mut self, name: &str, code: &[u8]) -> Option<u64> {
-        let function = self.elf.dynamic_symbols().find(|symbol| symbol.name() == Ok(name))?;
-        if function.size() < JUMP_BYTES {
-            return None;
-        }
+        let name = [arch::VDSO_PREFIX, name].concat();
+        let function = self.elf.dynamic_symbols().find(|symbol| symbol.name() == Ok(&name))?;
         let old_code = self.addr + function.address();
         let new_code = self.addr + self.free;
         self.free += code.len() as u64;
 
-        let distance = u32::try_from(new_code.checked_sub(old_code + JUMP_BYTES)?).ok()?;
-        let jump = [&[JUMP][..], &distance.to_ne_bytes()].concat();
+        let distance = u32::try_from(new_code.checked_sub(old_code)?).ok()?;
+        let jump = arch::jump(distance, function.size())?;
         self.write(new_code, code)?;
         self.write(old_code, &jump)?;
         Some(new_code)
