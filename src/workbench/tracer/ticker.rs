@@ -1,7 +1,8 @@
 //! Ticks of real time, which let the tracer examine a thread that does not stop.
 
 use std::io;
-use std::process::{Child, Command, Stdio};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -12,6 +13,7 @@ use nix::sys::ptrace;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::launch::stub;
 use super::stop::{Stop, wait};
 
 const INTERVAL: Duration = Duration::from_millis(10);
@@ -31,7 +33,8 @@ pub(super) struct Ticker {
 
 impl Ticker {
     pub(super) fn start() -> io::Result<Self> {
-        let child = Command::new("/bin/sh").args(["-c", "read -r _"]).stdin(Stdio::piped()).spawn()?;
+        // The stub waits for a byte that is never written.
+        let child = stub::command()?.arg0("messenger").arg("ticker").stdin(Stdio::piped()).spawn()?;
         let tid = Pid::from_raw(child.id().cast_signed());
         // Create the ticker first, so that an error drops it and kills the process.
         let mut ticker = Self { child, tid, is_fast: Arc::default(), thread: None };

@@ -1,0 +1,177 @@
+//! Starts a program under the tracer. The [stub] waits until the tracer has set it up, and then becomes the program.
+//!
+//! The set-up runs system calls in the stub. So no code of this crate runs in the new process, and any program that
+//! uses the library can start nodes.
+
+pub(super) mod stub;
+
+use std::env;
+use std::ffi::OsStr;
+use std::io::{self, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+
+use nix::libc;
+use nix::sys::ptrace::{self, Options};
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use rustix::fs::{Access, access};
+
+use super::arch::{Call, to_arg};
+use super::filter::filter;
+use super::inject::run_call;
+use super::memory;
+use super::stop::{Stop, wait};
+
+/// The folders in which the C library looks for a program if `PATH` is not set.
+const DEFAULT_PATH: &str =
+    if cfg!(target_env = "musl") { "/usr/local/bin:/bin:/usr/bin" } else { "/bin:/usr/bin" };
+
+const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
+    .union(Options::PTRACE_O_TRACECLONE)
+    .union(Options::PTRACE_O_TRACEFORK)
+    .union(Options::PTRACE_O_TRACEVFORK)
+    .union(Options::PTRACE_O_TRACEVFORKDONE)
+    .union(Options::PTRACE_O_TRACEEXEC)
+    .union(Options::PTRACE_O_TRACESYSGOOD)
+    .union(Options::PTRACE_O_EXITKILL);
+
+/// Bytes below the stub's stack pointer that the seccomp filter may use.
+const FILTER_BYTES_MAX: u64 = 4096;
+
+/// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
+pub(super) fn launch(command: &Command) -> io::Result<(Child, Pid)> {
+    let mut child = stub_for(command)?.spawn()?;
+    let tid = Pid::from_raw(child.id().cast_signed());
+    if let Err(error) = set_up(tid) {
+        let _ = child.kill();
+        let _ = child.wait();
+        return Err(error);
+    }
+
+    if let Some(stdin) = &mut child.stdin {
+        stdin.write_all(b"\n")?;
+    }
+    run_to_exec(tid)?;
+    Ok((child, tid))
+}
+
+/// Returns the stub that becomes the program of a command.
+fn stub_for(command: &Command) -> io::Result<Command> {
+    let program = command.get_program();
+    let folders = env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
+
+    let mut stub = stub::command()?;
+    stub.arg0(find_program(program, &folders)?).arg(program).args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => stub.env(name, value),
+            None => stub.env_remove(name),
+        };
+    }
+
+    stub.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    // Use a separate process group, so that a Ctrl-C in the terminal reaches only the test.
+    stub.process_group(0);
+    Ok(stub)
+}
+
+/// Returns the path of a program. A name without a slash is the first executable file in the `folders` of a `PATH`.
+fn find_program(program: &OsStr, folders: &OsStr) -> io::Result<PathBuf> {
+    if program.as_encoded_bytes().contains(&b'/') {
+        return Ok(program.into());
+    }
+
+    let is_executable = |path: &Path| path.is_file() && access(path, Access::EXEC_OK).is_ok();
+    let mut errno = libc::ENOENT;
+    for path in env::split_paths(folders).map(|folder| folder.join(program)) {
+        if is_executable(&path) {
+            return Ok(path);
+        }
+        if path.exists() {
+            errno = libc::EACCES;
+        }
+    }
+    Err(io::Error::from_raw_os_error(errno))
+}
+
+/// Attaches to the stub, and sets the properties that the program inherits.
+fn set_up(tid: Pid) -> io::Result<()> {
+    ptrace::seize(tid, TRACE_OPTIONS)?;
+    ptrace::interrupt(tid)?;
+    let entry = run_to_read(tid)?;
+
+    // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
+    let _ = run_call(tid, entry, libc::SYS_personality, &[to_arg(libc::ADDR_NO_RANDOMIZE)]);
+    run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
+    run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
+    install_filter(tid, entry)?;
+
+    entry.again().write(tid)
+}
+
+/// Runs the stub to the entry of its `read`, because [`run_call`] needs the instruction of a system call.
+fn run_to_read(tid: Pid) -> io::Result<Call> {
+    loop {
+        match wait(Some(tid))? {
+            (_, Stop::CallEdge) => {
+                // An interrupted `read` starts again. The only other edge is the exit of the stub's own `execve`.
+                let call = Call::read(tid)?;
+                if call.number() == libc::SYS_read {
+                    return Ok(call);
+                }
+            }
+            (_, Stop::Ended(status)) => return Err(start_error(status)),
+            _ => {}
+        }
+        ptrace::syscall(tid, None)?;
+    }
+}
+
+fn install_filter(tid: Pid, entry: Call) -> io::Result<()> {
+    let filter = filter();
+    let instructions = (entry.stack() - FILTER_BYTES_MAX) & !15;
+    memory::write(tid, instructions, filter.as_flattened());
+
+    // A `struct sock_fprog`.
+    let program = instructions - 16;
+    memory::write_words(tid, program, [filter.len() as u64, instructions]);
+
+    run_call(tid, entry, libc::SYS_seccomp, &[libc::SECCOMP_SET_MODE_FILTER.into(), 0, program])?;
+    Ok(())
+}
+
+/// Runs the stub until it has loaded the program.
+fn run_to_exec(tid: Pid) -> io::Result<()> {
+    let mut signal = None;
+    loop {
+        ptrace::cont(tid, signal.take())?;
+        match wait(Some(tid))? {
+            (_, Stop::Exec) => return Ok(()),
+            (_, Stop::Ended(status)) => return Err(start_error(status)),
+            // The kernel sends this signal if it finds a damaged program after it has removed the stub.
+            (_, Stop::Signal(libc::SIGSEGV)) => signal = Some(Signal::SIGSEGV),
+            _ => {}
+        }
+    }
+}
+
+/// Returns the error of a stub that has ended.
+fn start_error(status: ExitStatus) -> io::Error {
+    match status.code() {
+        Some(errno @ 1..) => io::Error::from_raw_os_error(errno),
+        _ => io::Error::other(format!("the program was not loaded ({status})")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_filter_fits_below_the_stack_pointer() {
+        const RED_ZONE: u64 = 128;
+        assert!(filter().as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+    }
+}
