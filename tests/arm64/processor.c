@@ -5,10 +5,8 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/auxv.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -43,13 +41,8 @@ static void clock_page(void) {
     assert(called.tv_sec * 1000 * MILLISECOND + called.tv_nsec - before == READ_TIME);
 }
 
+// The counter follows virtual time. This needs Linux 6.12.
 static void counter(void) {
-    int mode;
-    if (prctl(PR_GET_TSC, &mode) != 0) {
-        fputs("this kernel cannot trap the counter\n", stderr);
-        return;
-    }
-
     uint64_t frequency, before, after;
     __asm__ volatile("mrs %0, cntfrq_el0" : "=r"(frequency));
     __asm__ volatile("mrs %0, cntvct_el0" : "=r"(before));
