@@ -100,6 +100,28 @@ static void restart(void) {
     assert(waitpid(child, &status, 0) == child && WEXITSTATUS(status) == 1);
 }
 
+// The same holds for a real-time signal, which the tracer delivers in another way.
+static void realtime(void) {
+    int ends[2];
+    char byte;
+    assert(pipe(ends) == 0);
+    pid_t parent = getpid();
+    if (fork() == 0) {
+        for (int round = 0; round < 3; round++) {
+            usleep(100000);
+            kill(parent, SIGRTMIN);
+        }
+        usleep(100000);
+        _exit(write(ends[1], "x", 1));
+    }
+
+    assert(sigaction(SIGRTMIN, &(struct sigaction){.sa_handler = count}, NULL) == 0);
+    assert(read(ends[0], &byte, 1) == -1 && errno == EINTR);
+    assert(sigaction(SIGRTMIN, &(struct sigaction){.sa_handler = count, .sa_flags = SA_RESTART}, NULL) == 0);
+    assert(usleep(900000) == -1 && errno == EINTR);
+    assert(read(ends[0], &byte, 1) == 1 && signals == 3);
+}
+
 static void *nap(void *unused) {
     usleep(100000);
     return unused;
@@ -117,7 +139,8 @@ int main(int count, char **args) {
         const char *name;
         void (*run)(void);
     } checks[] = {
-        {"clock_page", clock_page}, {"counter", counter}, {"registers", registers}, {"restart", restart}, {"join", join},
+        {"clock_page", clock_page}, {"counter", counter}, {"registers", registers},
+        {"restart", restart}, {"realtime", realtime}, {"join", join},
     };
 
     for (size_t index = 0; count == 2 && index < sizeof checks / sizeof *checks; index++) {

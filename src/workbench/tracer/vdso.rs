@@ -106,7 +106,8 @@ pub(super) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
     if let Some(time) = arch::TIME {
         vdso.replace("time", time)?;
     }
-    // Only some kernels have this function.
+    // Only some kernels have these functions.
+    let _ = arch::GETCPU.and_then(|getcpu| vdso.replace("getcpu", getcpu));
     let _ = vdso.replace("getrandom", arch::GETRANDOM);
     let clock_gettime = vdso.replace("clock_gettime", arch::CLOCK_GETTIME)?;
 

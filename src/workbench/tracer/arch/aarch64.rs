@@ -17,14 +17,33 @@ use crate::workbench::tracer::stop::run_to_edge;
 pub(crate) const TARGET: TargetArch = TargetArch::aarch64;
 
 /// Calls that this processor lacks. Each has a number that no call has.
-pub(crate) const SYS_ALARM: i64 = ABSENT;
-pub(crate) const SYS_EPOLL_WAIT: i64 = ABSENT + 1;
-pub(crate) const SYS_PAUSE: i64 = ABSENT + 2;
-pub(crate) const SYS_POLL: i64 = ABSENT + 3;
-pub(crate) const SYS_SELECT: i64 = ABSENT + 4;
-pub(crate) const SYS_SIGNALFD: i64 = ABSENT + 5;
-pub(crate) const SYS_TIME: i64 = ABSENT + 6;
+pub(crate) const SYS_ACCESS: i64 = ABSENT + 1;
+pub(crate) const SYS_ALARM: i64 = ABSENT + 2;
+pub(crate) const SYS_CREAT: i64 = ABSENT + 3;
+pub(crate) const SYS_DUP2: i64 = ABSENT + 4;
+pub(crate) const SYS_EPOLL_WAIT: i64 = ABSENT + 5;
+pub(crate) const SYS_GETPGRP: i64 = ABSENT + 6;
+pub(crate) const SYS_LINK: i64 = ABSENT + 7;
+pub(crate) const SYS_LSTAT: i64 = ABSENT + 8;
+pub(crate) const SYS_MKDIR: i64 = ABSENT + 9;
+pub(crate) const SYS_OPEN: i64 = ABSENT + 10;
+pub(crate) const SYS_PAUSE: i64 = ABSENT + 11;
+pub(crate) const SYS_POLL: i64 = ABSENT + 12;
+pub(crate) const SYS_READLINK: i64 = ABSENT + 13;
+pub(crate) const SYS_RENAME: i64 = ABSENT + 14;
+pub(crate) const SYS_RMDIR: i64 = ABSENT + 15;
+pub(crate) const SYS_SELECT: i64 = ABSENT + 16;
+pub(crate) const SYS_SIGNALFD: i64 = ABSENT + 17;
+pub(crate) const SYS_STAT: i64 = ABSENT + 18;
+pub(crate) const SYS_SYMLINK: i64 = ABSENT + 19;
+pub(crate) const SYS_TIME: i64 = ABSENT + 20;
+pub(crate) const SYS_UNLINK: i64 = ABSENT + 21;
+pub(crate) const SYS_UTIME: i64 = ABSENT + 22;
+pub(crate) const SYS_UTIMES: i64 = ABSENT + 23;
 const ABSENT: i64 = 1 << 30;
+
+/// The kernel has this call, but the `libc` crate lacks its number.
+pub(crate) const SYS_RENAMEAT: i64 = 38;
 
 /// The index of `child_tid` among the arguments of `clone`.
 pub(crate) const CLONE_CHILD_TID: usize = 4;
@@ -111,6 +130,11 @@ impl Call {
         self.0.sp
     }
 
+    pub(crate) const fn with_stack(mut self, addr: u64) -> Self {
+        self.0.sp = addr;
+        self
+    }
+
     /// Moves the thread to another instruction.
     pub(crate) const fn at(mut self, addr: u64) -> Self {
         self.0.pc = addr;
@@ -125,6 +149,11 @@ impl Call {
     /// Changes the registers, so that the thread makes the call, or repeats a finished call.
     pub(crate) const fn again(self) -> Self {
         self.at(self.0.pc - INSTRUCTION_BYTES)
+    }
+
+    /// Whether a thread with these registers is about to make the call with the registers `entry` again.
+    pub(crate) const fn is_about_to_repeat(&self, entry: &Self) -> bool {
+        self.0.pc == entry.again().0.pc && self.stack() == entry.stack()
     }
 
     /// The registers at the exit of the call, with a result that the kernel may still handle.
@@ -227,8 +256,9 @@ pub(crate) const GETTIMEOFDAY: &[u8] = encode([
     0xD65F_03C0, // ret
 ]).as_flattened();
 
-/// The vDSO has no function `time`.
+/// Functions that the vDSO lacks.
 pub(crate) const TIME: Option<&[u8]> = None;
+pub(crate) const GETCPU: Option<&[u8]> = None;
 
 /// `getrandom`, which fails, so that the program makes the system call.
 #[rustfmt::skip]

@@ -14,13 +14,30 @@ use crate::workbench::tracer::stop::run_to_edge;
 pub(crate) const TARGET: TargetArch = TargetArch::x86_64;
 
 /// Calls that not all processors have.
+pub(crate) const SYS_ACCESS: i64 = libc::SYS_access;
 pub(crate) const SYS_ALARM: i64 = libc::SYS_alarm;
+pub(crate) const SYS_CREAT: i64 = libc::SYS_creat;
+pub(crate) const SYS_DUP2: i64 = libc::SYS_dup2;
 pub(crate) const SYS_EPOLL_WAIT: i64 = libc::SYS_epoll_wait;
+pub(crate) const SYS_GETPGRP: i64 = libc::SYS_getpgrp;
+pub(crate) const SYS_LINK: i64 = libc::SYS_link;
+pub(crate) const SYS_LSTAT: i64 = libc::SYS_lstat;
+pub(crate) const SYS_MKDIR: i64 = libc::SYS_mkdir;
+pub(crate) const SYS_OPEN: i64 = libc::SYS_open;
 pub(crate) const SYS_PAUSE: i64 = libc::SYS_pause;
 pub(crate) const SYS_POLL: i64 = libc::SYS_poll;
+pub(crate) const SYS_READLINK: i64 = libc::SYS_readlink;
+pub(crate) const SYS_RENAME: i64 = libc::SYS_rename;
+pub(crate) const SYS_RENAMEAT: i64 = libc::SYS_renameat;
+pub(crate) const SYS_RMDIR: i64 = libc::SYS_rmdir;
 pub(crate) const SYS_SELECT: i64 = libc::SYS_select;
 pub(crate) const SYS_SIGNALFD: i64 = libc::SYS_signalfd;
+pub(crate) const SYS_STAT: i64 = libc::SYS_stat;
+pub(crate) const SYS_SYMLINK: i64 = libc::SYS_symlink;
 pub(crate) const SYS_TIME: i64 = libc::SYS_time;
+pub(crate) const SYS_UNLINK: i64 = libc::SYS_unlink;
+pub(crate) const SYS_UTIME: i64 = libc::SYS_utime;
+pub(crate) const SYS_UTIMES: i64 = libc::SYS_utimes;
 
 /// The index of `child_tid` among the arguments of `clone`.
 pub(crate) const CLONE_CHILD_TID: usize = 3;
@@ -90,6 +107,11 @@ impl Call {
         self.0.rsp
     }
 
+    pub(crate) const fn with_stack(mut self, addr: u64) -> Self {
+        self.0.rsp = addr;
+        self
+    }
+
     /// Moves the thread to another instruction.
     pub(crate) const fn at(mut self, addr: u64) -> Self {
         self.0.rip = addr;
@@ -108,6 +130,11 @@ impl Call {
         let mut again = self.returned(self.number());
         again.0.rip -= SYSCALL_BYTES;
         again
+    }
+
+    /// Whether a thread with these registers is about to make the call with the registers `entry` again.
+    pub(crate) const fn is_about_to_repeat(&self, entry: &Self) -> bool {
+        self.0.rip == entry.again().0.rip && self.stack() == entry.stack()
     }
 
     /// The registers at the exit of the call, with a result that the kernel may still handle.
@@ -219,6 +246,19 @@ pub(crate) const GETRANDOM: &[u8] = &[
     0x48, 0xC7, 0xC0, 0xDA, 0xFF, 0xFF, 0xFF, // mov rax, -ENOSYS
     0xC3,                                     // ret
 ];
+
+/// `getcpu`, which reports processor 0.
+#[rustfmt::skip]
+pub(crate) const GETCPU: Option<&[u8]> = Some(&[
+    0x31, 0xC0,       // xor eax, eax
+    0x48, 0x85, 0xFF, // test rdi, rdi
+    0x74, 0x02,       // jz +2
+    0x89, 0x07,       // mov [rdi], eax
+    0x48, 0x85, 0xF6, // test rsi, rsi
+    0x74, 0x02,       // jz +2
+    0x89, 0x06,       // mov [rsi], eax
+    0xC3,             // ret
+]);
 
 /// Returns code that jumps forward by `distance` bytes, or `None` if it needs more than `room` bytes.
 pub(crate) fn jump(distance: u32, room: u64) -> Option<Vec<u8>> {
