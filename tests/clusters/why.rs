@@ -1,12 +1,15 @@
 //! Explanations of wrong results: which messages were dropped, ignored or never sent.
 
+mod independent;
+
 use std::collections::BTreeMap;
 
-use messenger::kv::{Kv, Lin};
+use messenger::kv::{Cas, Kv, Lin, Seq};
 use messenger::node::{Config, Node};
 use messenger::nodes::own;
 use messenger::workbench::checker::Verdict;
 use messenger::workbench::checker::models::Model;
+use messenger::workbench::checker::stats::Availability;
 use messenger::workbench::data::Data;
 use messenger::workbench::settings::{Settings, TxnOptions};
 use messenger::workbench::simulation;
@@ -21,6 +24,7 @@ use messenger::workbench::workload::unique_ids::UniqueIds;
 use messenger::workbench::workload::{self, Workload};
 use messenger::workbench::world::World;
 use messenger::{Answer, Context, Duration, ErrorCode, Handler, Policy, Request, RpcError};
+use serde_json::{Value, json};
 
 /// Sends each value to other nodes once, without a retry.
 struct SendOnce {
@@ -31,17 +35,20 @@ struct SendOnce {
     drops: fn(i64) -> bool,
     /// Whether the other nodes get the number of values instead of the value.
     sends_count: bool,
+    /// The field with the values in the response to a read. Only `broadcast` has a topology.
+    field: &'static str,
 }
 
 impl SendOnce {
-    const ALL: Self = Self { values: Vec::new(), sends_to: |_| true, drops: |_| false, sends_count: false };
+    const ALL: Self =
+        Self { values: Vec::new(), sends_to: |_| true, drops: |_| false, sends_count: false, field: "value" };
 }
 
 impl Handler for SendOnce {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
-            "broadcast" | "copy" => {
-                let value = request.integer("message")?;
+            "broadcast" | "add" | "copy" => {
+                let value = request.integer("message").or_else(|_| request.integer("element"))?;
                 if !(self.drops)(value) {
                     self.values.push(value);
                 }
@@ -55,11 +62,14 @@ impl Handler for SendOnce {
                         cx.message(&peer, "copy").field("message", value).send()?;
                     }
                 }
-                cx.reply(request, "broadcast_ok").send()
+                cx.reply(request, &format!("{}_ok", request.kind())).send()
             }
             "heartbeat" => Ok(()),
-            "topology" => cx.reply(request, "topology_ok").send(),
-            "read" => cx.reply(request, "read_ok").field("messages", &self.values).send(),
+            "topology" => {
+                self.field = "messages";
+                cx.reply(request, "topology_ok").send()
+            }
+            "read" => cx.reply(request, "read_ok").field(self.field, &self.values).send(),
             kind => Err(RpcError::not_supported(kind)),
         }
     }
@@ -220,6 +230,34 @@ impl Copies<Registers> {
     }
 }
 
+type Lists = BTreeMap<i64, Vec<i64>>;
+
+impl Handler for Copies<Lists> {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        if request.kind() == "copy" {
+            let (key, value) = key_and_value(request)?;
+            self.state.entry(key).or_default().push(value);
+            return Ok(());
+        }
+
+        let mut done = Vec::new();
+        for op in Data::from(request.required("txn")?).items() {
+            let [f, key, value] = [0, 1, 2].map(|place| op.item(place).unwrap().into_owned());
+            let name = key.as_int().unwrap();
+            let value = match value.as_int() {
+                Some(appended) => {
+                    self.state.entry(name).or_default().push(appended);
+                    self.send(cx, name, appended)?;
+                    value
+                }
+                None => self.state.get(&name).cloned().map_or(Data::Null, Data::Ints),
+            };
+            done.push(Data::list([f, key, value]));
+        }
+        cx.reply(request, "txn_ok").field("txn", Data::List(done)).send()
+    }
+}
+
 /// The messages of each key by offset.
 type Logs = BTreeMap<i64, BTreeMap<i64, i64>>;
 
@@ -265,6 +303,78 @@ impl Handler for Copies<Logs> {
 /// The offset after the last, in a log without gaps.
 fn end(log: &BTreeMap<i64, i64>) -> i64 {
     i64::try_from(log.len()).unwrap()
+}
+
+/// Forwards sends and polls to n0, which has the logs and applies each message that arrives.
+#[derive(Default)]
+struct Forwarding {
+    logs: BTreeMap<String, Vec<i64>>,
+    /// Number of messages that a poll leaves out at its offset.
+    skipped: usize,
+}
+
+impl Forwarding {
+    /// Returns the field of the response.
+    fn apply(&mut self, body: &Value) -> Value {
+        if let Some(key) = body["key"].as_str() {
+            let log = self.logs.entry(key.to_owned()).or_default();
+            log.push(body["msg"].as_i64().unwrap());
+            return json!(log.len() - 1);
+        }
+
+        let offsets: BTreeMap<String, usize> = serde_json::from_value(body["offsets"].clone()).unwrap();
+        let lists = offsets.into_iter().filter_map(|(key, from)| {
+            let list: Vec<_> = self.logs.get(&key)?.iter().enumerate().skip(from + self.skipped).collect();
+            Some((key, json!(list)))
+        });
+        Value::Object(lists.collect())
+    }
+}
+
+impl Handler for Forwarding {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let json = |name| -> Result<Value, RpcError> {
+            Ok(Data::from(request.required(name)?).to_string().parse().unwrap())
+        };
+        let (kind, field, body) = match request.kind() {
+            "send" => ("send_ok", "offset", json!({"key": json("key")?, "msg": json("msg")?})),
+            "poll" => ("poll_ok", "msgs", json!({"offsets": json("offsets")?})),
+            "forward" => {
+                let result = self.apply(&json("request")?);
+                return cx.reply(request, "forward_ok").field("result", result).send();
+            }
+            "commit_offsets" => return cx.reply(request, "commit_offsets_ok").send(),
+            _ => return cx.reply(request, "list_committed_offsets_ok").field("offsets", json!({})).send(),
+        };
+        if cx.peers().all(|peer| &*peer != "n0") {
+            return cx.reply(request, kind).field(field, self.apply(&body)).send();
+        }
+
+        cx.wait(request, async move |node| {
+            let call = node.call("n0", "forward").field("request", body);
+            let reply = call.policy(Policy::once(Duration::from_secs(1))).await?;
+            Ok(Answer::new(kind).field(field, Data::from(reply.body().required("result")?)))
+        })
+    }
+}
+
+/// Keeps a counter in seq-kv, and reads it without a write before the read.
+struct StaleSum;
+
+impl Handler for StaleSum {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let delta = request.integer("delta").ok();
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Seq, Self>::new(&node);
+            loop {
+                let sum: i64 = kv.read_or("sum", 0).await?;
+                let Some(delta) = delta else { return Ok(Answer::new("read_ok").field("value", sum)) };
+                if kv.cas_or_create("sum", sum, sum + delta).await? == Cas::Swapped {
+                    return Ok(Answer::new("add_ok"));
+                }
+            }
+        })
+    }
 }
 
 /// A counter.
@@ -346,9 +456,13 @@ fn test<H: Handler>(
 fn world_of<H: Handler>(
     workload: &'static dyn Workload,
     faults: &[&str],
-    mut node: impl FnMut(usize) -> H,
+    node: impl FnMut(usize) -> H,
 ) -> World {
-    let settings = Settings {
+    world_with(workload, settings(faults), node)
+}
+
+fn settings(faults: &[&str]) -> Settings {
+    Settings {
         nodes: 3,
         workers: 6,
         rate: Some(50.0),
@@ -356,7 +470,14 @@ fn world_of<H: Handler>(
         planned_faults: faults.iter().map(|fault| fault.parse().unwrap()).collect(),
         seed: 3,
         ..Settings::default()
-    };
+    }
+}
+
+fn world_with<H: Handler>(
+    workload: &'static dyn Workload,
+    settings: Settings,
+    mut node: impl FnMut(usize) -> H,
+) -> World {
     let mut world = World::new(workload, settings).unwrap();
     simulation::run(&mut world, |place, seed| {
         Box::new(Node::new(node(place), Config { seed, ..Config::default() }))
@@ -474,6 +595,69 @@ fn missing_adds_of_a_counter_are_explained() {
         &results,
         &["more is missing, from adds that n1 itself acknowledged; it was killed at 8.000 s"],
     );
+}
+
+#[test]
+fn an_old_sum_from_a_service_is_named() {
+    let run = |seed| Results::of(&world_with(&GCounter, Settings { seed, ..settings(&[]) }, |_| StaleSum));
+    let results = (0..10).map(run).find(|results| results.verdict == Verdict::Invalid).unwrap();
+    assert_why(
+        &results,
+        &[" read key \"sum\" from seq-kv at ", " got the old value ", "is the missing amount"],
+    );
+}
+
+#[test]
+fn duplicated_adds_are_named() {
+    let results = test(&GCounter, &["duplicate 0.5 at 2s for 4s"], Copies::<i64>::new);
+    assert_why(&results, &["the network duplicated ", " messages with an add to n", "is the excess"]);
+}
+
+#[test]
+fn a_duplicated_request_to_another_node_is_named() {
+    let results = test(&Kafka, &["duplicate 1 n1->n0 at 0s for 4s"], |_| Forwarding::default());
+    assert_why(&results, &["the network duplicated the message with message ", " that n1 sent to n0 at "]);
+}
+
+#[test]
+fn duplicates_are_a_possible_cause_only_without_other_faults() {
+    let duplicate = "duplicate 0.5 at 2s for 4s";
+    let node = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
+    assert_why(
+        &test(&GCounter, &[duplicate], node),
+        &["possibly the fault `duplicate`: the network delivered "],
+    );
+    assert_eq!(sentences(&test(&GCounter, &[duplicate, PARTITION], node)), "");
+}
+
+/// Refuses every fifth value, but stores it.
+#[derive(Default)]
+struct Refusing(Vec<i64>);
+
+impl Handler for Refusing {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        if request.kind() == "read" {
+            return cx.reply(request, "read_ok").field("value", &self.0).send();
+        }
+        self.0.push(request.integer("element")?);
+        if self.0.len() % 5 == 0 {
+            return Err(RpcError::new(ErrorCode::TEMPORARILY_UNAVAILABLE, "busy"));
+        }
+        cx.reply(request, "add_ok").send()
+    }
+}
+
+#[test]
+fn maelstrom_reports_a_test_with_too_few_successes() {
+    let is_unreported = |availability| {
+        let settings = Settings { nodes: 1, availability, ..settings(&[]) };
+        let world = world_with(workload::by_name("g-set").unwrap(), settings, |_| Refusing::default());
+        let explanation = Results::of(&world).explain().join("\n");
+        assert!(explanation.starts_with("refused value "), "{explanation}");
+        explanation.contains("Maelstrom does not report this")
+    };
+    assert!(is_unreported(Settings::default().availability));
+    assert!(!is_unreported(Availability::AtLeast(0.99)));
 }
 
 /// No message between two nodes is missing.

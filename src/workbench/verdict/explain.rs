@@ -1,7 +1,8 @@
 //! The results of a test as sentences.
 
 use super::{Results, SilentNode};
-use crate::workbench::checker::Verdict;
+use crate::workbench::checker::set_full::UNREPORTED;
+use crate::workbench::checker::{Verdict, kafka};
 use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::world::{Failure, UnexpectedReplies};
 
@@ -35,16 +36,22 @@ impl Results {
 
     /// Whether the checks that Maelstrom also has found nothing.
     fn is_valid_in_maelstrom(&self) -> bool {
-        self.finding.verdict() == Verdict::Valid && self.stats.verdict == Verdict::Valid
+        self.is_run_valid() && (self.finding.verdict() == Verdict::Valid || self.has_only_wrong_commits())
+    }
+
+    /// Whether the test ran to its end, and enough operations succeeded.
+    fn is_run_valid(&self) -> bool {
+        self.failure.is_none() && self.stats.verdict == Verdict::Valid
+    }
+
+    /// Whether all anomalies are committed offsets of `kafka`, which Maelstrom does not check.
+    fn has_only_wrong_commits(&self) -> bool {
+        self.finding.anomalies() == [kafka::Kind::CommitFromNowhere.name()]
     }
 
     /// The end of a sentence about a problem that only the workbench finds. `instead` is what Maelstrom does.
     fn maelstrom_remark(&self, instead: &str) -> String {
-        if self.is_valid_in_maelstrom() {
-            format!(". Maelstrom does not report this: {instead}")
-        } else {
-            String::new()
-        }
+        if self.is_valid_in_maelstrom() { format!("{UNREPORTED}{instead}") } else { String::new() }
     }
 
     fn explain_failure(&self, sentences: &mut Vec<String>) {
@@ -118,8 +125,24 @@ impl Results {
             }
         }
 
-        sentences.extend(self.finding.explain());
+        sentences.extend(self.describe_anomalies());
         sentences.extend(self.why.iter().map(|why| format!("why: {}", why.sentence)));
+    }
+
+    /// The sentences of the workload's checker. They say that Maelstrom passes the test only if all its checks do.
+    fn describe_anomalies(&self) -> Vec<String> {
+        let mut sentences = self.finding.explain();
+        if !self.is_run_valid() {
+            for sentence in &mut sentences {
+                sentence.truncate(sentence.rfind(UNREPORTED).unwrap_or(sentence.len()));
+            }
+        }
+        if self.has_only_wrong_commits()
+            && let Some(first) = sentences.first_mut()
+        {
+            *first += &self.maelstrom_remark("it ignores committed offsets");
+        }
+        sentences
     }
 
     fn explain_limit(&self, sentences: &mut Vec<String>) {

@@ -1,16 +1,18 @@
 //! Descriptions of anomalies.
 
+mod missing_polls;
+
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use self::missing_polls::polls_without;
 use super::anomaly::{Anomaly, Cause};
 use super::finder::Case;
-use super::history::{Action, History, Key, Message, Witness};
+use super::history::{Action, History, Message, Witness};
 use super::kind::Kind;
 use super::logs::Logs;
-use crate::workbench::checker::{Completion, Findings, Place};
+use crate::workbench::checker::{Findings, Place};
 use crate::workbench::history::Names;
 
 /// Maximum number of anomalies of a kind that are reported with their cause.
@@ -94,10 +96,9 @@ impl<'a> Describer<'a> {
                 "a client's message {message} got {offset} ({operation}), but its earlier message {other_message} got \
                  {other_offset} ({other})"
             ),
-            Kind::CommitFromNowhere => format!(
-                "the committed offset ({operation}) is {offset}, but the log ends at {other_offset}. Maelstrom does not report \
-                 this: it ignores committed offsets"
-            ),
+            Kind::CommitFromNowhere => {
+                format!("the committed offset ({operation}) is {offset}, but the log ends at {other_offset}")
+            }
             Kind::UnaskedKey | Kind::BelowRequested => unreachable!("no check reports these kinds"),
         }
     }
@@ -164,25 +165,27 @@ impl<'a> Describer<'a> {
         match kind {
             Kind::LostWrite | Kind::Unseen => {
                 let send = self.first_send(message)?;
-                Some(Cause::Missed { send, message: text(message), polls: self.last_polls(case.key, send) })
+                let polls = polls_without(self.history, case.key, case.witness.offset?, message);
+                Some(Cause::Missed { send, message: text(message), polls: self.last_polls(&polls, send) })
             }
             Kind::Skip | Kind::SkipInPoll => {
-                let missed = self.logs.message_at(self.skipped(case)?.start);
+                let index = self.skipped(case)?.start;
+                let missed = self.logs.message_at(index);
                 if missed == message || Some(missed) == case.other.message {
                     return None;
                 }
-                Some(Cause::Missed {
-                    send: self.first_send(missed)?,
-                    message: text(missed),
-                    polls: vec![seen],
-                })
+                let mut polls = polls_without(self.history, case.key, self.logs.offset_at(index), missed);
+                polls.retain(|&poll| poll == seen);
+                if polls.is_empty() {
+                    return None;
+                }
+                Some(Cause::Missed { send: self.first_send(missed)?, message: text(missed), polls })
             }
             Kind::Duplicate => {
                 // Two nodes can each have the message once, at different offsets.
                 let node = self.history.operation(case.witness.operation).node?;
-                if self.history.operation(case.other.operation).node != Some(node) {
-                    return None;
-                }
+                let is_one_node = self.history.operation(case.other.operation).node == Some(node);
+                let seen = if is_one_node { seen } else { self.poll_with_copies(message)? };
                 Some(Cause::Twice { send: self.first_send(message)?, message: text(message), seen })
             }
             Kind::InconsistentOffsets => {
@@ -199,34 +202,23 @@ impl<'a> Describer<'a> {
         self.logs.facts(message).first_send.map(|send| send as usize)
     }
 
-    /// Returns the last polls of a key after a send: at the node that got the message, and at any other node.
-    fn last_polls(&self, key: Key, send: usize) -> Vec<usize> {
+    /// The first poll that returned a message more than once.
+    fn poll_with_copies(&self, message: Message) -> Option<usize> {
+        self.history.operations.iter().position(|operation| {
+            let Action::Poll { lists, .. } = &operation.action else { return false };
+            lists.iter().flat_map(|(_, list)| list).filter(|(_, polled)| *polled == message).count() > 1
+        })
+    }
+
+    /// Returns the last of these polls after a send: at the node that got the message, and at any other node.
+    fn last_polls(&self, polls: &[usize], send: usize) -> Vec<usize> {
         let operations = &self.history.operations;
         let send = &operations[send];
-        // A history that was written by hand can have polls without assigns.
-        let has_assigns =
-            operations.iter().any(|operation| matches!(operation.action, Action::Assign { .. }));
+        let later =
+            polls.iter().copied().filter(|&poll| operations[poll].interval.invoked > send.interval.completed);
 
-        let mut has_key_by_process = BTreeMap::new();
-        let mut at_same_node = None;
-        let mut at_other_node = None;
-        for (index, operation) in operations.iter().enumerate() {
-            if operation.completion != Completion::Ok {
-                continue;
-            }
-            let has_key = has_key_by_process.entry(operation.process).or_insert(!has_assigns);
-            match &operation.action {
-                Action::Assign { keys, .. } => *has_key = keys.contains(&key),
-                Action::Poll { .. } if *has_key && operation.interval.invoked > send.interval.completed => {
-                    if operation.node == send.node {
-                        at_same_node = Some(index);
-                    } else {
-                        at_other_node = Some(index);
-                    }
-                }
-                _ => {}
-            }
-        }
+        let at_same_node = later.clone().rfind(|&poll| operations[poll].node == send.node);
+        let at_other_node = later.clone().rfind(|&poll| operations[poll].node != send.node);
         at_same_node.into_iter().chain(at_other_node).collect()
     }
 }

@@ -14,6 +14,9 @@ use super::{Completion, Findings, Interval, Place, Quantiles, Verdict, unchecked
 use crate::time::{Duration, Instant};
 use crate::workbench::history::Names;
 
+/// Joins a sentence and the reason why Maelstrom passes the same test.
+pub(crate) const UNREPORTED: &str = ". Maelstrom does not report this: ";
+
 /// An attempt to add an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Add {
@@ -64,6 +67,8 @@ pub struct SetFullResults {
     pub stable_latencies: Option<Quantiles>,
     /// The names in the explanations and the picture.
     pub(crate) names: Arc<Names>,
+    /// Whether Maelstrom's checks of the adds and reads pass.
+    pub(crate) is_valid_in_maelstrom: bool,
 }
 
 /// A known element that a read does not show.
@@ -344,6 +349,10 @@ struct Classes {
     denied: Vec<Denied>,
     /// One latency for each stable element.
     stable_latencies: Vec<Duration>,
+    /// Whether the last read shows an element that a client tried to add.
+    has_stable_in_maelstrom: bool,
+    /// Whether the last read lacks a known element, also one whose add failed.
+    has_lost_in_maelstrom: bool,
 }
 
 impl Classes {
@@ -364,9 +373,13 @@ impl Classes {
             self.acknowledged += 1;
         }
 
+        let missing = element.missing(value, reads);
+        self.has_stable_in_maelstrom |= first_read.is_some() && element.last_shown == reads.last_number();
+        self.has_lost_in_maelstrom |= missing.is_some_and(|missing| !missing.is_stable_in_maelstrom);
+
         if let (Some(refused), Some(read)) = (element.refused, first_read) {
             self.denied.push(Denied { element: value, refused, read: read.response() });
-        } else if let Some(missing) = element.missing(value, reads) {
+        } else if let Some(missing) = missing {
             self.insert_missing(missing);
         } else if first_read.is_some() {
             self.stable_latencies.push(Duration::ZERO);
@@ -408,6 +421,9 @@ impl Classes {
             denied: self.denied.into_iter().collect(),
             stable_latencies: Quantiles::of(self.stable_latencies),
             names: Arc::default(),
+            is_valid_in_maelstrom: self.acknowledged > 0
+                && self.has_stable_in_maelstrom
+                && !self.has_lost_in_maelstrom,
         }
     }
 }
@@ -425,23 +441,37 @@ impl Read<'_> {
 impl SetFullResults {
     /// Explains the verdict.
     pub fn explain(&self) -> Vec<String> {
-        let names = &*self.names;
         let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no read shows an added value");
 
-        // Only the first lost element gets the note about Maelstrom.
-        let mut has_note = false;
-        self.lost.explain(&mut sentences, |missing| {
-            let mut sentence = missing.explain(names);
-            if missing.is_stable_in_maelstrom && !has_note {
-                sentence += ". Maelstrom does not report this: the last read that was invoked shows it";
-                has_note = true;
-            }
-            sentence
-        });
+        sentences.extend(self.explain_class(
+            &self.lost,
+            Missing::explain,
+            "the last read that was invoked shows it",
+        ));
+        sentences.extend(self.explain_class(&self.denied, Denied::explain, "it ignores refused values"));
+        sentences.extend(self.explain_class(
+            &self.unexpected,
+            Unexpected::explain,
+            "it checks only whether added values are present",
+        ));
+        self.duplicated.explain(&mut sentences, |duplicate| duplicate.explain(&self.names));
+        sentences
+    }
 
-        self.denied.explain(&mut sentences, |denied| denied.explain(names));
-        self.unexpected.explain(&mut sentences, |unexpected| unexpected.explain(names));
-        self.duplicated.explain(&mut sentences, |duplicate| duplicate.explain(names));
+    /// Explains the elements of one class. If Maelstrom passes the history, the first sentence ends with `reason`.
+    fn explain_class<T>(
+        &self,
+        findings: &Findings<T>,
+        explain: fn(&T, &Names) -> String,
+        reason: &str,
+    ) -> Vec<String> {
+        let mut sentences = Vec::new();
+        findings.explain(&mut sentences, |finding| explain(finding, &self.names));
+        if self.is_valid_in_maelstrom
+            && let Some(first) = sentences.first_mut()
+        {
+            first.extend([UNREPORTED, reason]);
+        }
         sentences
     }
 }
@@ -464,10 +494,7 @@ impl Denied {
         let value = names.value(self.element);
         let refused = names.time(self.refused);
         let read = names.place(self.read);
-        format!(
-            "refused value {value}: its add failed at {refused}, but the read of {read} shows it. Maelstrom does not \
-             report this: it ignores refused values"
-        )
+        format!("refused value {value}: its add failed at {refused}, but the read of {read} shows it")
     }
 }
 
@@ -479,10 +506,7 @@ impl Unexpected {
             Some(invoked) => format!("before its add at {}", names.time(invoked)),
             None => "but no client added it".to_owned(),
         };
-        format!(
-            "unexpected value {value}: the read of {read} shows it, {added}. Maelstrom does not report this: it \
-             checks only whether added values are present"
-        )
+        format!("unexpected value {value}: the read of {read} shows it, {added}")
     }
 }
 

@@ -132,10 +132,7 @@ fn a_read_shows_no_element_whose_adds_all_failed() {
     assert_eq!((report.verdict, report.attempts, report.acknowledged), (Verdict::Invalid, 1, 0));
     assert_eq!(
         report.explain(),
-        [
-            "refused value 7: its add failed at 0.001 s, but the read of n3 at 0.006 s shows it. Maelstrom does not \
-          report this: it ignores refused values"
-        ]
+        ["refused value 7: its add failed at 0.001 s, but the read of n3 at 0.006 s shows it"]
     );
 
     assert_eq!(class(&[failed(0, 10), add(7, 20, 30)], &reads), Class::Stable);
@@ -175,10 +172,8 @@ fn explanations_name_the_element_and_the_read() {
         [
             "lost value 7: known at 1.500 s, missing from the read of n3 at 2.000 s, last shown by the read of n3 at 1.600 s",
             "lost value 9: known at 1.700 s, missing from the read of n3 at 2.000 s, last shown by the read of n3 at 1.600 s",
-            "unexpected value 5: the read of n3 at 1.700 s shows it, but no client added it. Maelstrom does not \
-             report this: it checks only whether added values are present",
-            "unexpected value 9: the read of n3 at 1.700 s shows it, before its add at 3.000 s. Maelstrom does not \
-             report this: it checks only whether added values are present",
+            "unexpected value 5: the read of n3 at 1.700 s shows it, but no client added it",
+            "unexpected value 9: the read of n3 at 1.700 s shows it, before its add at 3.000 s",
             "note: the read of n3 at 1.700 s has 2 copies of value 8, which is valid",
         ]
     );
@@ -323,4 +318,33 @@ proptest! {
         let is_invalid = expected.lost.len() + expected.unexpected.len() + expected.denied.len() > 0;
         prop_assert_eq!(report.verdict, Verdict::from_flags(is_invalid, expected.stable == 0));
     }
+}
+
+#[test]
+fn the_note_about_maelstrom_needs_a_history_that_maelstrom_passes() {
+    let adds = [add(7, 10, 20), add(8, 10, 20), Add { completion: Completion::Fail, ..add(9, 10, 20) }];
+    let has_note = |first: &[i64], last: &[i64]| {
+        let results = check(&adds, &[read(first, 50, 60), read(last, 50, 60)]);
+        assert_eq!(results.verdict, Verdict::Invalid);
+        results.explain().concat().contains(UNREPORTED)
+    };
+
+    assert!(has_note(&[7], &[7, 8]));
+    assert!(!has_note(&[7], &[8]));
+    assert!(has_note(&[7, 8], &[7, 8, 5]));
+    assert!(!has_note(&[7, 8], &[7, 5]));
+    assert!(has_note(&[7, 8], &[7, 8, 9]));
+    assert!(!has_note(&[7, 8], &[7, 9]));
+
+    let refused_and_lost = check(&adds, &[read(&[7, 8, 9], 30, 40), read(&[7, 8], 50, 60)]);
+    assert!(!refused_and_lost.explain().concat().contains(UNREPORTED));
+}
+
+#[test]
+fn a_lost_element_that_is_not_listed_prevents_the_note_about_maelstrom() {
+    let shown: Vec<i64> = (0..1_000).collect();
+    let adds: Vec<_> = (0..=1_000).map(|element| add(element, 10, 20)).collect();
+    let results = check(&adds, &[read(&[], 50, 60), read(&shown, 50, 60)]);
+    assert!(results.lost.listed.iter().all(|missing| missing.is_stable_in_maelstrom));
+    assert!(!results.explain().concat().contains(UNREPORTED));
 }

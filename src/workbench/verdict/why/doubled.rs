@@ -1,9 +1,12 @@
 //! Explains why a value occurs twice: a node received it twice, or two nodes assigned it without messages between them.
 
-use super::evidence::{Evidence, has_arrived};
+use super::evidence::{Evidence, arrivals, has_arrived, header};
 use super::reason::Why;
+use crate::time::Instant;
 use crate::workbench::checker::question::Mark;
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::text::format::counted;
 
 /// Explains why a node has the value of one write twice.
 pub(super) fn shown_twice(
@@ -17,22 +20,24 @@ pub(super) fn shown_twice(
     let reader = evidence.operation(read)?;
     let written = evidence.first_request(writer)?.arrived;
     let node = reader.node;
-    let responded = reader.interval.completed;
+    let responded = evidence.responded(reader);
     let received: Vec<&Entry> = evidence
         .carrying(mark, written, responded)
         .filter(|entry| entry.dest.node() == Some(node) && has_arrived(entry, responded))
         .collect();
 
-    if let Some(entry) =
-        received.iter().find(|entry| entry.received.len() > 1 && entry.received[1] <= responded)
-    {
+    if let Some(entry) = duplicated(evidence, mark, node, written, responded) {
         let [one, two] = [entry.received[0], entry.received[1]].map(|at| evidence.time(at));
         let sentence = format!(
-            "the network duplicated the message with {name} that {} sent to n{node} at {}: it arrived at {one} and at {two}",
+            "the network duplicated the message with {name} that {} sent to {} at {}: it arrived at {one} and at {two}",
             entry.src,
+            entry.dest,
             evidence.time(entry.sent)
         );
         return Some(Why::new(sentence, &[entry], &[write, read]));
+    }
+    if evidence.is_sent_by_service(mark, node, written, responded) {
+        return None;
     }
 
     let origin = |entry: &Entry| format!("{} at {}", entry.src, evidence.time(entry.sent));
@@ -46,6 +51,40 @@ pub(super) fn shown_twice(
         [] => return None,
     };
     Some(Why::new(sentence, &received, &[write, read]))
+}
+
+/// The first message with a value that arrived twice: at `node`, or at a node that sent the value on afterwards.
+fn duplicated<'a>(
+    evidence: Evidence<'a>,
+    mark: &Mark,
+    node: usize,
+    from: Instant,
+    to: Instant,
+) -> Option<&'a Entry> {
+    evidence.carrying(mark, from, to).filter(|entry| arrivals(entry, to) > 1).find(|entry| {
+        entry.dest.node() == Some(node)
+            || evidence.carrying(mark, entry.received[1], to).any(|later| later.src == entry.dest)
+    })
+}
+
+/// States that the network duplicated messages, if the test has no other kind of fault.
+pub(super) fn only_fault(evidence: Evidence<'_>) -> Option<Why> {
+    if evidence.world.faults().iter().any(|window| window.fault != Fault::Duplicate) {
+        return None;
+    }
+
+    let mut duplicates =
+        evidence.between_servers(Instant::START, Instant::END).filter(|entry| entry.received.len() > 1);
+    let first = duplicates.next()?;
+    let sentence = format!(
+        "possibly the fault `duplicate`: the network delivered {} twice, first {} from {} to {} at {}",
+        counted(1 + duplicates.count(), "message"),
+        header(first).kind,
+        first.src,
+        first.dest,
+        evidence.time(first.sent)
+    );
+    Some(Why::new(sentence, &[first], &[]))
 }
 
 /// Explains why two operations got the same result, although only one of them may get it.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::carried::has_value;
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::question::Mark;
@@ -75,6 +76,24 @@ impl<'a> Evidence<'a> {
         Some(FirstRequest { request, arrived: arrival(request)? })
     }
 
+    /// When the node sent the result of an operation. A poll completes later, after its commit.
+    pub(super) fn responded(&self, operation: &Invocation) -> Instant {
+        self.response(operation).map_or(operation.interval.completed, |response| response.sent)
+    }
+
+    fn response(&self, operation: &Invocation) -> Option<&'a Entry> {
+        let first = self.first_request(operation)?.request;
+        // The previous operation of the client can have a request at the same time.
+        let request = self
+            .sent(first.sent, first.sent)
+            .iter()
+            .rfind(|entry| entry.src == first.src && header(entry).kind == operation.operation.f)?;
+
+        let msg_id = header(request).msg_id;
+        let messages = self.sent(request.sent, operation.interval.completed);
+        messages.iter().find(|entry| entry.dest == request.src && header(entry).in_reply_to == msg_id)
+    }
+
     /// Returns the nodes and services that an operation can have reached through messages, and the earliest time for each.
     /// `None` if a node used a `src` other than its own, because the journal does not show the true senders.
     pub(super) fn reached(
@@ -116,6 +135,13 @@ impl<'a> Evidence<'a> {
         self.between_servers(since, until)
             .filter(|entry| entry.src.node().is_some())
             .filter(|entry| mark.field(&entry.body).is_some())
+    }
+
+    /// Whether a service sent a node a message with a value. The response to a read has no key, so the key is ignored.
+    pub(super) fn is_sent_by_service(&self, mark: &Mark, node: usize, from: Instant, to: Instant) -> bool {
+        self.between_servers(from, to)
+            .filter(|entry| entry.src.node().is_none() && entry.dest.node() == Some(node))
+            .any(|entry| has_value(&entry.body, &mark.value))
     }
 
     /// The requests of a node to other nodes and services in a span of time.
@@ -199,6 +225,11 @@ pub(super) fn arrival(entry: &Entry) -> Option<Instant> {
 /// Whether a message had arrived at the time `by`.
 pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
     arrival(entry).is_some_and(|arrived| arrived <= by)
+}
+
+/// Number of copies of a message that had arrived at the time `by`.
+pub(super) fn arrivals(entry: &Entry, by: Instant) -> usize {
+    entry.received.iter().filter(|arrived| **arrived <= by).count()
 }
 
 /// The `type`, `msg_id` and `in_reply_to` of a message.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::carried::{has_key, has_value};
 use super::evidence::{Call, Evidence, arrival, has_arrived};
 use super::reason::Why;
+use super::stale::StaleRead;
 use crate::time::Instant;
 use crate::workbench::checker::question::Missed;
 use crate::workbench::environment::journal::{Address, Entry};
@@ -45,7 +46,7 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
         written: evidence.first_request(write)?.arrived,
         node: read.node,
         requested: evidence.first_request(read)?.arrived,
-        responded: read.interval.completed,
+        responded: evidence.responded(read),
     };
     if reader.responded < reader.written {
         return None;
@@ -60,7 +61,7 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
         messages.extend([request, response]);
 
         let (Some(arrived), Some(node)) = (arrival(request), request.dest.node()) else {
-            text += &reader.cause_in_service(request)?;
+            text += &reader.cause_in_service(request, response)?;
             return Some(Why::new(text, &messages, &operations));
         };
         reader = Reader { node, requested: arrived, responded: response.sent, ..reader };
@@ -110,7 +111,7 @@ impl<'a> Reader<'a> {
             "{} of n{} at {} misses {}, which {written}: ",
             read.operation.f,
             read.node,
-            evidence.time(read.interval.completed),
+            evidence.time(self.responded),
             self.missed.name
         )
     }
@@ -146,7 +147,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Explains where the value was when a service responded without it.
-    fn cause_in_service(&self, request: &Entry) -> Option<String> {
+    fn cause_in_service(&self, request: &'a Entry, response: &'a Entry) -> Option<String> {
         let evidence = self.evidence;
         let service = request.dest;
         let writer = Address::Node(self.write.node);
@@ -157,6 +158,8 @@ impl<'a> Reader<'a> {
         let sent_to_service: Vec<&Entry> =
             carrying.filter(|entry| entry.src == writer && entry.dest == service).collect();
         if let Some(delivered) = sent_to_service.iter().find(|entry| has_arrived(entry, request.sent)) {
+            // The service can also have rejected the write, or a later write can have replaced it.
+            StaleRead::find(evidence, request, response)?;
             let sent = evidence.time(delivered.sent);
             return Some(format!(
                 "{writer} had sent {name} to {service} at {sent}, but {service} returned an older value"
@@ -193,6 +196,10 @@ impl<'a> Reader<'a> {
             return Some(Cause { text: self.describe_loss(&acknowledged, completed), message: None });
         }
 
+        // The remaining causes state that the node did not get the value.
+        if evidence.is_sent_by_service(&self.missed.mark, node, self.written, self.responded) {
+            return None;
+        }
         let Some(&last) = incoming.last() else { return self.never_sent(&carrying) };
         // If a message arrived between the request and the response, it is unclear whether it was too late.
         if has_arrived(last, self.responded) {

@@ -9,6 +9,7 @@ mod doubled;
 mod evidence;
 mod missed;
 mod reason;
+mod stale;
 mod sum;
 mod unresponsive;
 
@@ -25,6 +26,8 @@ use crate::workbench::world::World;
 const UNRESPONSIVE_MAX: usize = 3;
 
 /// Answers the questions for which the journal proves an answer. Returns each answer once.
+///
+/// Without such an answer, duplicated messages are a possible cause.
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
@@ -46,6 +49,10 @@ pub(super) fn answer_with_names(
     }
     for question in questions {
         causes.extend(find_cause(evidence, question));
+    }
+
+    if causes.is_empty() {
+        causes.extend(doubled::only_fault(evidence));
     }
 
     let mut seen = BTreeSet::new();

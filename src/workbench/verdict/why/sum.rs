@@ -1,10 +1,13 @@
-//! Explains why a sum is incomplete: finds the adds that cannot have reached the node of the read.
+//! Explains a wrong sum: a service returned an old value, adds arrived twice, or adds cannot have reached the node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
-use super::evidence::{Evidence, arrival, has_arrived};
+use super::evidence::{Evidence, arrival, arrivals, has_arrived};
 use super::reason::Why;
+use super::stale::StaleRead;
 use crate::time::Instant;
+use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
 
@@ -25,7 +28,78 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
     if evidence.are_names_borrowed() {
         return None;
     }
+    stale_reads(evidence, read, missing)
+        .or_else(|| duplicated_adds(evidence, read, missing, adds))
+        .or_else(|| unreachable_adds(evidence, read, missing, adds))
+}
 
+/// Explains a sum with the old values that a service returned to the node.
+fn stale_reads(evidence: Evidence<'_>, read: usize, missing: i64) -> Option<Why> {
+    let invocation = evidence.operation(read)?;
+    let mut stale = StaleRead::last_of_node(evidence, invocation.node, invocation.interval.completed);
+    let difference = stale.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
+    let is_exact = difference == Some(missing);
+    if !is_exact {
+        // Nothing shows that the node used the result of an earlier read.
+        stale.retain(|stale| stale.request.sent >= invocation.interval.invoked);
+    }
+
+    let (first, others) = stale.split_first()?;
+    let mut clauses = vec![first.describe(evidence)];
+    if !others.is_empty() {
+        clauses.push(format!("it also got old values of {}", counted(others.len(), "other key")));
+    }
+    if is_exact {
+        clauses.push(format!("the difference, {missing}, is the missing amount"));
+    }
+    Some(Why::new(clauses.join("; "), &[first.write, first.request, first.response], &[read]))
+}
+
+/// Explains a sum with adds that arrived twice at one node, if their amounts are exactly the excess.
+fn duplicated_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
+    let invocation = evidence.operation(read)?;
+    let responded = invocation.interval.completed;
+    let excess = missing.checked_neg()?;
+
+    // For each receiver, the duplicated messages with the amount of an add, by their ids.
+    let mut by_receiver = BTreeMap::<Address, BTreeMap<u64, (&Entry, i64)>>::new();
+    for &(index, delta) in adds {
+        let add = evidence.operation(index)?;
+        let mark = Mark::value(&delta);
+        for entry in evidence.between_servers(add.interval.invoked, add.interval.completed) {
+            if entry.src.node() == Some(add.node)
+                && arrivals(entry, responded) == 2
+                && mark.field(&entry.body).is_some()
+            {
+                by_receiver.entry(entry.dest).or_default().insert(entry.id, (entry, delta));
+            }
+        }
+    }
+
+    // The node of the read has the sum itself, or requests it from the receiver.
+    let node = Address::Node(invocation.node);
+    let during_read = evidence.between_servers(invocation.interval.invoked, responded);
+    let senders =
+        during_read.filter(|entry| entry.dest == node && entry.src.node().is_some()).map(|entry| entry.src);
+    let duplicates = iter::once(node).chain(senders).filter_map(|receiver| by_receiver.get(&receiver)).find(
+        |duplicates| {
+            duplicates.values().try_fold(0_i64, |sum, (_, delta)| sum.checked_add(*delta)) == Some(excess)
+        },
+    )?;
+
+    let &(first, _) = duplicates.values().next()?;
+    let sentence = format!(
+        "the network duplicated {} with an add to {}, first one that {} sent at {}; their sum, {excess}, is the excess",
+        counted(duplicates.len(), "message"),
+        first.dest,
+        first.src,
+        evidence.time(first.sent)
+    );
+    Some(Why::new(sentence, &[first], &[read]))
+}
+
+/// Explains a sum with the adds that cannot have reached the node.
+fn unreachable_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
     let invocation = evidence.operation(read)?;
     let node = invocation.node;
     // A message that arrives before the response can still change the response.

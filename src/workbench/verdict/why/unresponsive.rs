@@ -57,9 +57,13 @@ fn describe_open_call(evidence: Evidence<'_>, call: &Call<'_>) -> String {
 
 /// Describes the messages that a node sent to other nodes and services since a time.
 fn describe_activity(evidence: Evidence<'_>, node: Address, since: Instant) -> String {
-    let messages = evidence.between_servers(since, evidence.world.now());
+    let end = evidence.world.now();
+    let messages = evidence.between_servers(since, end);
     let sent: Vec<&Entry> = messages.filter(|entry| entry.src == node).collect();
     match sent.last() {
+        None if evidence.sent(since, end).iter().any(|entry| entry.src == node && entry.sent > since) => {
+            "sent messages only to clients after that".to_owned()
+        }
         None => "sent no message after that".to_owned(),
         Some(last) => format!(
             "sent {} to other nodes after that, the last at {}",

@@ -33,7 +33,7 @@ const CAPTION: &str = "A row is an element with the time from which reads must h
 pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Names) -> Option<Picture> {
     let rows: Vec<&Missing> =
         results.lost.listed.iter().chain(&results.stale.listed).take(ROWS_MAX).collect();
-    let reads = reads(history);
+    let reads = reads(history, &rows, names);
     let columns = select_reads(&rows, &reads);
     if columns.is_empty() {
         return None;
@@ -60,23 +60,27 @@ pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Nam
 }
 
 /// A successful read.
-struct Read<'a> {
+struct Read {
     history_index: usize,
     node: usize,
     invoked: Instant,
-    elements: &'a [i64],
+    /// The elements of the picture's rows that the read has.
+    elements: Vec<i64>,
 }
 
 /// Returns the reads in the order of their invocations.
-fn reads(history: &[Invocation]) -> Vec<Read<'_>> {
+fn reads(history: &[Invocation], rows: &[&Missing], names: &Names) -> Vec<Read> {
     let mut reads = Vec::new();
     for (history_index, invocation) in history.iter().enumerate() {
-        if let Some(elements) = invocation.answer().and_then(Data::as_ints) {
+        if invocation.operation.f == "read"
+            && let Some(result) = invocation.answer()
+        {
+            let elements = rows.iter().map(|missing| missing.element);
             reads.push(Read {
                 history_index,
                 node: invocation.node,
                 invoked: invocation.interval.invoked,
-                elements,
+                elements: elements.filter(|&element| contains(result, element, names)).collect(),
             });
         }
     }
@@ -84,8 +88,17 @@ fn reads(history: &[Invocation]) -> Vec<Read<'_>> {
     reads
 }
 
+/// Whether the result of a read has an element, as its number or as the value that the number replaces.
+fn contains(result: &Data, element: i64, names: &Names) -> bool {
+    let value = names.replaced(element);
+    match (result.as_ints(), value) {
+        (Some(numbers), None) => numbers.contains(&element),
+        _ => result.items().any(|item| item.as_int() == Some(element) || Some(&*item) == value),
+    }
+}
+
 /// Returns the reads to draw for these elements, in order. See [`AROUND`].
-fn select_reads<'a>(rows: &[&Missing], reads: &'a [Read<'a>]) -> Vec<&'a Read<'a>> {
+fn select_reads<'a>(rows: &[&Missing], reads: &'a [Read]) -> Vec<&'a Read> {
     let mut selected: BTreeSet<usize> = BTreeSet::new();
     for missing in rows {
         let first = reads.partition_point(|read| read.invoked <= missing.known);
@@ -103,7 +116,7 @@ fn select_reads<'a>(rows: &[&Missing], reads: &'a [Read<'a>]) -> Vec<&'a Read<'a
     selected.into_iter().take(2 * COLUMNS_MAX).map(|index| &reads[index]).collect()
 }
 
-fn draw_heading(svg: &mut Svg, x: usize, read: &Read<'_>, names: &Names) {
+fn draw_heading(svg: &mut Svg, x: usize, read: &Read, names: &Names) {
     let node = if read.node == UNKNOWN_NODE { String::new() } else { format!("n{}", read.node) };
     svg.text(x + CELL_WIDTH / 2, 32, INK, Anchor::Middle, &node);
     svg.text(x + CELL_WIDTH / 2, 45, FAINT, Anchor::Middle, &short_time(read.invoked, names));
@@ -118,7 +131,7 @@ fn short_time(at: Instant, names: &Names) -> String {
     }
 }
 
-fn draw_cell(svg: &mut Svg, x: usize, y: usize, read: &Read<'_>, missing: &Missing) {
+fn draw_cell(svg: &mut Svg, x: usize, y: usize, read: &Read, missing: &Missing) {
     let colour = if read.elements.contains(&missing.element) {
         PRESENT
     } else if read.invoked > missing.known {
@@ -168,5 +181,35 @@ mod tests {
         for text in [">&lt;e&gt;, from line 7 on<", ">line 9<", ">none<"] {
             assert!(svg.contains(text), "{text} is not in {svg}");
         }
+    }
+
+    #[test]
+    fn reads_with_names_or_without_a_list_are_drawn() {
+        let mut names = Names::default();
+        let element = names.number(&"apple".into(), None);
+        let at = |micros| Interval {
+            invoked: Instant::from_micros(micros),
+            completed: Instant::from_micros(micros),
+        };
+        let add = set_full::Add { element, interval: at(0), completion: Completion::Ok };
+        let results = set_full::check(&[add], &[set_full::Read { node: 1, interval: at(3), elements: &[] }]);
+
+        let answers = [Data::list(["apple".into(), 5.into()]), Data::list(["pear".into()]), Data::Null];
+        let history: Vec<_> = (1..)
+            .zip(answers)
+            .map(|(micros, answer)| Invocation {
+                process: 0,
+                node: 1,
+                operation: Operation { f: "read", value: Data::Null },
+                interval: at(micros),
+                outcome: Outcome::Ok(answer),
+                is_final: false,
+                is_probe: false,
+                error: None,
+            })
+            .collect();
+
+        let svg = draw(&results, &history, &names).unwrap().svg;
+        assert_eq!([PRESENT, ">none<"].map(|text| svg.matches(text).count()), [1, 2], "{svg}");
     }
 }

@@ -95,6 +95,35 @@ fn an_unseen_message_was_missed_by_the_last_polls_of_its_key() {
 }
 
 #[test]
+fn a_lost_message_was_missed_only_by_polls_that_requested_its_offset() {
+    let mut script = script();
+    script.send(0, "x", 6, 0).send(0, "x", 7, 1).send(0, "x", 8, 2);
+    script.assign(1, &["x"], &[]).poll(1, "x", &[(0, 6), (2, 8)]).poll(1, "x", &[]);
+    let cause = |script: &Script| first(script, Kind::LostWrite).cause.unwrap();
+    assert_eq!(cause(&script), missed(1, "7", &[4]));
+
+    // The first response can end at any offset.
+    script.rewind(1, &["x"]).poll(1, "x", &[(0, 6)]);
+    assert_eq!(cause(&script), missed(1, "7", &[4]));
+    script.poll(1, "x", &[(2, 8)]).poll(1, "x", &[]);
+    assert_eq!(cause(&script), missed(1, "7", &[8]));
+}
+
+#[test]
+fn a_message_in_the_wrong_order_was_not_missed() {
+    let skip = first(log().poll(1, "x", &[(0, 0), (20, 2), (10, 1)]), Kind::SkipInPoll);
+    assert_eq!(skip.cause, None);
+}
+
+#[test]
+fn a_duplicate_has_a_cause_if_one_poll_has_both_offsets() {
+    let mut script = script();
+    script.at_node(0).send(0, "x", 7, 0).at_node(1).poll(1, "x", &[(0, 7), (1, 7)]);
+    let twice = Cause::Twice { send: 0, message: "7".to_owned(), seen: 1 };
+    assert_eq!(first(&script, Kind::Duplicate).cause, Some(twice));
+}
+
+#[test]
 fn a_poll_that_is_concurrent_with_the_send_missed_nothing() {
     let cause = |script: &Script| first(script, Kind::Unseen).cause.unwrap();
     assert_eq!(cause(script().send(0, "x", 7, 0).without_pause().poll(1, "x", &[])), missed(0, "7", &[]));

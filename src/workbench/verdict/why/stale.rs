@@ -1,0 +1,111 @@
+//! Finds the reads for which a key-value service did not return the newest value.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::evidence::{Call, Evidence, has_arrived, header};
+use crate::time::Instant;
+use crate::workbench::environment::journal::{Address, Entry};
+
+/// Maximum number of keys of a node that are examined. Each key takes one pass over the journal.
+const KEYS_MAX: usize = 32;
+
+/// A read that a service answered with another value than that of the last write that it had acknowledged.
+pub(super) struct StaleRead<'a> {
+    pub(super) request: &'a Entry,
+    pub(super) response: &'a Entry,
+    /// The request of the last write.
+    pub(super) write: &'a Entry,
+    key: Value,
+    /// `None` if the response says that the key does not exist.
+    returned: Option<Value>,
+    newest: Value,
+}
+
+impl<'a> StaleRead<'a> {
+    /// Returns `None` if the request is no read of a service, or if the response has the newest value.
+    pub(super) fn find(evidence: Evidence<'a>, request: &'a Entry, response: &'a Entry) -> Option<Self> {
+        if request.dest.node().is_some() || header(request).kind != "read" {
+            return None;
+        }
+
+        let key = field(request, "key")?;
+        let write = last_write(evidence, &key, response)?;
+        let newest = field(write, if header(write).kind == "cas" { "to" } else { "value" })?;
+        let returned = field(response, "value");
+        (returned.as_ref() != Some(&newest)).then_some(Self {
+            request,
+            response,
+            write,
+            key,
+            returned,
+            newest,
+        })
+    }
+
+    /// The stale reads that are the last call of a node for their key, up to the time `by`.
+    pub(super) fn last_of_node(evidence: Evidence<'a>, node: usize, by: Instant) -> Vec<Self> {
+        let mut last_calls = BTreeMap::new();
+        for Call { request, response } in evidence.calls(Address::Node(node), Instant::START, by) {
+            if let Some(response) = response.filter(|response| has_arrived(response, by))
+                && let Some(key) = field(request, "key")
+            {
+                last_calls.insert((request.dest, key.to_string()), (request, response));
+            }
+        }
+
+        let mut calls: Vec<_> = last_calls.into_values().collect();
+        calls.sort_by_key(|(request, _)| request.id);
+        let newest = calls.into_iter().rev().take(KEYS_MAX);
+        newest.filter_map(|(request, response)| Self::find(evidence, request, response)).collect()
+    }
+
+    /// The newest value minus the returned value, if both are integers. A missing key counts as 0.
+    pub(super) fn difference(&self) -> Option<i64> {
+        self.newest.as_i64()?.checked_sub(self.returned.as_ref().map_or(Some(0), Value::as_i64)?)
+    }
+
+    pub(super) fn describe(&self, evidence: Evidence<'_>) -> String {
+        let (returned, newest) = match (&self.returned, self.difference()) {
+            (Some(value), Some(_)) => (format!("the old value {value}"), self.newest.to_string()),
+            (None, Some(_)) => ("the old state, no value".to_owned(), self.newest.to_string()),
+            (_, None) => ("an old value".to_owned(), "a newer value".to_owned()),
+        };
+        format!(
+            "{} read key {} from {service} at {} and got {returned}, although {service} had stored {newest}, which {} sent at {}",
+            self.request.src,
+            self.key,
+            evidence.time(self.request.sent),
+            self.write.src,
+            evidence.time(self.write.sent),
+            service = self.request.dest,
+        )
+    }
+}
+
+/// The request of the last write to a key that a service acknowledged before one of its responses.
+fn last_write<'a>(evidence: Evidence<'a>, key: &Value, before: &Entry) -> Option<&'a Entry> {
+    let service = before.src;
+    let mut requests = BTreeMap::new();
+    let mut last = None;
+    for entry in
+        evidence.between_servers(Instant::START, before.sent).take_while(|entry| entry.id < before.id)
+    {
+        if entry.dest == service {
+            requests.insert((entry.src, header(entry).msg_id), entry);
+        } else if entry.src == service
+            && let header = header(entry)
+            && matches!(&*header.kind, "write_ok" | "cas_ok")
+            && let Some(&request) = requests.get(&(entry.dest, header.in_reply_to))
+            && field(request, "key").as_ref() == Some(key)
+        {
+            last = Some(request);
+        }
+    }
+    last
+}
+
+fn field(entry: &Entry, name: &str) -> Option<Value> {
+    serde_json::from_str::<Value>(&entry.body).ok()?.get_mut(name).map(Value::take)
+}
