@@ -147,11 +147,13 @@ struct Copies<S> {
     sends_to: fn(&str) -> bool,
     /// Whether keys and values are encoded in messages.
     is_encoded: bool,
+    /// Whether the node refuses transactions that append.
+    is_read_only: bool,
 }
 
 impl<S: Default> Copies<S> {
     fn new(place: usize) -> Self {
-        Self { state: S::default(), place, sends_to: |_| true, is_encoded: false }
+        Self { state: S::default(), place, sends_to: |_| true, is_encoded: false, is_read_only: false }
     }
 
     fn send(&self, cx: &mut Context<'_, Self>, key: i64, value: i64) -> Result<(), RpcError>
@@ -245,6 +247,7 @@ impl Handler for Copies<Lists> {
             let [f, key, value] = [0, 1, 2].map(|place| op.item(place).unwrap().into_owned());
             let name = key.as_int().unwrap();
             let value = match value.as_int() {
+                Some(_) if self.is_read_only => return Err(RpcError::new(ErrorCode::ABORT, "read only")),
                 Some(appended) => {
                     self.state.entry(name).or_default().push(appended);
                     self.send(cx, name, appended)?;
@@ -311,6 +314,8 @@ struct Forwarding {
     logs: BTreeMap<String, Vec<i64>>,
     /// Number of messages that a poll leaves out at its offset.
     skipped: usize,
+    /// Number of further copies of a message that a send appends.
+    copies: usize,
 }
 
 impl Forwarding {
@@ -318,7 +323,7 @@ impl Forwarding {
     fn apply(&mut self, body: &Value) -> Value {
         if let Some(key) = body["key"].as_str() {
             let log = self.logs.entry(key.to_owned()).or_default();
-            log.push(body["msg"].as_i64().unwrap());
+            log.extend(vec![body["msg"].as_i64().unwrap(); 1 + self.copies]);
             return json!(log.len() - 1);
         }
 
@@ -640,7 +645,7 @@ impl Handler for Refusing {
             return cx.reply(request, "read_ok").field("value", &self.0).send();
         }
         self.0.push(request.integer("element")?);
-        if self.0.len() % 5 == 0 {
+        if self.0.len().is_multiple_of(5) {
             return Err(RpcError::new(ErrorCode::TEMPORARILY_UNAVAILABLE, "busy"));
         }
         cx.reply(request, "add_ok").send()

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
+use messenger::Instant;
 use messenger::workbench::network::Latency;
 use messenger::workbench::workload::list_append::ListAppend;
-use serde_json::json;
 
 use super::*;
+use crate::isolation::broken_nodes::write_skew;
 use crate::support::{folder, interpreter};
 
 const CUT: &str = "partition n0,n1|n2 at 1s for 1s";
@@ -66,7 +67,7 @@ impl Reports {
                 "fault": window.fault.name(),
                 "target": window.target,
                 "from_us": window.from.as_micros(),
-                "to_us": window.to.map(|to| to.as_micros()),
+                "to_us": window.to.map(Instant::as_micros),
             })
         });
         let results = json!({
@@ -109,6 +110,79 @@ fn isolated<S: Default>(place: usize) -> Copies<S> {
     Copies { sends_to: |_| false, ..Copies::new(place) }
 }
 
+/// Sends each message three times.
+#[derive(Default)]
+struct Repeating(Vec<i64>);
+
+impl Handler for Repeating {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        if request.kind() == "read" {
+            return cx.reply(request, "read_ok").field("value", &self.0).send();
+        }
+        let element = request.integer("element")?;
+        self.0.push(element);
+        if request.kind() == "copy" {
+            return Ok(());
+        }
+        for peer in (0..3).flat_map(|_| cx.peers()).collect::<Vec<_>>() {
+            cx.message(&peer, "copy").field("element", element).send()?;
+        }
+        cx.reply(request, "add_ok").send()
+    }
+}
+
+/// Keeps a set in lin-kv, and changes it without a `cas`.
+struct OverwritingSet;
+
+impl Handler for OverwritingSet {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let element = request.integer("element").ok();
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Lin, Self>::new(&node);
+            let mut set: Vec<i64> = kv.read_or("set", Vec::new()).await?;
+            let Some(element) = element else { return Ok(Answer::new("read_ok").field("value", set)) };
+            set.push(element);
+            kv.write("set", set).await?;
+            Ok(Answer::new("add_ok"))
+        })
+    }
+}
+
+/// Keeps registers in lin-kv, and does a `cas` as a read and a write.
+struct SplitCas;
+
+impl Handler for SplitCas {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let key = request.integer("key")?;
+        let [value, from, to] = ["value", "from", "to"].map(|name| request.integer(name).ok());
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Lin, Self>::new(&node);
+            if let Some(value) = value {
+                kv.write(key, value).await?;
+                return Ok(Answer::new("write_ok"));
+            }
+            let stored: i64 = kv.read(key).await?;
+            let Some(to) = to else { return Ok(Answer::new("read_ok").field("value", stored)) };
+            if from != Some(stored) {
+                return Err(RpcError::precondition_failed("the value is another"));
+            }
+            kv.write(key, to).await?;
+            Ok(Answer::new("cas_ok"))
+        })
+    }
+}
+
+/// Responds to its first requests only.
+struct Tiring(usize);
+
+impl Handler for Tiring {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let Some(left) = self.0.checked_sub(1) else { return Ok(()) };
+        self.0 = left;
+        cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
+    }
+}
+
 #[test]
 fn reasons_of_sets_are_true() {
     for name in ["broadcast", "g-set"] {
@@ -119,6 +193,14 @@ fn reasons_of_sets_are_true() {
             .add(&[CUT], |_| SendOnce { sends_count: true, ..SendOnce::ALL })
             .assert_true();
     }
+}
+
+#[test]
+fn reasons_of_repeated_and_stored_elements_are_true() {
+    Reports::named("elements", workload::by_name("g-set").unwrap())
+        .add(&[CUT], |_| Repeating::default())
+        .add(&["", ""], |_| OverwritingSet)
+        .assert_true();
 }
 
 #[test]
@@ -146,9 +228,14 @@ fn reasons_of_registers_are_true() {
 
 #[test]
 fn reasons_of_lists_are_true() {
-    Reports::new(&ListAppend)
-        .add(&["", KILL], isolated::<Lists>)
+    let mut reports = Reports::new(&ListAppend);
+    reports.write(&write_skew());
+    reports
         .add(&[CUT, LOSS], Copies::<Lists>::new)
+        .add(&["partition n0,n1|n2 at 1s", "", KILL], |place| Copies::<Lists> {
+            is_read_only: place > 0,
+            ..Copies::new(place)
+        })
         .assert_true();
 }
 
@@ -160,6 +247,7 @@ fn reasons_of_logs_are_true() {
         .add(&[CUT], encoded::<Logs>)
         .add(&["", ""], |_| Forwarding { skipped: 1, ..Forwarding::default() })
         .add(&[DUPLICATE], |_| Forwarding::default())
+        .add(&[""], |_| Forwarding { copies: 1, ..Forwarding::default() })
         .assert_true();
 }
 
@@ -173,7 +261,10 @@ fn reasons_of_ids_are_true() {
 
 #[test]
 fn reasons_of_unresponsive_nodes_are_true() {
-    Reports::new(&Echo).add(&[CUT, LOSS], |place| Blocking { place, waits: false }).assert_true();
+    Reports::new(&Echo)
+        .add(&[CUT, LOSS], |place| Blocking { place, waits: false })
+        .add(&[""], |_| Tiring(5))
+        .assert_true();
 }
 
 #[test]
@@ -182,7 +273,7 @@ fn reasons_of_stale_reads_of_a_service_are_true() {
     let mut world = World::new(&LinKv, settings(&[])).unwrap();
     assert!(own::simulate_planted(&mut world));
     reports.write(&world);
-    reports.assert_true();
+    reports.add(&["", "", "", ""], |_| SplitCas).assert_true();
 }
 
 #[test]

@@ -36,7 +36,11 @@ pub(super) fn shown_twice(
         );
         return Some(Why::new(sentence, &[entry], &[write, read]));
     }
-    if evidence.is_sent_by_service(mark, node, written, responded) {
+
+    // Another duplicate can have the value in encoded form, and `received` has no responses of services.
+    let has_duplicates =
+        evidence.between_servers(written, responded).any(|entry| arrivals(entry, responded) > 1);
+    if has_duplicates || evidence.is_sent_by_service(mark, node, written, responded) {
         return None;
     }
 

@@ -7,9 +7,10 @@ use super::evidence::{Call, Evidence, arrival, has_arrived};
 use super::reason::Why;
 use super::stale::StaleRead;
 use crate::time::Instant;
-use crate::workbench::checker::question::Missed;
+use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of responses that are followed back to the node or service that sent them.
@@ -48,7 +49,7 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
         requested: evidence.first_request(read)?.arrived,
         responded: evidence.responded(read),
     };
-    if reader.responded < reader.written {
+    if reader.responded < reader.written || has_read(read, &missed.mark) {
         return None;
     }
 
@@ -70,6 +71,16 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
     let cause = reader.cause()?;
     messages.extend(cause.message);
     Some(Why::new(text + &cause.text, &messages, &operations))
+}
+
+/// Whether a transaction read a list with the value. If reads have different orders, a cycle can include such a read.
+fn has_read(transaction: &Invocation, mark: &Mark) -> bool {
+    let is_text = |data: &Data, text: &str| data.as_int().is_some_and(|number| number.to_string() == text);
+    let (Some(micro_ops), Some(key)) = (transaction.answer(), &mark.key) else { return false };
+    micro_ops.items().any(|micro_op| {
+        micro_op.item(1).is_some_and(|other| is_text(&other, key))
+            && micro_op.item(2).is_some_and(|list| list.items().any(|item| is_text(&item, &mark.value)))
+    })
 }
 
 /// Explains why two operations did not see each other's writes: they overlapped.
