@@ -190,6 +190,11 @@ impl<'a> Describer<'a> {
             }
             Kind::InconsistentOffsets => {
                 let mut sends = [self.first_send(case.other.message?)?, self.first_send(message)?];
+                // A poll can return a message at another offset than its send got.
+                let has_offset = |send: usize| matches!(self.history.operations[send].action, Action::Send { offset, .. } if offset == case.witness.offset);
+                if !sends.into_iter().all(has_offset) {
+                    return None;
+                }
                 sends.sort_by_key(|&send| self.history.operations[send].interval.completed);
                 let [first, again] = sends;
                 Some(Cause::SameOffset { first, again })

@@ -45,11 +45,15 @@ pub(super) fn shown_twice(
     }
 
     let origin = |entry: &Entry| format!("{} at {}", entry.src, evidence.time(entry.sent));
+    let has_responses =
+        || evidence.calls(Address::Node(node), written, responded).iter().any(|call| call.response.is_some());
     let sentence = match &received[..] {
         [one, two, ..] => format!("n{node} received {name} from {} and from {}", origin(one), origin(two)),
         [one] if writer.node == node => {
             format!("n{node} received {name} from its client, and from {}", origin(one))
         }
+        // Another node can have stored the value twice, and returned only the second offset.
+        _ if has_responses() => return None,
         [one] => format!("n{node} received {name} only once, from {}", origin(one)),
         [] if writer.node == node => format!("n{node} received {name} only once, from its client"),
         [] => return None,

@@ -148,6 +148,13 @@ fn two_sends_are_the_cause_of_an_offset_with_two_messages() {
 }
 
 #[test]
+fn sends_with_other_offsets_are_not_the_cause_of_an_offset_with_two_messages() {
+    let mut script = script();
+    script.send(0, "x", 1, 0).send(1, "x", 2, 1).poll(2, "x", &[(1, 1)]);
+    assert_eq!(first(&script, Kind::InconsistentOffsets).cause, None);
+}
+
+#[test]
 fn requests_that_never_succeeded_are_reported() {
     let poll = |commit| Action::Poll { lists: Vec::new(), commit };
     let assign = Action::Assign { keys: Vec::new(), start: Start::Zero, committed: Vec::new() };
