@@ -42,7 +42,7 @@ pub(crate) enum FailureKind {
     Timeout(&'static str),
     /// The node does not read its stdin.
     UnreadInbox,
-    /// The test reached a limit of memory or processor time. The node may be correct.
+    /// The test reached a limit of memory, processor time or disk space. The node may be correct.
     Limit,
 }
 
@@ -58,7 +58,7 @@ impl FailureKind {
         Self::Assertion(text.to_owned())
     }
 
-    pub(super) const fn verdict(&self) -> Verdict {
+    pub(crate) const fn verdict(&self) -> Verdict {
         match self {
             Self::Limit => Verdict::Unknown,
             _ => Verdict::Invalid,

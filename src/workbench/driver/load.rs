@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 /// Time of the processes of a node, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -10,6 +11,13 @@ pub(super) struct Load {
     pub(super) ran: u64,
     /// Time spent waiting for a processor.
     pub(super) waited: u64,
+}
+
+impl Load {
+    /// Whether a node of this age has waited for a processor for a third of its time, and for at least a second.
+    pub(super) fn is_starved(self, age: Duration) -> bool {
+        Duration::from_nanos(self.waited) >= (age / 3).max(Duration::from_secs(1))
+    }
 }
 
 /// Returns the loads of these process groups, in the same order. Without `/proc`, all loads are 0.

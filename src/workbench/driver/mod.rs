@@ -16,6 +16,8 @@ pub mod simulation;
 #[cfg(unix)]
 pub(crate) mod stderr;
 #[cfg(unix)]
+mod storage;
+#[cfg(unix)]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "untraced.rs")]
 pub mod traced;
 

@@ -92,6 +92,7 @@ pub fn run(
     let nodes = world.settings().node_numbers();
     let mut processes = Processes::start(program, nodes.clone())?;
     let result = processes.drive(world, &mut each_turn);
+    processes.note_starved(world);
     let drained = processes.drain_stderr(world);
 
     let cut_short = result.and(drained).err().map(|error| error.to_string());
@@ -99,9 +100,13 @@ pub fn run(
     if let Some(failure) = world.failure()
         && let Some(process) = &mut processes.by_node[failure.node]
     {
+        let status = process.child.try_wait().ok().flatten();
+        if let Some(limit) = process.log.reached_limit(program, status) {
+            world.excuse_crash(&limit);
+        }
         ending.hints = process.init_hint(world).into_iter().collect();
         ending.last_words = process.log.last_lines();
-        ending.has_exited = matches!(process.child.try_wait(), Ok(Some(_)));
+        ending.has_exited = status.is_some();
     }
 
     drop(processes);
@@ -268,6 +273,17 @@ impl<'a> Processes<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Notes the nodes that have waited for a processor during much of their time.
+    fn note_starved(&self, world: &mut World) {
+        let processes = self.by_node.iter().flatten();
+        let groups: Vec<u32> = processes.clone().map(|process| process.child.group()).collect();
+        for (process, load) in processes.zip(load::of_groups(&groups)) {
+            if load.is_starved(process.started.elapsed()) {
+                world.note_starved(process.node);
+            }
+        }
     }
 
     /// Reads the rest of the nodes' stderr, which can arrive after a failure.

@@ -4,9 +4,12 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 
 use super::program::Program;
+use super::storage::{Storage, WriteError};
 use crate::assertions::Told;
+use crate::workbench::text::format::printable;
 use crate::workbench::world::World;
 
 /// Maximum bytes of a line. Longer lines are cut.
@@ -25,6 +28,8 @@ pub(crate) struct Stderr {
     partial: PartialLine,
     log: Log,
     last_lines: VecDeque<String>,
+    /// The last error of a write that a line reported.
+    write_error: Option<WriteError>,
 }
 
 impl Stderr {
@@ -36,7 +41,14 @@ impl Stderr {
     pub(crate) fn with_limit(program: &Program, node: usize, limit: u64) -> io::Result<Self> {
         let log = Log::open(program.logs.join(format!("n{node}.log")), limit)?;
         let is_shown = program.shows_stderr;
-        Ok(Self { node, is_shown, partial: PartialLine::default(), log, last_lines: VecDeque::new() })
+        Ok(Self {
+            node,
+            is_shown,
+            partial: PartialLine::default(),
+            log,
+            last_lines: VecDeque::new(),
+            write_error: None,
+        })
     }
 
     /// Appends output to the log, and reads assertions from it.
@@ -62,13 +74,20 @@ impl Stderr {
 
             let line = self.partial.end();
             on_line(&line);
+            self.write_error = WriteError::find(&line.text).or(self.write_error);
             if self.is_shown {
                 // The reader may have closed the pipe.
-                let _ = writeln!(io::stderr(), "n{}: {}", self.node, line.text);
+                let _ = writeln!(io::stderr(), "n{}: {}", self.node, printable(&line.text));
             }
             keep_last(&mut self.last_lines, line.text);
         }
         Ok(())
+    }
+
+    /// Describes the limit of the test's storage that explains the end of the node, if there is one.
+    pub(super) fn reached_limit(&self, program: &Program, status: Option<ExitStatus>) -> Option<String> {
+        let unfinished = WriteError::find(&String::from_utf8_lossy(&self.partial.beginning));
+        Storage::measure(&program.data).reached_limit(status, unfinished.or(self.write_error))
     }
 
     /// Takes the last lines, including a line without a newline.

@@ -269,13 +269,17 @@ impl Test<'_> {
     }
 
     /// Describes the node that has failed, if there is one.
-    fn ending(&mut self, world: &World) -> Ending {
-        let Some(failure) = world.failure() else { return Ending::default() };
-        let Some(output) = self.outputs.get_mut(&failure.node) else { return Ending::default() };
+    fn ending(&mut self, world: &mut World) -> Ending {
+        let Some(number) = world.failure().map(|failure| failure.node) else { return Ending::default() };
+        let Some(output) = self.outputs.get_mut(&number) else { return Ending::default() };
 
-        let node = self.tracer.nodes[failure.node].as_ref();
+        let node = self.tracer.nodes[number].as_ref();
+        if let Some(limit) = output.stderr.reached_limit(self.program, node.and_then(|node| node.status)) {
+            world.excuse_crash(&limit);
+        }
+
         let unread = node.map_or(0, Node::unread);
-        let hint = output.written.hint(world, failure.node, self.now - output.started, unread);
+        let hint = output.written.hint(world, number, self.now - output.started, unread);
         Ending {
             cut_short: None,
             hints: hint.into_iter().collect(),

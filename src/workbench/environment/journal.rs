@@ -15,6 +15,7 @@ use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
 pub use crate::workbench::history::address::Address;
 use crate::workbench::history::data::end_object;
+use crate::workbench::text::format::printable;
 use crate::workbench::trace::transfer::{Transfer, mark_unanswered};
 
 /// A message that was sent.
@@ -126,7 +127,7 @@ impl Journal {
         let id = self.clients.sent + self.servers.sent;
         self.traffic(src, dest).sent += 1;
         if self.logging.sent {
-            info!("sent #{id} {src} -> {dest} {body}");
+            info!("sent #{id} {src} -> {dest} {}", printable(body));
         }
 
         if self.entries.len() < self.messages_max && self.bytes < self.bytes_max {

@@ -1,5 +1,7 @@
 //! The input of a report.
 
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 
@@ -34,13 +36,70 @@ impl<'a> Report<'a> {
             return vec![format!("the test ended early and has no verdict: {reason}")];
         }
 
-        let mut sentences = self.results.explain();
+        let mut sentences = Vec::from_iter(self.explain_starvation());
+        sentences.extend(self.results.explain());
         sentences.extend_from_slice(self.hints);
         sentences
+    }
+
+    /// Names the nodes that lacked processor time, because their timeouts can be the cause of all other reasons.
+    fn explain_starvation(&self) -> Option<String> {
+        const LISTED_MAX: usize = 5;
+
+        if self.results.verdict == Verdict::Valid || self.results.failure.is_some() {
+            return None;
+        }
+        let starved = self.world.starved_nodes();
+        if starved.is_empty() {
+            return None;
+        }
+
+        let mut nodes: Vec<_> = starved.iter().take(LISTED_MAX).map(|node| format!("n{node}")).collect();
+        if starved.len() > LISTED_MAX {
+            nodes.push(format!("{} more", starved.len() - LISTED_MAX));
+        }
+        Some(format!(
+            "{} lacked processor time, and requests timed out: try fewer nodes, a lower --rate, or --sim",
+            list(nodes)
+        ))
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.
     pub fn verdict(&self) -> &'static str {
         if self.cut_short.is_some() { "incomplete" } else { self.results.verdict.name() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::Instant;
+    use crate::workbench::checker::Interval;
+    use crate::workbench::history::data::Data;
+    use crate::workbench::history::{Invocation, Operation, Outcome};
+    use crate::workbench::workload::lin_kv::LinKv;
+
+    #[test]
+    fn a_lack_of_processor_time_is_the_first_reason_if_requests_timed_out() {
+        let timeout = |node| Invocation {
+            process: node,
+            node,
+            operation: Operation::new("write", Data::Ints(vec![0, 1])),
+            interval: Interval { invoked: Instant::START, completed: Instant::from_micros(1) },
+            outcome: Outcome::Silence { is_indefinite: true },
+            is_final: false,
+            is_probe: false,
+            error: None,
+        };
+        let first_reason = |starved: &[usize]| {
+            let mut world = World::recorded(&LinKv, (0..3).map(timeout).collect()).unwrap();
+            for &node in starved {
+                world.note_starved(node);
+            }
+            Report::new(&world, &Results::of(&world), "").explain().remove(0)
+        };
+
+        assert!(first_reason(&[0, 2, 3]).starts_with("n0 and n2 lacked processor time"));
+        assert!(!first_reason(&[3]).contains("processor"));
     }
 }

@@ -26,6 +26,7 @@ use self::page::page;
 use self::pictures::Pictures;
 pub use self::recordings::write_recordings;
 use crate::workbench::history::{Invocation, Names};
+use crate::workbench::text::format::printable;
 use crate::workbench::verdict::{Judgement, Results};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -94,7 +95,8 @@ impl Report<'_> {
     }
 
     fn jepsen_log(&self, results_edn: &str) -> String {
-        let explanations = self.explain().join("\n");
+        let explanations: Vec<_> = self.explain().iter().map(|line| printable(line).into_owned()).collect();
+        let explanations = explanations.join("\n");
         let verdict = if self.cut_short.is_none() { last_line(self.results.verdict) } else { "" };
         format!("{explanations}\n{results_edn}\n\n{verdict}\n")
     }

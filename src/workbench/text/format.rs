@@ -92,7 +92,7 @@ impl fmt::Display for Escaped<'_> {
     }
 }
 
-/// Escapes control characters, and the two noncharacters that XML 1.0 forbids.
+/// Escapes control characters, other line breaks, overrides of the text direction, and the two noncharacters that XML 1.0 forbids.
 pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(needs_escape) {
         return text.into();
@@ -110,5 +110,5 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
 }
 
 fn needs_escape(c: char) -> bool {
-    c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}')
+    c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }

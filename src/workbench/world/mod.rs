@@ -7,7 +7,7 @@ mod clients;
 #[doc(hidden)]
 pub mod plan;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use self::clients::{Clients, Cluster};
@@ -15,14 +15,13 @@ use self::plan::{Plan, PlannedOperation};
 use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
-use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::cluster::FailureKind;
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, Journal};
 use crate::workbench::environment::nemesis::{ProcessCommand, Window};
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
-use crate::workbench::history::Invocation;
+use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::Workload;
 
@@ -37,6 +36,8 @@ pub struct World {
     clients: Clients,
     sometimes: BTreeMap<String, bool>,
     polling: BTreeMap<usize, Instant>,
+    /// Nodes that waited for a processor during much of the test.
+    starved: BTreeSet<usize>,
     is_recorded: bool,
 }
 
@@ -68,24 +69,22 @@ impl World {
             clients,
             sometimes: BTreeMap::new(),
             polling: BTreeMap::new(),
+            starved: BTreeSet::new(),
             is_recorded: false,
         })
     }
 
     /// Creates the world of a recorded history: it has the operations, but no messages.
     ///
+    /// The settings are the defaults. Only the operations name the nodes, whose numbers can be of any size.
+    ///
     /// # Errors
-    /// If the history has more nodes than a test can have.
+    /// None: the default settings are valid.
     pub fn recorded(
         workload: &'static dyn Workload,
         history: Vec<Invocation>,
     ) -> Result<Self, InvalidSetting> {
-        let numbers = history.iter().map(|invocation| invocation.node).filter(|node| *node != UNKNOWN_NODE);
-        let first_node = numbers.clone().min().unwrap_or_default();
-        let last_node = numbers.max().unwrap_or_default();
-        let nodes = last_node - first_node + 1;
-
-        let mut world = Self::new(workload, Settings { nodes, first_node, ..Settings::default() })?;
+        let mut world = Self::new(workload, Settings::default())?;
         world.clients.record(history);
         world.is_recorded = true;
         Ok(world)
@@ -148,6 +147,19 @@ impl World {
         self.cluster.nodes[node].is_slow = is_slow;
     }
 
+    /// Notes that a node waited for a processor during much of the test.
+    pub(crate) fn note_starved(&mut self, node: usize) {
+        self.starved.insert(node);
+    }
+
+    /// The nodes that lacked processor time and did not respond to a request in time.
+    pub(crate) fn starved_nodes(&self) -> BTreeSet<usize> {
+        let timeouts =
+            self.history().iter().filter(|invocation| matches!(invocation.outcome, Outcome::Silence { .. }));
+        let starved = timeouts.map(|invocation| invocation.node).filter(|node| self.starved.contains(node));
+        starved.chain(self.slow_nodes().iter().copied()).collect()
+    }
+
     /// The faults and operations of the plan that did not happen, as sentences.
     pub fn left_out(&self) -> Vec<String> {
         let mut sentences = self.cluster.nemesis.skipped.clone();
@@ -171,6 +183,17 @@ impl World {
     /// Ends the test as invalid because of a node.
     pub fn fail(&mut self, node: usize, reason: impl Into<String>, line: Option<&[u8]>) {
         self.cluster.fail(node, FailureKind::Crash, reason.into(), line);
+    }
+
+    /// Makes the verdict unknown if a crash or a panic ended the test. `limit` is the limit of the test that caused it.
+    pub(crate) fn excuse_crash(&mut self, limit: &str) {
+        if let Some(failure) = &mut self.cluster.failure
+            && matches!(failure.kind, FailureKind::Crash | FailureKind::Panic(_))
+        {
+            failure.kind = FailureKind::Limit;
+            failure.verdict = failure.kind.verdict();
+            failure.reason = format!("{limit}, so the node may be correct");
+        }
     }
 
     /// Ends the test because an assertion of a node failed. `broken` has its text, a semicolon and the state.

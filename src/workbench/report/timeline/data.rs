@@ -13,7 +13,7 @@ use crate::json::text::beginning;
 use crate::json::value::Value;
 use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
-use crate::workbench::checker::{Completion, UNKNOWN_NODE};
+use crate::workbench::checker::Completion;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::data::Data;
@@ -42,6 +42,7 @@ const BODY_MAX: usize = 500;
 pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
     let world = report.world;
     let history = world.history();
+    let nodes: Vec<_> = lanes.nodes.iter().map(|&node| Address::Node(node).to_string()).collect();
     let first_node = world.settings().first_node;
     let faults: Vec<_> = world.faults().iter().map(|window| fault(window, first_node)).collect();
 
@@ -52,7 +53,7 @@ pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
     written_once.retain(|f| world.workload().writes_once(f));
 
     json!({
-        "nodes": nodes(world),
+        "nodes": nodes,
         "workers": lanes.count,
         "services": services(world),
         "faults": faults,
@@ -65,14 +66,6 @@ pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
         "operations": history.len(),
     })
     .to_string()
-}
-
-/// Returns the names of the nodes. A recorded history may name no node.
-fn nodes(world: &World) -> Vec<String> {
-    if world.is_recorded() && world.history().iter().all(|invocation| invocation.node == UNKNOWN_NODE) {
-        return Vec::new();
-    }
-    world.settings().node_numbers().map(|node| Address::Node(node).to_string()).collect()
 }
 
 /// Returns the names of the services that received a message.
@@ -139,19 +132,14 @@ fn dropping_fault<'a>(world: &'a World, entry: &Entry) -> Option<&'a Window> {
 pub(super) fn operations(world: &World, lanes: &Lanes) -> impl Iterator<Item = String> {
     let count = world.history().len().clamp(1, OPERATIONS_MAX);
     let length_max = (RESULTS_MAX / count).min(RESULT_MAX);
-    let first_node = world.settings().first_node;
-    world
-        .history()
-        .iter()
-        .take(count)
-        .map(move |invocation| operation(invocation, lanes, first_node, length_max))
+    world.history().iter().take(count).map(move |invocation| operation(invocation, lanes, length_max))
 }
 
 /// Returns `[client, lane, node, invoked, completed, type, f, request, result, final]`.
-fn operation(invocation: &Invocation, lanes: &Lanes, first_node: usize, length_max: usize) -> String {
+fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> String {
     let Invocation { process, node, operation, interval, outcome, is_final, .. } = invocation;
     let client = &lanes.clients[process];
-    let node = (*node != UNKNOWN_NODE).then(|| node - first_node);
+    let node = lanes.nodes.binary_search(node).ok();
     let completion = match outcome.completion() {
         Completion::Ok => 0,
         Completion::Fail => 1,

@@ -1,8 +1,9 @@
 //! Assigns clients to the lanes of the timeline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::time::Instant;
+use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::world::World;
 
@@ -13,6 +14,8 @@ pub(super) struct Lanes {
     /// The client of each process.
     pub clients: BTreeMap<usize, Client>,
     pub count: usize,
+    /// The numbers of the nodes in ascending order. Each node has a lane after those of the clients.
+    pub nodes: Vec<usize>,
     /// The end of the timeline.
     pub end: Instant,
 }
@@ -45,8 +48,17 @@ impl Lanes {
             }
             busy_until[client.lane] = last_completions[&process];
         }
-        Self { clients, count: busy_until.len(), end: last_event(world) }
+        Self { clients, count: busy_until.len(), nodes: nodes(world), end: last_event(world) }
     }
+}
+
+/// Returns the numbers of the nodes. A recorded history has the nodes that its operations name.
+fn nodes(world: &World) -> Vec<usize> {
+    if !world.is_recorded() {
+        return world.settings().node_numbers().collect();
+    }
+    let named: BTreeSet<_> = world.history().iter().map(|invocation| invocation.node).collect();
+    named.into_iter().filter(|&node| node != UNKNOWN_NODE).collect()
 }
 
 /// Returns the time at which each process completed its last operation.
