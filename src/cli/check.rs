@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use super::options::workloads;
-use super::terminal::{coloured, invalid, print, print_styled, verdict_status};
+use super::options::{count_to, workloads};
+use super::terminal::{invalid, print, print_styled, verdict_status};
+use super::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
-use crate::workbench::environment::settings::{Settings, TxnOptions};
+use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report;
@@ -35,6 +36,8 @@ pub(super) struct CheckArgs {
         value_parser = Model::parse_list)]
     // clap parses one model per value for a `Vec`, but a whole list for a `std::vec::Vec`.
     consistency_models: std::vec::Vec<Model>,
+    #[command(flatten)]
+    initial: InitialArgs,
     /// Write the history to stdout in Jepsen's EDN instead of checking it
     #[arg(long, conflicts_with = "json")]
     edn: bool,
@@ -44,6 +47,40 @@ pub(super) struct CheckArgs {
     /// Also write a page with a timeline and pictures into this folder
     #[arg(long, value_name = "DIR", conflicts_with = "edn")]
     report: Option<PathBuf>,
+}
+
+// What the tested object holds before the first operation.
+#[derive(Args)]
+struct InitialArgs {
+    /// For lin-kv and txn-rw-register: value of each register before its first write [default: none]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    initial_value: Option<i64>,
+    /// For bank: sum of all balances [default: that of the first read]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    total: Option<i64>,
+    /// For bank: number of accounts [default: that of the first read]
+    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
+    accounts: Option<usize>,
+}
+
+impl InitialArgs {
+    /// Returns the state, or an error if the workload's checker would ignore an option.
+    fn state(&self, workload: &str) -> io::Result<InitialState> {
+        let Self { initial_value, total, accounts } = *self;
+        for (option, is_given, supported) in [
+            ("--initial-value", initial_value.is_some(), &["lin-kv", "txn-rw-register"][..]),
+            ("--total", total.is_some(), &["bank"]),
+            ("--accounts", accounts.is_some(), &["bank"]),
+        ] {
+            if is_given && !supported.contains(&workload) {
+                let supported = supported.join(" or ");
+                return Err(invalid(format!(
+                    "{option} has no effect on {workload}: expected -w {supported}"
+                )));
+            }
+        }
+        Ok(InitialState { register: initial_value, total, accounts })
+    }
 }
 
 const EXAMPLES: &str = "Examples:
@@ -67,17 +104,18 @@ struct Checked {
 }
 
 pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
+    let settings = settings(args)?;
     let file = text_file::open(&args.file).map_err(with_path(&args.file))?;
     let recorded = history_file::read_all(file, args.workload, Limits::default())
         .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
     if args.edn {
-        print_edn(&recorded, args.workload)?;
+        print_edn(recorded, args.workload)?;
         return Ok(ExitCode::SUCCESS);
     }
 
     let history_count = recorded.histories.len();
     let names = Arc::new(recorded.names);
-    let worst = check_all(args, recorded.histories, &names);
+    let worst = check_all(args.workload, &settings, recorded.histories, &names);
     if args.json {
         print_json(&worst, &names)?;
     } else {
@@ -92,18 +130,24 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     Ok(ExitCode::from(verdict_status(verdict)))
 }
 
+fn settings(args: &CheckArgs) -> io::Result<Settings> {
+    Ok(Settings {
+        transactions: TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() },
+        initial: args.initial.state(args.workload.name())?,
+        ..Settings::default()
+    })
+}
+
 /// Checks all histories, and returns the first one with the worst verdict.
 fn check_all(
-    args: &CheckArgs,
+    workload: &dyn Workload,
+    settings: &Settings,
     histories: Vec<(Option<i64>, Vec<Invocation>)>,
     names: &Arc<Names>,
 ) -> Checked {
-    let transactions = TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() };
-    let settings = Settings { transactions, ..Settings::default() };
-
     let mut worst: Option<Checked> = None;
     for (key, history) in histories {
-        let judgement = Judgement::with_names(&history, args.workload, &settings, None, Arc::clone(names));
+        let judgement = Judgement::with_names(&history, workload, settings, None, Arc::clone(names));
         if worst.as_ref().is_none_or(|worst| judgement.verdict > worst.judgement.verdict) {
             worst = Some(Checked { key, history, judgement });
         }
@@ -111,11 +155,9 @@ fn check_all(
     worst.expect("a file has at least one history")
 }
 
-fn print_edn(recorded: &Recorded, workload: &'static dyn Workload) -> io::Result<()> {
+fn print_edn(recorded: Recorded, workload: &'static dyn Workload) -> io::Result<()> {
     let mut edn = Vec::new();
-    for (_, history) in &recorded.histories {
-        history_file::write_edn(&recorded.names.history(history), workload, &mut edn)?;
-    }
+    recorded.write_edn(workload, &mut edn)?;
     print(&edn)
 }
 
@@ -128,24 +170,24 @@ fn print_json(checked: &Checked, names: &Names) -> io::Result<()> {
     print(format!("{json:#}\n").as_bytes())
 }
 
-fn summary(checked: &Checked, history_count: usize, names: &Names) -> String {
+fn summary(checked: &Checked, history_count: usize, names: &Names) -> Text {
     let Checked { key, history, judgement } = checked;
 
     let word = if judgement.verdict == Verdict::Invalid { "INVALID" } else { judgement.verdict.name() };
-    let mut text = format!("{}: {} operations", coloured(judgement.verdict, word), history.len());
+    let mut size = format!(": {} operations", history.len());
     if let Some(key) = key {
-        let _ = write!(text, " of key {}, one of {history_count} keys", names.value(*key));
+        let _ = write!(size, " of key {}, one of {history_count} keys", names.value(*key));
     }
-    text.push('\n');
 
+    let mut text = Text::from_verdict("", judgement.verdict, word, &size);
     for (label, items) in [("anomalies", judgement.finding.anomalies()), ("not", judgement.finding.refuted())]
     {
         if !items.is_empty() {
-            let _ = writeln!(text, "  {label}: {}", items.join(", "));
+            text.push(format_args!("  {label}: {}", items.join(", ")));
         }
     }
     for sentence in judgement.explain() {
-        let _ = writeln!(text, "  {sentence}");
+        text.push(format_args!("  {sentence}"));
     }
     text
 }

@@ -6,6 +6,7 @@ mod check;
 mod explore;
 mod grade;
 mod help;
+mod input;
 mod interrupt;
 mod lines;
 mod new;
@@ -19,6 +20,7 @@ mod serve;
 mod shell;
 mod terminal;
 mod test;
+mod text;
 mod trace;
 mod workbench;
 
@@ -75,9 +77,9 @@ enum Command {
         /// Workload of the node
         #[arg(value_enum, default_value_t)]
         workload: node::Workload,
-        /// Keep the state of g-counter in this service of Maelstrom
-        #[arg(long, value_parser = ["seq-kv"], value_name = "SERVICE")]
-        over: Option<String>,
+        /// Keep the state in this service of Maelstrom
+        #[arg(long, value_enum, value_name = "SERVICE")]
+        over: Option<node::Service>,
         #[command(flatten)]
         args: NodeArgs,
     },
@@ -124,10 +126,8 @@ fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
             help::run(&help::HelpArgs::default(), command, &workload::ALL)?;
             Ok(INVALID_ARGUMENTS.into())
         }
-        None => Ok(node_exit_code(node::run(node::Workload::default(), false, &cli.node))),
-        Some(Command::Node { workload, over, args }) => {
-            Ok(node_exit_code(node::run(workload, over.is_some(), &args)))
-        }
+        None => Ok(node_exit_code(node::run(node::Workload::default(), None, &cli.node))),
+        Some(Command::Node { workload, over, args }) => Ok(node_exit_code(node::run(workload, over, &args))),
         Some(Command::Parse(args)) => parse::run(&args).map(success),
         Some(Command::Workbench(command)) => {
             command.run(OwnNode { workloads: &workload::ALL, only: None, other: None })

@@ -54,8 +54,16 @@ pub(super) enum Workload {
     Counter,
 }
 
-/// Runs the node of a workload. If `over_seq_kv`, the node keeps its state in Maelstrom's service seq-kv.
-pub(super) fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io::Result<()> {
+/// A service of Maelstrom in which a node keeps its state.
+#[derive(Clone, Copy, ValueEnum)]
+pub(super) enum Service {
+    /// For g-counter
+    SeqKv,
+    /// For txn-rw-register, whose transactions are then strictly serializable
+    LinKv,
+}
+
+pub(super) fn run(workload: Workload, over: Option<Service>, args: &NodeArgs) -> io::Result<()> {
     reactor::log_to_stderr(args.log_level);
     log_usage_hint();
 
@@ -66,9 +74,10 @@ pub(super) fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io:
     }
     let answer_within = config.answer_within;
 
+    if let Some(service) = over {
+        return serve_over(service, workload, config, &options);
+    }
     match workload {
-        Workload::GCounter if over_seq_kv => serve(SeqKvCounter::new(answer_within), config, &options),
-        _ if over_seq_kv => Err(invalid("--over seq-kv: only the workload g-counter supports it")),
         // In the course's examples, the first `msg_id` of a node is 0.
         Workload::Messenger => {
             serve(Messenger::default(), Config { first_call_id: Some(0), ..config }, &options)
@@ -86,6 +95,18 @@ pub(super) fn run(workload: Workload, over_seq_kv: bool, args: &NodeArgs) -> io:
         Workload::Bank => serve(Object::new(Kind::Bank, answer_within), config, &options),
         Workload::Queue => serve(Object::new(Kind::Queue, answer_within), config, &options),
         Workload::Counter => serve(Object::new(Kind::Counter, answer_within), config, &options),
+    }
+}
+
+fn serve_over(service: Service, workload: Workload, config: Config, options: &Options) -> io::Result<()> {
+    let answer_within = config.answer_within;
+    match (service, workload) {
+        (Service::SeqKv, Workload::GCounter) => serve(SeqKvCounter::new(answer_within), config, options),
+        (Service::SeqKv, _) => Err(invalid("--over seq-kv: only the workload g-counter supports it")),
+        (Service::LinKv, Workload::TxnRwRegister) => {
+            serve(TxnListAppend::for_registers(answer_within), config, options)
+        }
+        (Service::LinKv, _) => Err(invalid("--over lin-kv: only the workload txn-rw-register supports it")),
     }
 }
 

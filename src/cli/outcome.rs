@@ -6,7 +6,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use super::terminal::{coloured, print_error, replace_controls};
+use super::terminal::print_error;
+use super::text::Text;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
@@ -72,13 +73,13 @@ pub(super) fn write_junit(path: &Path, suite: &str, cases: &[Case]) -> io::Resul
 }
 
 /// The summary for the terminal. `is_repeatable` adds the command that runs the test again.
-pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> String {
+pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     let Report { world, results, last_words, command, .. } = *report;
 
-    let mut lines: Vec<String> = report.explain().iter().map(|sentence| replace_controls(sentence)).collect();
+    let mut lines = report.explain();
     if !last_words.is_empty() {
         lines.push("last lines of its stderr:".to_owned());
-        lines.extend(last_words.iter().map(|line| format!("  {}", replace_controls(line))));
+        lines.extend(last_words.iter().map(|line| format!("  {line}")));
     }
     lines.extend(statistics(world, results));
     if let Some(command) = command
@@ -90,9 +91,9 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> String {
 
     let is_valid = results.verdict == Verdict::Valid && report.cut_short.is_none();
     let word = if is_valid { report.verdict().to_owned() } else { report.verdict().to_uppercase() };
-    let mut text = format!("{}: {}\n", world.workload().name(), coloured(results.verdict, &word));
+    let mut text = Text::from_verdict(&format!("{}: ", world.workload().name()), results.verdict, &word, "");
     for line in lines {
-        let _ = writeln!(text, "  {line}");
+        text.push(format_args!("  {line}"));
     }
     text
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use super::shell::{program_name, program_path, quoted, quoted_command};
 use super::terminal::invalid;
 use crate::nodes::own::{self, OtherNode};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -17,11 +18,19 @@ pub(super) struct OwnNode<'a> {
     pub(super) workloads: &'a [&'static dyn Workload],
     /// Runs a test of a `NodeProgram`'s only node in virtual time. `None` in `messenger`, which has several nodes.
     pub(super) only: Option<&'a (dyn Fn(&mut World) + Sync)>,
-    /// The node of `--node`. If it is `None`, `messenger` runs the node with the workload's name.
+    /// The node of `--node` or of [`for_test`](Self::for_test). If it is `None`, `messenger` runs the node with the workload's name.
     pub(super) other: Option<OtherNode>,
 }
 
 impl OwnNode<'_> {
+    /// Selects a node that satisfies the consistency models of a test, unless `--node` has selected a node.
+    pub(super) fn for_test(self, workload: &str, settings: &Settings) -> Self {
+        if self.only.is_some() || self.other.is_some() {
+            return self;
+        }
+        Self { other: own::stronger_node(workload, &settings.transactions.models), ..self }
+    }
+
     /// Returns the command that starts this program, quoted for a shell.
     pub(super) fn command(&self) -> String {
         if self.only.is_some() { quoted(&program_path()) } else { "messenger".to_owned() }

@@ -8,7 +8,9 @@ use anstyle::{AnsiColor, Style};
 use log::info;
 
 use super::shell::program_name;
+use super::text::Text;
 use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::printable;
 
 /// Exit status for invalid arguments, as in Jepsen.
 pub(super) const INVALID_ARGUMENTS: u8 = 254;
@@ -31,7 +33,7 @@ pub(super) fn print(bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Writes text for people to stdout, with colours only on a terminal and without `NO_COLOR`.
-pub(super) fn print_styled(text: &str) -> io::Result<()> {
+pub(super) fn print_styled(text: &Text) -> io::Result<()> {
     let mut stdout = anstream::stdout();
     ignore_broken_pipe(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()))
 }
@@ -49,17 +51,6 @@ pub(super) fn invalid(text: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text.into())
 }
 
-/// Returns a word in the colour of a verdict, for [`print_styled`].
-pub(super) fn coloured(verdict: Verdict, word: &str) -> String {
-    let colour = match verdict {
-        Verdict::Valid => AnsiColor::Green,
-        Verdict::Invalid => AnsiColor::Red,
-        Verdict::Unknown => AnsiColor::Yellow,
-    };
-    let style = colour.on_default().bold();
-    format!("{style}{word}{style:#}")
-}
-
 /// Writes an error to stderr, after the name of this program.
 pub(super) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);
@@ -70,8 +61,9 @@ pub(super) fn print_note(text: &dyn Display) {
 }
 
 fn write_stderr(style: Style, label: &str, text: &dyn Display) {
+    let text = text.to_string();
     // If stderr cannot be written, this error cannot be reported, so it is ignored.
-    let _ = writeln!(anstream::stderr(), "{style}{label}{style:#}: {text}");
+    let _ = writeln!(anstream::stderr(), "{style}{label}{style:#}: {}", printable(&text));
 }
 
 /// Logs that the node waits for messages, if stdin is a terminal.
@@ -108,9 +100,4 @@ pub(super) fn node_exit_code(outcome: io::Result<()>) -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// Replaces the control characters in a node's text, because they would change the terminal.
-pub(super) fn replace_controls(text: &str) -> String {
-    text.replace(char::is_control, "\u{fffd}")
 }

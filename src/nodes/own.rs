@@ -15,6 +15,7 @@ use super::txn_list_append::TxnListAppend;
 use super::txn_rw_register::TxnRwRegister;
 use super::unique_ids::UniqueIds;
 use crate::node::{Config, Node};
+use crate::workbench::checker::models::Model;
 use crate::workbench::simulation::{self, SimulatedNode};
 use crate::workbench::world::World;
 
@@ -42,6 +43,19 @@ pub const OTHERS: [OtherNode; 2] = [
     },
 ];
 
+/// Strictly serializable registers. The node `txn-rw-register` is only read atomic, because it never waits for other nodes.
+const SERIALIZABLE_REGISTERS: OtherNode = OtherNode {
+    name: "txn-rw-register-over-lin-kv",
+    workload: "txn-rw-register",
+    arguments: &["txn-rw-register", "--over", "lin-kv"],
+};
+
+/// Returns the node for a test whose consistency models the node with the workload's name does not satisfy.
+pub(crate) fn stronger_node(workload: &str, models: &[Model]) -> Option<OtherNode> {
+    let is_read_atomic_enough = models.iter().all(|&model| Model::ReadAtomic.implies(model));
+    (workload == SERIALIZABLE_REGISTERS.workload && !is_read_atomic_enough).then_some(SERIALIZABLE_REGISTERS)
+}
+
 /// Creates the node with this name.
 pub fn node(name: &str, config: Config) -> Option<Box<dyn SimulatedNode>> {
     Some(match name {
@@ -58,6 +72,9 @@ pub fn node(name: &str, config: Config) -> Option<Box<dyn SimulatedNode>> {
         "kafka" => Box::new(Node::new(Kafka::default(), config)),
         "txn-list-append" => Box::new(Node::new(TxnListAppend::new(config.answer_within), config)),
         "txn-rw-register" => Box::new(Node::new(TxnRwRegister::default(), config)),
+        "txn-rw-register-over-lin-kv" => {
+            Box::new(Node::new(TxnListAppend::for_registers(config.answer_within), config))
+        }
         "bank" => Box::new(Node::new(Object::new(Kind::Bank, config.answer_within), config)),
         "queue" => Box::new(Node::new(Object::new(Kind::Queue, config.answer_within), config)),
         "counter" => Box::new(Node::new(Object::new(Kind::Counter, config.answer_within), config)),
@@ -81,8 +98,12 @@ pub fn has_node(workload: &str, is_planted: bool) -> bool {
 }
 
 /// Runs a test of the workload's node in virtual time. Returns `false` if there is no such node.
+///
+/// The node satisfies the consistency models of the test.
 pub fn simulate(world: &mut World) -> bool {
-    simulate_named(world, world.workload().name())
+    let workload = world.workload().name();
+    let stronger = stronger_node(workload, &world.settings().transactions.models);
+    simulate_named(world, stronger.map_or(workload, |node| node.name))
 }
 
 /// Runs a test of the node of this name in virtual time. Returns `false` if there is no such node.

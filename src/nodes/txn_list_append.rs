@@ -10,6 +10,8 @@
 //! It never tries the next slot before this slot has a batch, so its own batch is in the log only once. After a restart, a node
 //! reads the whole log, many slots at a time. A node has no data on its own disk.
 //!
+//! The node can also serve `txn-rw-register`: a register is a list that keeps only its last element.
+//!
 //! | message | fields | purpose |
 //! | --- | --- | --- |
 //! | `slot` | `place`, `appends` | sends a new slot to the other nodes, so that they need not read it |
@@ -47,6 +49,7 @@ const WINDOW: u64 = 64;
 pub struct TxnListAppend {
     /// The timeout of a call to the service.
     timeout: Duration,
+    kind: Kind,
     lists: BTreeMap<OwnedValue, Vec<Option<OwnedValue>>>,
     /// The first slot that is not applied to `lists`.
     next: u64,
@@ -59,6 +62,13 @@ pub struct TxnListAppend {
     start_name: String,
     /// Whether this node has read the whole log since it started.
     is_caught_up: bool,
+}
+
+/// What the keys of the transactions hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Lists,
+    Registers,
 }
 
 #[derive(Debug)]
@@ -78,6 +88,7 @@ impl TxnListAppend {
     pub const fn new(answer_within: Duration) -> Self {
         Self {
             timeout: service_timeout(answer_within),
+            kind: Kind::Lists,
             lists: BTreeMap::new(),
             next: 0,
             ahead: BTreeMap::new(),
@@ -86,6 +97,12 @@ impl TxnListAppend {
             start_name: String::new(),
             is_caught_up: false,
         }
+    }
+
+    /// Creates a node for `txn-rw-register`. See [`new`](Self::new).
+    #[cfg_attr(not(feature = "workbench"), allow(dead_code, reason = "only the workbench runs this node"))]
+    pub(crate) fn for_registers(answer_within: Duration) -> Self {
+        Self { kind: Kind::Registers, ..Self::new(answer_within) }
     }
 }
 
@@ -112,7 +129,11 @@ impl Handler for TxnListAppend {
 
 impl TxnListAppend {
     fn handle_txn(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        let ops = read_txn(request, "append")?;
+        let write = match self.kind {
+            Kind::Lists => "append",
+            Kind::Registers => "w",
+        };
+        let ops = read_txn(request, write)?;
         if self.waiting.len() >= WAITING_MAX {
             let text = format!("{WAITING_MAX} transactions wait, which is the maximum");
             return Err(RpcError::temporarily_unavailable(text));
@@ -231,7 +252,7 @@ impl TxnListAppend {
             let (index, appends) = slot.remove_entry();
             if index == self.next {
                 for (key, element) in appends {
-                    self.lists.entry(key).or_default().push(element);
+                    self.write(key, element);
                 }
                 self.next += 1;
             }
@@ -245,11 +266,27 @@ impl TxnListAppend {
             let is_read = is_read(op);
             let (_, key, value) = op;
             if is_read {
-                *value = self.lists.get(key).map(to_value);
+                *value = self.read(key);
             } else {
-                self.lists.entry(key.clone()).or_default().push(value.clone());
+                self.write(key.clone(), value.clone());
             }
         }
+    }
+
+    fn read(&self, key: &OwnedValue) -> Option<OwnedValue> {
+        let list = self.lists.get(key)?;
+        match self.kind {
+            Kind::Lists => Some(to_value(list)),
+            Kind::Registers => list.last()?.clone(),
+        }
+    }
+
+    fn write(&mut self, key: OwnedValue, element: Option<OwnedValue>) {
+        let list = self.lists.entry(key).or_default();
+        if self.kind == Kind::Registers {
+            list.clear();
+        }
+        list.push(element);
     }
 }
 

@@ -14,13 +14,16 @@ mod data;
 mod formats;
 mod grade;
 mod help;
+mod inputs;
 mod kills;
 mod maelstrom;
 mod new;
+mod own_nodes;
 mod own_workbench;
 mod reactor;
 mod readme;
 mod released_commands;
+mod resources;
 mod trace;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

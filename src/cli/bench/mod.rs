@@ -15,6 +15,7 @@ use super::outcome::{create_folder, publish};
 use super::own_node::OwnNode;
 use super::shell::{program_name, quoted_command};
 use super::terminal::{print, print_note, print_styled, verdict_status};
+use super::text::Text;
 use crate::workbench::bench::{self, Candidate, Report, Settings};
 use crate::workbench::processes::Program;
 
@@ -77,7 +78,9 @@ fn candidates(
 
 fn print_report(report: &Report<'_>, page: &Path, as_json: bool) -> io::Result<()> {
     if !as_json {
-        return print_styled(&format!("{}report: {}\n", report.text(), page.display()));
+        let mut text: Text = report.text().lines().collect();
+        text.push(format_args!("report: {}", page.display()));
+        return print_styled(&text);
     }
     let mut json = report.json();
     json["report"] = page.to_string_lossy().into();

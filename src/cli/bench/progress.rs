@@ -7,10 +7,10 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use signal_hook::iterator::Signals;
 
-use crate::cli::terminal::replace_controls;
 use crate::reactor::ending_signals;
 use crate::workbench::bench::{Candidate, Load, Observer};
 use crate::workbench::processes::interrupted;
+use crate::workbench::text::format::printable;
 
 /// A progress bar, which is drawn only if stderr is a terminal.
 pub(super) struct Progress {
@@ -28,7 +28,7 @@ impl Progress {
 
 impl Observer for Progress {
     fn on_load(&self, candidate: &Candidate, load: Load) {
-        self.bar.set_message(format!("{load}: {}", replace_controls(&candidate.name)));
+        self.bar.set_message(format!("{load}: {}", printable(&candidate.name)));
     }
 
     fn on_tick(&self) -> io::Result<()> {

@@ -9,6 +9,7 @@ use clap::{ArgAction, Args, value_parser};
 use crate::args::seconds;
 use crate::cli::options::{LoadArgs, count, nodes, program_parser};
 use crate::cli::terminal::{ignore_broken_pipe, invalid, print_styled};
+use crate::cli::text::Text;
 use crate::nodes::own::{self, OtherNode};
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
@@ -118,13 +119,17 @@ pub(super) fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
     Ok(swarm)
 }
 
-/// Prints a line to stdout, or with `--json` to stderr.
-pub(super) fn print_line(args: &ExploreArgs, text: &str) -> io::Result<()> {
-    let text = format!("{text}\n");
+/// Prints a line as [`print_text`] does.
+pub(super) fn print_line(args: &ExploreArgs, line: &str) -> io::Result<()> {
+    print_text(args, &Text::from_line(line))
+}
+
+/// Prints to stdout, or with `--json` to stderr.
+pub(super) fn print_text(args: &ExploreArgs, text: &Text) -> io::Result<()> {
     if args.json {
         ignore_broken_pipe(anstream::stderr().write_all(text.as_bytes()))
     } else {
-        print_styled(&text)
+        print_styled(text)
     }
 }
 

@@ -10,11 +10,12 @@ use std::sync::Mutex;
 use std::time::Instant as Clock;
 
 pub(super) use self::args::ExploreArgs;
-use self::args::{print_line, swarm};
+use self::args::{print_line, print_text, swarm};
 use self::search::{Found, Search};
 use self::tested::Tested;
 use super::own_node::OwnNode;
 use super::terminal::{invalid, verdict_status};
+use super::text::Text;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
@@ -34,14 +35,15 @@ pub(super) fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
         own.check(args.load.workload.name(), args.planted)?;
     }
 
+    let own = own.for_test(args.load.workload.name(), &swarm.fixed);
     let tested = Tested { args, own, is_virtual, stopped: Mutex::default() };
     let verdict = match Search::new(&tested, swarm).run()? {
         Found::Nothing(verdict) => verdict,
         Found::Difference(text) => {
-            print_line(args, &text)?;
+            print_text(args, &text)?;
             Verdict::Invalid
         }
-        Found::Failure { failure, summary } => reduce(&tested, *failure, summary.as_deref())?,
+        Found::Failure { failure, summary } => reduce(&tested, *failure, summary)?,
     };
     Ok(ExitCode::from(verdict_status(verdict)))
 }
@@ -69,7 +71,7 @@ fn is_virtual(args: &ExploreArgs) -> io::Result<bool> {
 
 /// Reduces a failed test and writes its report. If the reduced test does not fail again, prints `summary`, the summary of the
 /// first failure, and returns the verdict unknown.
-fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<&str>) -> io::Result<Verdict> {
+fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<Text>) -> io::Result<Verdict> {
     let args = tested.args;
     let FoundFailure { plan, signature } = failure;
     let seed = plan.settings.seed;
@@ -92,7 +94,7 @@ fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<&str>) -> 
             args,
             &format!("seed {seed} failed once and did not fail again. The report shows that failure."),
         )?;
-        print_line(args, summary.unwrap_or_default())?;
+        print_text(args, &summary.unwrap_or_default())?;
         return Ok(Verdict::Unknown);
     };
 
@@ -102,8 +104,9 @@ fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<&str>) -> 
         (false, false) => "; stopped at the time limit of --shrink",
     };
     print_line(args, &format!("seed {seed} fails; reduced in {took:.1} s and {tries} tests{remark}"))?;
-    print_line(args, &format!("  before: {before}\n  after:  {after}"))?;
-    print_line(args, &tested.report(&world, &results)?)?;
+    print_line(args, &format!("  before: {before}"))?;
+    print_line(args, &format!("  after:  {after}"))?;
+    print_text(args, &tested.report(&world, &results)?)?;
     Ok(Verdict::Invalid)
 }
 

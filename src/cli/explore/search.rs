@@ -13,6 +13,7 @@ use serde_json::json;
 use super::args::print_line;
 use super::tested::Tested;
 use crate::cli::terminal::print;
+use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{FoundFailure, Swarm, Tried, difference, run_plan};
@@ -23,9 +24,9 @@ use crate::workbench::world::plan::Plan;
 
 pub(super) enum Found {
     /// A failed test. Only a test of `--bin` has a `summary` of its report.
-    Failure { failure: Box<FoundFailure>, summary: Option<String> },
+    Failure { failure: Box<FoundFailure>, summary: Option<Text> },
     /// Two runs of a seed differ.
-    Difference(String),
+    Difference(Text),
     /// No seed failed.
     Nothing(Verdict),
 }
@@ -135,8 +136,9 @@ impl<'a> Search<'a> {
             }
         }
 
-        let found = if let Some(text) = difference {
-            Some(Found::Difference(format!("seed {seed}: two runs differ: {text}")))
+        let found = if let Some(difference) = difference {
+            let description = format!("seed {seed}: two runs differ: {difference}");
+            Some(Found::Difference(description.lines().collect()))
         } else if let Some(failure) = tried.failure.take() {
             // The report shows this run, because a program can keep files and may not fail again.
             let summary = args.bin.is_some().then(|| self.report(&world, &results));
@@ -148,8 +150,8 @@ impl<'a> Search<'a> {
     }
 
     /// Writes the report of a failed test. Returns its summary, or the error that prevented the report.
-    fn report(&self, world: &World, results: &Results) -> String {
-        self.tested.report(world, results).unwrap_or_else(|error| error.to_string())
+    fn report(&self, world: &World, results: &Results) -> Text {
+        self.tested.report(world, results).unwrap_or_else(Text::from_line)
     }
 
     fn record(&self, tried: Tried, found: Option<Found>) {

@@ -8,6 +8,7 @@ use super::args::ExploreArgs;
 use crate::cli::outcome::{create_folder, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
+use crate::cli::text::Text;
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::{Shrunk, shrink};
@@ -158,7 +159,7 @@ impl Tested<'_> {
     }
 
     /// Writes the report of a failed test. Returns its summary.
-    pub(super) fn report(&self, world: &World, results: &Results) -> io::Result<String> {
+    pub(super) fn report(&self, world: &World, results: &Results) -> io::Result<Text> {
         let ExploreArgs { bin, args, store, load, planted, .. } = self.args;
         let folder = create_folder(store, load.workload)?;
         let command = self.repeat_command(&folder.join("plan.json"));
@@ -167,7 +168,10 @@ impl Tested<'_> {
         let report = Report { command: Some(&command), ..Report::new(world, results, &tested) };
         report.write(&folder)?;
         publish(store, load.workload, &folder);
-        Ok(format!("{}  report: {}", summary(&report, true), folder.join("index.html").display()))
+
+        let mut text = summary(&report, true);
+        text.push(format_args!("  report: {}", folder.join("index.html").display()));
+        Ok(text)
     }
 
     /// Returns the command that runs a plan with the tested nodes, quoted for a shell.

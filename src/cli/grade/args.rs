@@ -13,7 +13,7 @@ use crate::workbench::grade::BUILT_IN;
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
 pub(crate) struct GradeArgs {
-    /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file
+    /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file of at most 4 MiB
     #[arg(value_name = "SUITE", value_parser = SuiteParser, hide_possible_values = true)]
     pub(super) suite: PathBuf,
     /// Program to grade; {name} and {workload} are replaced by the name and workload of each task [default: messenger's own

@@ -5,25 +5,29 @@ mod stop;
 mod task;
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver};
-use std::{fs, thread};
+use std::thread;
 
 use serde_json::{Value, json};
 
 pub(super) use self::args::GradeArgs;
 use self::stop::Stop;
 use self::task::{Graded, grade_task};
+use super::input::read_text;
 use super::interrupt::Interrupts;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::terminal::{NO_VERDICT, invalid, print, print_styled};
-use crate::workbench::grade::{BUILT_IN, Suite, Task};
+use super::text::Text;
+use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
 use crate::workbench::report::junit::{Case, CaseOutcome};
+
+const SUITE_MEBIBYTES_MAX: usize = 4;
 
 pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let (name, suite) = load_suite(&args.suite)?;
@@ -34,7 +38,7 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
             None if own.only.is_some() => own.command(),
             None => "messenger's own nodes (use --bin to grade yours)".to_owned(),
         };
-        let _ = writeln!(io::stdout(), "{}\ngrading {program}", suite.about);
+        let _ = print_styled(&Text::from_iter([suite.about.trim_end(), &format!("grading {program}")]));
     }
 
     let interrupts = Interrupts::new()?;
@@ -82,12 +86,21 @@ fn load_suite(path: &Path) -> io::Result<(String, Suite)> {
         return Ok((name, suite));
     }
 
-    let text = fs::read_to_string(path).map_err(|error| {
+    let text = read_text(path, SUITE_MEBIBYTES_MAX).map_err(|error| {
         let names = BUILT_IN.map(|(name, _)| name).join(", ");
         invalid(format!("{name}: {error}; expected a TOML file, or one of {names}"))
     })?;
-    let suite = Suite::parse(&text).map_err(|error| invalid(format!("{name}: {error}")))?;
+    let suite =
+        Suite::parse(&text).map_err(|error| invalid(format!("{name}: {}", describe(&error, &text))))?;
     Ok((name, suite))
+}
+
+/// Describes an error in the text of a suite in one line. The parser's own description has several lines.
+fn describe(error: &SuiteError, text: &str) -> String {
+    let SuiteError::Toml(error) = error else { return error.to_string() };
+    let start = error.span().map_or(0, |span| span.start);
+    let line = 1 + text.bytes().take(start).filter(|&byte| byte == b'\n').count();
+    format!("line {line}: {}", error.message())
 }
 
 /// Grades several tasks at a time, and prints their results in the order of the suite.

@@ -1,6 +1,5 @@
 //! Grades one task, and describes its result.
 
-use std::fmt::Write as _;
 use std::io;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 use super::args::GradeArgs;
 use super::stop::Stop;
 use crate::cli::options;
-use crate::cli::terminal::{coloured, replace_controls};
+use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
 use crate::workbench::report::junit::{Case, CaseOutcome};
@@ -107,19 +106,19 @@ impl Graded<'_> {
     }
 
     /// Returns the task's line in the table. After a failure, more lines give the reason.
-    pub(super) fn lines(&self) -> String {
+    pub(super) fn lines(&self) -> Text {
         let Task { name, about, hint, .. } = self.task;
         let (word, verdict, reason) = self.outcome();
-        let word = coloured(verdict, &format!("{word:5}"));
-        let mut text = format!("  {word}  {name:14}  {about}\n");
+        let mut text =
+            Text::from_verdict("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {about}"));
         let Some(reason) = reason else { return text };
 
-        let _ = writeln!(text, "         why: {}", replace_controls(reason));
+        text.push(format_args!("         why: {reason}"));
         if !hint.is_empty() {
-            let _ = writeln!(text, "         look at: {hint}");
+            text.push(format_args!("         look at: {hint}"));
         }
         if let Some(report) = &self.report {
-            let _ = writeln!(text, "         look at: {report}");
+            text.push(format_args!("         look at: {report}"));
         }
         text
     }

@@ -8,15 +8,18 @@ use clap::builder::PossibleValue;
 use clap::{Args, Command, Id, value_parser};
 
 use super::nodes::NodesArgs;
+use crate::cli::input::read_text;
 use crate::cli::options::{LoadArgs, OneOf, count, count_to, program_parser};
 use crate::cli::terminal::invalid;
 use crate::workbench::checker::stats::Availability;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::settings::{Settings, Topology};
 use crate::workbench::text::format::with_path;
-use crate::workbench::text::text_file;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
+
+/// The plan of a report has up to a million operations.
+const PLAN_MEBIBYTES_MAX: usize = 256;
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
@@ -58,7 +61,7 @@ pub(crate) struct TestArgs {
     /// With --sim: test an example node with a known bug
     #[arg(long, requires = "sim", conflicts_with = "bin")]
     pub(super) planted: bool,
-    /// Repeat a test: the plan.json of its report, or a plan written by hand
+    /// Repeat a test: the plan.json of its report, or a plan written by hand; at most 256 MiB
     #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan())]
     pub(super) plan: Option<PathBuf>,
     /// Print the results as JSON, one test per line
@@ -87,13 +90,13 @@ struct WorkloadArgs {
     #[arg(long, value_name = "FRACTION", value_parser = availability)]
     availability: Option<Availability>,
     /// Number of keys in use at a time [default: depends on the workload]
-    #[arg(long, value_name = "COUNT", value_parser = count)]
+    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
     key_count: Option<usize>,
     /// Maximum operations in a transaction
     #[arg(long, value_name = "COUNT", default_value_t = 4, value_parser = count)]
     max_txn_length: usize,
     /// Maximum writes to a key; then another key replaces it
-    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = |text: &str| count_to(1_000_000, text))]
+    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = |text: &str| count_to(usize::MAX, text))]
     max_writes_per_key: usize,
     /// Draw the maximum writes of each key from a Zipf distribution, up to 256
     #[arg(long)]
@@ -131,7 +134,7 @@ impl TestArgs {
             return Ok(Plan { workload: self.load.workload, settings, operations: None });
         };
 
-        let text = text_file::open(path).and_then(io::read_to_string).map_err(with_path(path))?;
+        let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
         let mut plan = Plan::of_workloads(workloads, &text)
             .map_err(|error| invalid(format!("{}: {error}", path.display())))?;
 

@@ -1,17 +1,19 @@
 //! The options for the number and names of the nodes in a test. Maelstrom's SSH options are accepted, but have no effect.
 
 use std::ffi::OsString;
-use std::fs;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
 
+use crate::cli::input::read_text;
 use crate::cli::options::count;
 use crate::cli::terminal::invalid;
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
+
+const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 
 #[derive(Args)]
 pub(super) struct NodesArgs {
@@ -24,7 +26,7 @@ pub(super) struct NodesArgs {
     /// Name of a node; repeatable
     #[arg(short = 'n', value_name = "NAME")]
     names: Vec<String>,
-    /// File with the names of the nodes, one per line
+    /// File with the names of the nodes, one per line; at most 1 MiB
     #[arg(long, value_name = "FILE")]
     nodes_file: Option<PathBuf>,
     /// Test another of messenger's own nodes: raft for lin-kv, g-counter-over-seq-kv for g-counter
@@ -85,16 +87,24 @@ impl NodesArgs {
 
     fn names(&self) -> io::Result<Vec<String>> {
         let file = match &self.nodes_file {
-            Some(path) => fs::read_to_string(path)
-                .map_err(|error| invalid(format!("--nodes-file {}: {error}", path.display())))?,
+            Some(path) => read_nodes_file(path)?,
             None => String::new(),
         };
 
         let from_node_option = self.node.iter().filter(|name| own_node(name).is_none());
         let given = self.nodes.iter().chain(&self.names).chain(from_node_option).map(String::as_str);
-        let names = file.lines().chain(given).map(str::trim).filter(|name| !name.is_empty());
+        let names = file.split(['\n', '\r']).chain(given).map(str::trim).filter(|name| !name.is_empty());
         Ok(names.map(str::to_owned).collect())
     }
+}
+
+fn read_nodes_file(path: &Path) -> io::Result<String> {
+    let problem = match read_text(path, NODES_FILE_MEBIBYTES_MAX) {
+        Ok(text) if !text.trim().is_empty() => return Ok(text),
+        Ok(_) => "the file is empty: expected the name of a node on each line".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(invalid(format!("--nodes-file {}: {problem}", path.display())))
 }
 
 /// Returns the given options that have no effect, because the nodes are local processes.

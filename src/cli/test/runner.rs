@@ -1,7 +1,6 @@
 //! Runs tests, writes their reports and prints their results.
 
 use std::ffi::OsString;
-use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,9 +11,8 @@ use crate::cli::interrupt::{Guard, Interrupts};
 use crate::cli::outcome::{create_folder, link, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
-use crate::cli::terminal::{
-    NO_VERDICT, invalid, print, print_error, print_styled, replace_controls, verdict_status,
-};
+use crate::cli::terminal::{NO_VERDICT, invalid, print, print_error, print_styled, verdict_status};
+use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::processes::{self, Ending, Program, interrupted};
 use crate::workbench::report::junit::{Case, CaseOutcome};
@@ -54,15 +52,15 @@ impl Runner<'_> {
         let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
         self.check_nodes(workload.name())?;
 
-        let tested =
-            self.own.describe(args.bin.as_deref(), &args.args, workload.name(), args.planted, args.sim);
+        let own = self.own.for_test(workload.name(), world.settings());
+        let tested = own.describe(args.bin.as_deref(), &args.args, workload.name(), args.planted, args.sim);
         if !args.json {
             print_styled(&heading(&world, &tested))?;
         }
 
         let folder = create_folder(&args.store, workload)?;
         link(&args.store, "current", &folder);
-        let ending = self.run_nodes(&mut world, &folder)?;
+        let ending = self.run_nodes(own, &mut world, &folder)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let guard = self.exit_on_signal(&folder)?;
@@ -126,13 +124,13 @@ impl Runner<'_> {
     }
 
     /// Runs the nodes of a test, in this process or as processes.
-    fn run_nodes(&self, world: &mut World, folder: &Path) -> io::Result<Ending> {
+    fn run_nodes(&self, own: OwnNode<'_>, world: &mut World, folder: &Path) -> io::Result<Ending> {
         if self.args.sim && self.args.bin.is_none() {
-            self.own.simulate(world, self.args.planted);
+            own.simulate(world, self.args.planted);
             return Ok(Ending::default());
         }
 
-        let program = self.program(world, folder)?;
+        let program = self.program(own, world, folder)?;
         let mut progress = Progress::new(world.settings().time_limit);
         if self.args.sim {
             traced::run(world, &program, |world, now| progress.update(world, now))
@@ -143,12 +141,12 @@ impl Runner<'_> {
     }
 
     /// Returns the program of `--bin`, or this program with the arguments that make it a node.
-    fn program(&self, world: &World, folder: &Path) -> io::Result<Program> {
+    fn program(&self, own: OwnNode<'_>, world: &World, folder: &Path) -> io::Result<Program> {
         let mut args = Vec::new();
         let path = if let Some(path) = &self.args.bin {
             path.clone()
         } else {
-            args.extend(self.own.arguments(world.workload().name()));
+            args.extend(own.arguments(world.workload().name()));
             args.push("--answer-within".into());
             args.push(format!("{}ms", world.answer_within().as_millis()).into());
             std::env::current_exe()?
@@ -201,20 +199,21 @@ fn has_crashed(world: &World, ending: &Ending) -> bool {
 }
 
 /// Returns the lines that are printed before a test.
-fn heading(world: &World, tested: &str) -> String {
+fn heading(world: &World, tested: &str) -> Text {
     let settings = world.settings();
-    let mut text = format!("testing {}\n", replace_controls(tested));
+    let mut text = Text::from_line(format_args!("testing {tested}"));
     for (number, name) in settings.node_numbers().zip(&settings.node_names) {
-        let _ = writeln!(text, "  n{number} is {}", replace_controls(name));
+        text.push(format_args!("  n{number} is {name}"));
     }
     text
 }
 
 /// Returns the lines that are printed after the report is written.
-fn footer(report: &Report<'_>, page: &Path) -> String {
-    let mut text = format!("  report: {}\n", page.display());
+fn footer(report: &Report<'_>, page: &Path) -> Text {
+    let mut text = Text::from_line(format_args!("  report: {}", page.display()));
     if report.cut_short.is_none() {
-        let _ = writeln!(text, "\n{}", last_line(report.results.verdict));
+        text.push("");
+        text.push(last_line(report.results.verdict));
     }
     text
 }

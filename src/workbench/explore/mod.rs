@@ -20,7 +20,7 @@ use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::network::{Distribution, Latency, mix};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::text::format::seconds;
+use crate::workbench::text::format::{printable, seconds};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::why::Why;
 use crate::workbench::workload::Workload;
@@ -276,6 +276,7 @@ pub fn difference(swarm: &Swarm, seed: u64, run: impl Fn(&mut World)) -> Option<
     if one == other {
         return None;
     }
+    let [one, other] = [&*one, &*other].map(printable);
     Some(format!("{same} messages are the same, then\n  first run:  {one}\n  second run: {other}"))
 }
 

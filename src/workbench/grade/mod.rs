@@ -19,6 +19,7 @@
 mod pattern;
 mod session;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -141,6 +142,12 @@ pub enum SuiteError {
     /// A limit has neither a maximum nor a minimum, or belongs to no test.
     #[error("task {0:?}: expected a max or a min for each limit, and a test to which the limits apply")]
     NoLimit(String),
+    /// The suite has no task.
+    #[error("the suite is empty: expected at least one [[task]]")]
+    NoTask,
+    /// A conversation has no step, so every program would pass.
+    #[error("task {0:?}: the script of a conversation is empty: expected at least one line")]
+    EmptyScript(String),
 }
 
 impl Suite {
@@ -150,8 +157,16 @@ impl Suite {
     /// The first error in the text.
     pub fn parse(text: &str) -> Result<Self, SuiteError> {
         let suite: Self = toml::from_str(text)?;
-        for (index, task) in suite.tasks.iter().enumerate() {
-            task.validate(&suite.tasks[..index])?;
+        if suite.tasks.is_empty() {
+            return Err(SuiteError::NoTask);
+        }
+
+        let mut names = BTreeSet::new();
+        for task in &suite.tasks {
+            task.validate()?;
+            if !names.insert(&task.name) {
+                return Err(SuiteError::Twice(task.name.clone()));
+            }
         }
         Ok(suite)
     }
@@ -176,13 +191,13 @@ fn wrong_flag(flags: &str) -> Option<String> {
 }
 
 impl Task {
-    fn validate(&self, earlier_tasks: &[Self]) -> Result<(), SuiteError> {
+    fn validate(&self) -> Result<(), SuiteError> {
         let Self { name, test, limits, conversations, .. } = self;
         if test.is_none() && conversations.is_empty() {
             return Err(SuiteError::Empty(name.clone()));
         }
-        if earlier_tasks.iter().any(|other| other.name == *name) {
-            return Err(SuiteError::Twice(name.clone()));
+        if conversations.iter().any(|conversation| conversation.script.0.is_empty()) {
+            return Err(SuiteError::EmptyScript(name.clone()));
         }
         if let Some(found) = test.as_deref().and_then(wrong_flag) {
             return Err(SuiteError::Flags { task: name.clone(), found });

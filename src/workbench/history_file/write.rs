@@ -1,11 +1,13 @@
 //! Writes histories as Jepsen does.
 
 use std::io::{self, Write};
+use std::mem;
 
+use super::pairing::Recorded;
 use crate::json::write::WriteJson as _;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{self, Event, Invocation};
+use crate::workbench::history::{self, Event, Invocation, Outcome};
 use crate::workbench::workload::Workload;
 
 /// Writes a history in Jepsen's format, one event per line.
@@ -20,6 +22,35 @@ pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl
         out.write_all(&line)?;
     }
     Ok(())
+}
+
+impl Recorded {
+    /// Writes all histories as one, with the values of the file. Several sets or counters have values `[key value]`.
+    #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the command line converts files"))]
+    pub(crate) fn write_edn(self, workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
+        let mut merged = Vec::new();
+        for (key, mut history) in self.histories {
+            if let Some(key) = key {
+                add_key(key, &mut history);
+            }
+            merged.append(&mut history);
+        }
+
+        // Two operations of a process can begin in the same microsecond.
+        merged.sort_by_cached_key(|invocation| (invocation.interval.invoked, invocation.interval.completed));
+        write_edn(&self.names.history(&merged), workload, out)
+    }
+}
+
+/// Replaces each value by `[key value]`.
+fn add_key(key: i64, history: &mut [Invocation]) {
+    let wrap = |value: &mut Data| *value = Data::list([Data::Int(key), mem::take(value)]);
+    for Invocation { operation, outcome, .. } in history {
+        wrap(&mut operation.value);
+        if let Outcome::Ok(value) = outcome {
+            wrap(value);
+        }
+    }
 }
 
 fn write_event(
@@ -112,13 +143,15 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
 /// Writes a string with the escapes that Clojure needs. Clojure does not read all escapes of JSON.
 fn write_text(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
-    for byte in text.bytes() {
-        match byte {
-            b'"' | b'\\' => out.extend_from_slice(&[b'\\', byte]),
-            b'\n' => out.extend_from_slice(b"\\n"),
-            b'\r' => out.extend_from_slice(b"\\r"),
-            b'\t' => out.extend_from_slice(b"\\t"),
-            other => out.push(other),
+    for c in text.chars() {
+        match c {
+            '"' => out.extend_from_slice(b"\\\""),
+            '\\' => out.extend_from_slice(b"\\\\"),
+            '\n' => out.extend_from_slice(b"\\n"),
+            '\r' => out.extend_from_slice(b"\\r"),
+            '\t' => out.extend_from_slice(b"\\t"),
+            c if c.is_control() => out.extend_from_slice(format!("\\u{:04x}", u32::from(c)).as_bytes()),
+            c => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
     out.push(b'"');

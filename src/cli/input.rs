@@ -1,0 +1,36 @@
+//! Reads the files that are parsed as a whole: plans, suites and nodes files.
+
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+use super::terminal::invalid;
+use crate::workbench::text::text_file;
+
+/// Reads a text file, or stdin if the path is `-`. The limit applies after decompression.
+pub(super) fn read_text(path: &Path, mebibytes_max: usize) -> io::Result<String> {
+    read_limited(text_file::open(path)?, mebibytes_max)
+}
+
+fn read_limited(file: impl Read, mebibytes_max: usize) -> io::Result<String> {
+    let bytes_max = mebibytes_max << 20;
+    let mut bytes = Vec::new();
+    file.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > bytes_max {
+        return Err(invalid(format!("the file is too large: expected at most {mebibytes_max} MiB")));
+    }
+
+    String::from_utf8(bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_can_have_exactly_the_maximum_size() {
+        let read = |bytes| read_limited(io::repeat(b' ').take(bytes), 1);
+        assert_eq!(read(1 << 20).unwrap().len(), 1 << 20);
+        let error = read((1 << 20) + 1).unwrap_err();
+        assert_eq!(error.to_string(), "the file is too large: expected at most 1 MiB");
+    }
+}

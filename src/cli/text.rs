@@ -1,0 +1,49 @@
+//! Text for the terminal. All its lines are escaped, so values of users and nodes cannot add lines or change the terminal.
+
+use std::fmt::{Display, Write as _};
+
+use anstyle::AnsiColor;
+
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::printable;
+
+/// Whole lines, whose only control characters are their line breaks and the colours of verdicts.
+#[derive(Clone, Default)]
+pub(super) struct Text(String);
+
+impl Text {
+    pub(super) fn from_line(line: impl Display) -> Self {
+        Self::from_iter([line])
+    }
+
+    /// Creates a text of one line, which has a word in the colour of a verdict.
+    pub(super) fn from_verdict(before: &str, verdict: Verdict, word: &str, after: &str) -> Self {
+        let colour = match verdict {
+            Verdict::Valid => AnsiColor::Green,
+            Verdict::Invalid => AnsiColor::Red,
+            Verdict::Unknown => AnsiColor::Yellow,
+        };
+        let style = colour.on_default().bold();
+        let [before, word, after] = [before, word, after].map(printable);
+        Self(format!("{before}{style}{word}{style:#}{after}\n"))
+    }
+
+    /// Appends a line.
+    pub(super) fn push(&mut self, line: impl Display) {
+        let _ = writeln!(self.0, "{}", printable(&line.to_string()));
+    }
+
+    pub(super) fn as_bytes(&self) -> &[u8] {
+        self.0.as_bytes()
+    }
+}
+
+impl<L: Display> FromIterator<L> for Text {
+    fn from_iter<I: IntoIterator<Item = L>>(lines: I) -> Self {
+        let mut text = Self::default();
+        for line in lines {
+            text.push(line);
+        }
+        text
+    }
+}

@@ -1,0 +1,52 @@
+//! Nodes that end because of a limit of the test.
+
+use std::process::Command;
+
+use crate::support::{folder, run_text};
+
+/// Runs `messenger test` with a file size limit that allows the report. Returns stdout.
+fn test_with_file_size_limit(name: &str, args: &[&str]) -> String {
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -c 0; ulimit -f 400; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_messenger")]);
+    command.args(["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]).args(args);
+    command.current_dir(folder(name));
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(255), "{stdout}{stderr}");
+    stdout
+}
+
+#[track_caller]
+fn assert_unknown(stdout: &str) {
+    assert!(
+        stdout.contains("broadcast: UNKNOWN\n") && stdout.contains("the test's file size limit"),
+        "{stdout}"
+    );
+}
+
+const FILL: &str = "head -c 1000000 /dev/zero > \"$MESSENGER_DATA/log\"";
+
+#[test]
+fn a_node_that_reaches_the_file_size_limit_is_unknown() {
+    for script in
+        [format!("exec {FILL}"), format!("exec 2>&-; {FILL}"), format!("trap '' XFSZ; LC_ALL=C {FILL}")]
+    {
+        assert_unknown(&test_with_file_size_limit("script", &["--bin", "sh", "--", "-c", &script]));
+    }
+}
+
+#[test]
+fn an_own_node_that_reaches_the_file_size_limit_is_unknown() {
+    assert_unknown(&test_with_file_size_limit("own", &[]));
+}
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn the_file_size_limit_is_also_found_in_virtual_time() {
+    assert_unknown(&test_with_file_size_limit("virtual", &["--sim", "--bin", "sh", "--", "-c", FILL]));
+}
+
+#[test]
+fn another_crash_under_a_file_size_limit_is_invalid() {
+    let stdout = test_with_file_size_limit("crash", &["--bin", "sh", "--", "-c", "exit 3"]);
+    assert!(stdout.contains("broadcast: INVALID\n"), "{stdout}");
+}
