@@ -15,6 +15,7 @@ mod histories;
 mod injected_faults;
 mod isolation;
 mod kafka;
+mod lazy_nodes;
 mod plans;
 mod raft;
 mod report;

@@ -147,7 +147,7 @@ impl CounterResults {
 }
 
 /// Formats ranges as `3, 5 to 7 or 9`. Of many ranges, it formats only the first: `3, 5 to 7, …`.
-fn any_of(ranges: &[RangeInclusive<i64>]) -> String {
+pub(super) fn any_of(ranges: &[RangeInclusive<i64>]) -> String {
     const SHOWN: usize = 8;
 
     let mut texts: Vec<_> = ranges.iter().take(SHOWN).map(range_text).collect();

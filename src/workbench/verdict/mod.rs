@@ -1,5 +1,6 @@
 //! The verdict of a test, and its reasons.
 
+mod evidence;
 mod explain;
 #[doc(hidden)]
 pub mod why;
@@ -17,7 +18,7 @@ use crate::workbench::environment::journal::{Address, Traffic};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::{ErrorKind, Invocation, Names, Outcome};
-use crate::workbench::workload::{Finding, Workload};
+use crate::workbench::workload::{CompletedTest, Finding, Workload};
 use crate::workbench::world::{Failure, UnexpectedReplies, World};
 
 /// The results of a test: its [verdict](Self::verdict), the [reasons](Self::explain), and counts.
@@ -34,7 +35,7 @@ pub struct Results {
     pub finding: Box<dyn Finding>,
     /// Causes of wrong results, as far as the journal proves them.
     pub why: Vec<Why>,
-    /// Deviations from the protocol that do not make the test invalid.
+    /// What the test did not show, and deviations from the protocol that do not make it invalid.
     pub notes: Vec<String>,
     /// Nodes that stopped responding.
     pub silent: Vec<SilentNode>,
@@ -99,7 +100,7 @@ pub struct Judgement {
     pub finding: Box<dyn Finding>,
     /// Counts of operations by kind. The verdict does not depend on whether enough of them succeeded.
     pub stats: stats::Stats,
-    /// Deviations from the protocol that do not make the history invalid.
+    /// What the history does not show, and deviations from the protocol that do not make it invalid.
     pub notes: Vec<String>,
     /// The workload's name.
     pub workload: &'static str,
@@ -127,15 +128,50 @@ impl Judgement {
         names: Arc<Names>,
     ) -> Self {
         let finding = workload.check_with_names(history, settings, &names);
-        Self {
-            verdict: finding.verdict(),
-            finding,
-            stats: count_operations(history, workload, settings, faults),
-            notes: workload.notes(history),
-            workload: workload.name(),
-            settings: settings.clone(),
-            names,
+        Self::from_finding(finding, history, workload, settings, faults, names)
+    }
+
+    /// Checks a test that has ended.
+    fn of_test(world: &World, names: Arc<Names>) -> Self {
+        let (history, settings, faults) = (world.history(), world.settings(), world.faults());
+        let test = CompletedTest {
+            history,
+            settings,
+            names: &names,
+            journal: world.journal(),
+            faults,
+            clients: world.clients(),
+        };
+        let finding = world.workload().check_test(&test);
+        Self::from_finding(finding, history, world.workload(), settings, Some(faults), names)
+    }
+
+    /// Adds to the result of the workload's checker whether the history has enough evidence.
+    fn from_finding(
+        finding: Box<dyn Finding>,
+        history: &[Invocation],
+        workload: &dyn Workload,
+        settings: &Settings,
+        faults: Option<&[Window]>,
+        names: Arc<Names>,
+    ) -> Self {
+        let mut verdict = finding.verdict();
+        let mut notes = Vec::new();
+        if verdict == Verdict::Valid && faults.is_none() {
+            if let Some(reason) = evidence::missing(history, workload) {
+                verdict = Verdict::Unknown;
+                notes.push(reason);
+            } else {
+                notes.extend(evidence::kinds_without_success(history, workload));
+            }
         }
+        if verdict == Verdict::Valid {
+            notes.extend(evidence::never_observed(history));
+        }
+        notes.extend(workload.notes(history));
+
+        let stats = count_operations(history, workload, settings, faults);
+        Self { verdict, finding, stats, notes, workload: workload.name(), settings: settings.clone(), names }
     }
 
     /// Checks the history again if the explanations lack the names of its file.
@@ -267,10 +303,12 @@ fn affects(window: &Window, operation: Interval, recovery: Duration) -> bool {
 impl Results {
     /// Checks a completed test.
     pub fn of(world: &World) -> Self {
-        let faults = Some(world.faults());
         let names = Arc::new(Names::of_clients(world.clients().clone()));
-        let judgement =
-            Judgement::with_names(world.history(), world.workload(), world.settings(), faults, names);
+        let judgement = if world.is_recorded() {
+            Judgement::with_names(world.history(), world.workload(), world.settings(), None, names)
+        } else {
+            Judgement::of_test(world, names)
+        };
         Self::from_judgement(world, judgement)
     }
 
@@ -323,7 +361,7 @@ impl Results {
         results
     }
 
-    /// Combines the verdict of the workload's checker with the other checks.
+    /// Combines the verdict on the history with the other checks.
     fn overall_verdict(&self) -> Verdict {
         if !self.silent.is_empty() || !self.breaches.is_empty() {
             return Verdict::Invalid;
@@ -332,7 +370,7 @@ impl Results {
             return failure.verdict;
         }
 
-        let mut verdict = self.finding.verdict();
+        let mut verdict = self.verdict;
         if self.is_test {
             verdict = verdict.max(self.stats.verdict);
         }

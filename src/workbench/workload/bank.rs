@@ -1,19 +1,23 @@
 //! `bank`: accounts with a constant total.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 use fastrand::Rng;
 
-use super::contract::{Finding, Generator, Workload};
+use super::contract::{CompletedTest, Finding, Generator, Workload};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::{Integer, Map};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
 use crate::wire::error::ErrorCode;
-use crate::workbench::checker::object;
-use crate::workbench::environment::settings::Settings;
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::object::{self, Accounts, Balances, Ledger, Transfer};
+use crate::workbench::environment::settings::{InitialState, Settings};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Operation};
+use crate::workbench::history::{Invocation, Names, Operation};
+use crate::workbench::text::format::counted;
 
 /// The accounts of a test. Each starts with [`BALANCE`].
 pub const ACCOUNTS: Range<i64> = 0..8;
@@ -72,17 +76,99 @@ impl Workload for Bank {
         Some("the value of a read to be a map of accounts and balances, which are integers of 64 bits")
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        let mut reads = Vec::new();
-        for (index, invocation) in history.iter().enumerate() {
-            if invocation.operation.f == READ.request
-                && let Some(result) = invocation.answer()
-            {
-                reads.push((index, balances(result)));
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(
+        &self,
+        history: &[Invocation],
+        settings: &Settings,
+        names: &Arc<Names>,
+    ) -> Box<dyn Finding> {
+        let reads = reads(history);
+        let Some(first) = object::first_complete_read(&reads) else {
+            return Box::new(object::check_bank(&reads, None).located(history, names));
+        };
+
+        let initial = &settings.initial;
+        let total = initial.total.map_or_else(|| object::total_of(first), i128::from);
+        let accounts = initial.accounts.map_or_else(|| accounts_of(first, history), Accounts::Count);
+        let mut results = Ledger { total, accounts }.check(&reads).located(history, names);
+
+        let has_transfers = history.iter().any(|invocation| invocation.operation.f == TRANSFER.request);
+        if results.verdict == Verdict::Valid && total == 0 && initial.total.is_none() && has_transfers {
+            results.verdict = Verdict::Unknown;
+            results.doubt = Some("no read shows any money, so the transfers were not checked".to_owned());
+        }
+        results.notes.push(sources(initial, first, &object::place(&history[first.0], names)));
+        Box::new(results)
+    }
+
+    #[expect(private_interfaces, reason = "see the trait")]
+    fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
+        let CompletedTest { history, names, .. } = *test;
+        let ledger = Ledger {
+            total: ACCOUNTS.map(|_| i128::from(BALANCE)).sum(),
+            accounts: Accounts::Named(ACCOUNTS.map(|account| account.to_string()).collect()),
+        };
+        let mut reads = reads(history);
+        let mut results = ledger.check(&reads);
+
+        // A node that ignores or forgets transfers keeps the total.
+        if results.verdict == Verdict::Valid {
+            reads.retain(|(index, _)| history[*index].is_final);
+            let transfers: Vec<_> = history.iter().filter_map(as_transfer).collect();
+            results.wrong = object::check_final_balances(BALANCE, &transfers, &reads).wrong;
+            if !results.wrong.is_empty() {
+                results.verdict = Verdict::Invalid;
             }
         }
-        Box::new(object::check_bank(&reads, None))
+        Box::new(results.located(history, names))
     }
+}
+
+/// The successful reads of a history.
+fn reads(history: &[Invocation]) -> Vec<Balances> {
+    let reads = history.iter().enumerate().filter(|(_, invocation)| invocation.operation.f == READ.request);
+    reads.filter_map(|(index, read)| Some((index, balances(read.answer()?)))).collect()
+}
+
+/// The accounts of a read. Only their number counts if a read of the history is a list, which has no names.
+fn accounts_of((_, balances): &Balances, history: &[Invocation]) -> Accounts {
+    let names: BTreeSet<_> = balances.iter().map(|(account, _)| account.clone()).collect();
+    let reads = history.iter().filter(|invocation| invocation.operation.f == READ.request);
+    if reads.filter_map(Invocation::answer).all(|result| matches!(result, Data::Map(_))) {
+        Accounts::Named(names)
+    } else {
+        Accounts::Count(names.len())
+    }
+}
+
+/// States where the expected total and accounts of a recorded history come from. `place` is the place of the `first` read.
+fn sources(initial: &InitialState, first: &Balances, place: &str) -> String {
+    let total = format!("a total of {}", initial.total.map_or_else(|| object::total_of(first), i128::from));
+    let accounts = counted(initial.accounts.unwrap_or(first.1.len()), "account");
+    let read = format!("the first read ({place})");
+    match (initial.total, initial.accounts) {
+        (Some(_), Some(_)) => format!("assumed {total} and {accounts}, from --total and --accounts"),
+        (Some(_), None) => format!("assumed {total}, from --total, and {accounts}, from {read}"),
+        (None, Some(_)) => format!("assumed {total}, from {read}, and {accounts}, from --accounts"),
+        (None, None) => {
+            format!("assumed {total} and {accounts}, from {read}; --total and --accounts set them")
+        }
+    }
+}
+
+/// Converts an operation if it is a transfer.
+fn as_transfer(invocation: &Invocation) -> Option<Transfer> {
+    let value = &invocation.operation.value;
+    Some(Transfer {
+        from: account_name(value.get("from")?),
+        to: account_name(value.get("to")?),
+        amount: value.get("amount")?.as_int()?,
+        completion: invocation.outcome.completion(),
+    })
 }
 
 /// Whether the result of a read is a map or a list of balances.

@@ -1,5 +1,6 @@
 //! The traits of a workload, and the types that they exchange.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,6 +13,8 @@ use super::rpc::{RequestBody, Rpc};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::question::Question;
+use crate::workbench::environment::journal::Journal;
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
@@ -131,6 +134,24 @@ pub trait Workload: fmt::Debug + Send + Sync {
         let _ = names;
         self.check(history, settings)
     }
+
+    /// Checks a test, of which more is known than its history.
+    #[doc(hidden)]
+    #[expect(private_interfaces, reason = "only workloads of this crate implement the method")]
+    fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
+        self.check_with_names(test.history, test.settings, test.names)
+    }
+}
+
+/// The records of a test that has ended.
+pub(crate) struct CompletedTest<'a> {
+    pub(crate) history: &'a [Invocation],
+    pub(crate) settings: &'a Settings,
+    pub(crate) names: &'a Arc<Names>,
+    pub(crate) journal: &'a Journal,
+    pub(crate) faults: &'a [Window],
+    /// The client number of each process.
+    pub(crate) clients: &'a BTreeMap<usize, usize>,
 }
 
 /// Generates operations. The same calls must return the same operations: all random numbers come from the context.

@@ -118,8 +118,8 @@ fn as_read(invocation: &Invocation) -> Option<counter::Read> {
     Some(counter::Read { node: invocation.node, interval: invocation.interval, value })
 }
 
-/// Checks all reads. The explanations have no clients or times, so they need no names.
-fn check_all(history: &[Invocation], _: &Arc<Names>) -> Box<dyn Finding> {
+/// Checks all reads.
+fn check_all(history: &[Invocation], names: &Arc<Names>) -> Box<dyn Finding> {
     let mut adds = Vec::new();
     let mut reads = Vec::new();
     for (index, invocation) in history.iter().enumerate() {
@@ -129,7 +129,7 @@ fn check_all(history: &[Invocation], _: &Arc<Names>) -> Box<dyn Finding> {
             reads.push((index, read.interval, read.value));
         }
     }
-    Box::new(object::check_counter(&adds, &reads))
+    Box::new(object::check_counter(&adds, &reads).located(history, names))
 }
 
 /// Checks the final reads.
@@ -159,6 +159,10 @@ impl Finding for counter::CounterResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn anomalies(&self) -> Vec<String> {
+        if self.wrong.is_empty() { Vec::new() } else { vec!["wrong-value".to_owned()] }
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {

@@ -90,6 +90,11 @@ impl Finding for echo::EchoResults {
         self.explain()
     }
 
+    fn anomalies(&self) -> Vec<String> {
+        let counts = [("wrong-echo", self.mismatches.total), ("refused-echo", self.refused.total)];
+        counts.into_iter().filter(|(_, count)| *count > 0).map(|(name, _)| name.to_owned()).collect()
+    }
+
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         answered_at(history, self.mismatches.listed.iter().map(|mismatch| mismatch.answered))
     }

@@ -42,6 +42,7 @@ pub mod rw_register;
 mod transactions;
 pub mod unique_ids;
 
+pub(crate) use self::contract::CompletedTest;
 pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,

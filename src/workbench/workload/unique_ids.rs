@@ -73,6 +73,10 @@ impl Finding for unique_ids::UniqueIdsResults {
         duplicates.filter_map(|duplicate| question(duplicate, history)).collect()
     }
 
+    fn anomalies(&self) -> Vec<String> {
+        if self.duplicated.is_empty() { Vec::new() } else { vec!["duplicate-id".to_owned()] }
+    }
+
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         let responses =
             self.duplicated.listed.iter().flat_map(|duplicate| [duplicate.again, duplicate.first]);

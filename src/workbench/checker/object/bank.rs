@@ -1,53 +1,149 @@
 //! Checks the balances of a bank.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::results::{ObjectResults, Wrong};
+use crate::workbench::checker::Completion;
+use crate::workbench::checker::counter::{self, Add};
+use crate::workbench::text::format::counted;
 
 /// A read of all balances: the index of the read in the history, then each account with its balance.
 pub type Balances = (usize, Vec<(String, Option<i64>)>);
 
-/// Checks that all reads have the same total, and that no balance is negative. If `total` is not given, the most frequent total
-/// is expected.
-pub fn check_bank(reads: &[Balances], total: Option<i128>) -> ObjectResults {
-    let total = total.unwrap_or_else(|| most_frequent_total(reads));
-    let wrong = reads.iter().filter_map(|read| check_read(read, total));
-    ObjectResults::new(reads.len(), wrong, None)
+/// What each read of a bank must return.
+#[derive(Clone, Debug)]
+pub(crate) struct Ledger {
+    pub(crate) total: i128,
+    pub(crate) accounts: Accounts,
 }
 
-/// Returns the first anomaly of a read, if it has one.
-fn check_read((operation, balances): &Balances, expected_total: i128) -> Option<Wrong> {
-    let wrong = |anomaly, text| Some(Wrong { operation: *operation, anomaly, text });
-    if balances.is_empty() {
-        return wrong("missing-balance", "a read returned no account".to_owned());
+/// The accounts of a bank.
+#[derive(Clone, Debug)]
+pub(crate) enum Accounts {
+    Any,
+    Count(usize),
+    Named(BTreeSet<String>),
+}
+
+/// An attempt to move money between two accounts.
+#[derive(Clone, Debug)]
+pub(crate) struct Transfer {
+    pub(crate) from: String,
+    pub(crate) to: String,
+    pub(crate) amount: i64,
+    pub(crate) completion: Completion,
+}
+
+/// Checks that all reads have the same total, and that no balance is negative. If `total` is not given, the total of the first
+/// read is expected.
+pub fn check_bank(reads: &[Balances], total: Option<i128>) -> ObjectResults {
+    let total = total.or_else(|| first_complete_read(reads).map(total_of)).unwrap_or_default();
+    Ledger { total, accounts: Accounts::Any }.check(reads)
+}
+
+/// The first read that has accounts, and a balance for each of them.
+pub(crate) fn first_complete_read(reads: &[Balances]) -> Option<&Balances> {
+    reads
+        .iter()
+        .find(|(_, balances)| !balances.is_empty() && balances.iter().all(|(_, balance)| balance.is_some()))
+}
+
+/// The sum of the balances of a read.
+pub(crate) fn total_of((_, balances): &Balances) -> i128 {
+    balances.iter().filter_map(|&(_, balance)| balance).map(i128::from).sum()
+}
+
+impl Ledger {
+    /// Checks that each read has the accounts and the total, and no negative balance.
+    pub(crate) fn check(&self, reads: &[Balances]) -> ObjectResults {
+        ObjectResults::new(reads.len(), reads.iter().filter_map(|read| self.check_read(read)), None)
     }
 
-    for (account, balance) in balances {
-        let Some(balance) = *balance else {
-            return wrong("missing-balance", format!("account {account} has no balance"));
+    /// Returns the first anomaly of a read, if it has one.
+    fn check_read(&self, read: &Balances) -> Option<Wrong> {
+        let (operation, balances) = read;
+        let wrong = |anomaly, text| Some(Wrong::new(*operation, anomaly, text));
+        if balances.is_empty() {
+            return wrong("missing-balance", "a read returned no account".to_owned());
+        }
+
+        for (account, balance) in balances {
+            let Some(balance) = *balance else {
+                return wrong("missing-balance", format!("account {account} has no balance"));
+            };
+            if balance < 0 {
+                return wrong("negative-balance", format!("account {account} has {balance}"));
+            }
+        }
+
+        if let Some(text) = self.accounts.mismatch(read) {
+            return wrong("wrong-accounts", text);
+        }
+
+        let total = total_of(read);
+        if total != self.total {
+            let text = format!("a read returned balances with a total of {total}, expected {}", self.total);
+            return wrong("wrong-total", text);
+        }
+        None
+    }
+}
+
+impl Accounts {
+    /// Describes how the accounts of a read differ from these accounts.
+    fn mismatch(&self, (_, balances): &Balances) -> Option<String> {
+        let count = match self {
+            Self::Any => return None,
+            Self::Count(count) => *count,
+            Self::Named(names) => {
+                if let Some((other, _)) = balances.iter().find(|(account, _)| !names.contains(account)) {
+                    return Some(format!("a read returned account {other}, which does not exist"));
+                }
+                names.len()
+            }
         };
-        if balance < 0 {
-            return wrong("negative-balance", format!("account {account} has {balance}"));
+
+        let found = balances.iter().map(|(account, _)| account).collect::<BTreeSet<_>>().len();
+        (found != count).then(|| format!("a read returned {}, expected {count}", counted(found, "account")))
+    }
+}
+
+/// Checks reads after the last transfer. Each account has its `first_balance`, changed by all acknowledged transfers and any
+/// of the indeterminate ones.
+pub(crate) fn check_final_balances(
+    first_balance: i64,
+    transfers: &[Transfer],
+    reads: &[Balances],
+) -> ObjectResults {
+    let opening = Add { delta: first_balance, completion: Completion::Ok };
+    let mut changes = BTreeMap::<&str, Vec<Add>>::new();
+    for (account, _) in reads.iter().flat_map(|(_, balances)| balances) {
+        changes.entry(account).or_insert_with(|| vec![opening]);
+    }
+    for Transfer { from, to, amount, completion } in transfers {
+        for (account, delta) in [(from, amount.saturating_neg()), (to, *amount)] {
+            if let Some(adds) = changes.get_mut(account.as_str()) {
+                adds.push(Add { delta, completion: *completion });
+            }
         }
     }
 
-    let total = sum(balances);
-    if total != expected_total {
-        let text = format!("a read returned balances with a total of {total}, expected {expected_total}");
-        return wrong("wrong-total", text);
-    }
-    None
-}
-
-/// Returns the total that most reads have. Of equally frequent totals, it returns the greatest.
-fn most_frequent_total(reads: &[Balances]) -> i128 {
-    let mut counts = BTreeMap::<i128, usize>::new();
-    for (_, balances) in reads {
-        *counts.entry(sum(balances)).or_default() += 1;
-    }
-    counts.into_iter().max_by_key(|&(_, count)| count).map_or(0, |(total, _)| total)
-}
-
-fn sum(balances: &[(String, Option<i64>)]) -> i128 {
-    balances.iter().filter_map(|&(_, balance)| balance).map(i128::from).sum()
+    let possible: BTreeMap<_, _> = changes
+        .into_iter()
+        .filter_map(|(account, adds)| Some((account, counter::acceptable(&adds)?)))
+        .collect();
+    let wrong = reads.iter().filter_map(|(operation, balances)| {
+        balances.iter().find_map(|(account, balance)| {
+            let (balance, ranges) = balance.zip(possible.get(account.as_str()))?;
+            if counter::contains(ranges, balance) {
+                return None;
+            }
+            let expected = counter::any_of(ranges);
+            let text = format!(
+                "account {account} has {balance} in a final read, expected {expected} after its transfers"
+            );
+            Some(Wrong::new(*operation, "wrong-balance", text))
+        })
+    });
+    ObjectResults::new(reads.len(), wrong, None)
 }

@@ -42,8 +42,8 @@ pub fn check_counter(adds: &[(Interval, Add)], reads: &[CounterRead]) -> ObjectR
             .map(|(_, add)| Add { completion: Completion::Info, ..*add });
         let sums = Sums { required: completed_sum, optional: optional.collect() };
         if !sums.contains(value) {
-            let text = format!("a read returned {value}, expected {}", sums.describe());
-            wrong.push(Wrong { operation, anomaly: "wrong-value", text });
+            let text = format!("a read returned {value}, expected {}", sums.describe(value));
+            wrong.push(Wrong::new(operation, "wrong-value", text));
         }
     }
 
@@ -82,10 +82,27 @@ impl Sums {
         i64::try_from(value - self.required).is_ok_and(|difference| counter::contains(&ranges, difference))
     }
 
-    /// Formats the bounds as `3 to 7`, or as `3` if they are equal.
-    fn describe(&self) -> String {
+    /// Describes the sums for a read that returned this `wrong` value: `3`, `3 to 7`, or `3 or 7` if the value is between them.
+    fn describe(&self, wrong: i64) -> String {
+        let wrong = i128::from(wrong);
         let least = self.least();
         let greatest = self.greatest();
-        if least == greatest { least.to_string() } else { format!("{least} to {greatest}") }
+        if least == greatest {
+            return least.to_string();
+        }
+        if wrong < least || wrong > greatest {
+            return format!("{least} to {greatest}");
+        }
+
+        let ranges = counter::acceptable(&self.optional).unwrap_or_default();
+        let ends = ranges.iter().flat_map(|range| [*range.start(), *range.end()]);
+        let sums = ends.map(|end| self.required + i128::from(end));
+        let below = sums.clone().filter(|sum| *sum < wrong).max().unwrap_or(least);
+        let above = sums.filter(|sum| *sum > wrong).min().unwrap_or(greatest);
+        if (below, above) == (least, greatest) {
+            format!("{below} or {above}")
+        } else {
+            format!("a sum of the adds; the nearest are {below} and {above}")
+        }
     }
 }

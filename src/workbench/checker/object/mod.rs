@@ -7,9 +7,14 @@ mod counter;
 mod queue;
 mod results;
 
+pub(crate) use self::bank::{
+    Accounts, Ledger, Transfer, check_final_balances, first_complete_read, total_of,
+};
 pub use self::bank::{Balances, check_bank};
 pub use self::counter::{CounterRead, check_counter};
+pub(crate) use self::queue::check_queue_with_drains;
 pub use self::queue::{Dequeue, Enqueue, check_queue};
+pub(crate) use self::results::place;
 pub use self::results::{ObjectResults, Wrong};
 
 #[cfg(test)]

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::results::{ObjectResults, Wrong};
+use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
+use crate::workbench::text::format::counted;
 
 /// An element that was put into a queue.
 #[derive(Clone, Debug)]
@@ -36,6 +38,15 @@ pub struct Dequeue {
 /// An element that was never dequeued is lost if a later dequeue found the queue empty, unless an indeterminate dequeue can
 /// have returned this element.
 pub fn check_queue(enqueues: &[Enqueue], dequeues: &[Dequeue]) -> ObjectResults {
+    check_queue_with_drains(enqueues, dequeues, None)
+}
+
+/// Like [`check_queue`]. `first_drain` is the first invocation of an indeterminate drain, which can have taken all elements.
+pub(crate) fn check_queue_with_drains(
+    enqueues: &[Enqueue],
+    dequeues: &[Dequeue],
+    first_drain: Option<Instant>,
+) -> ObjectResults {
     let mut elements = BTreeMap::<&str, Element<'_>>::new();
     for enqueue in enqueues.iter().filter(|enqueue| enqueue.completion != Completion::Fail) {
         elements.entry(&enqueue.element).or_default().enqueues.push(enqueue);
@@ -51,23 +62,65 @@ pub fn check_queue(enqueues: &[Enqueue], dequeues: &[Dequeue]) -> ObjectResults 
     }
 
     let mut remaining: Vec<_> = elements.values().flat_map(Element::never_dequeued).collect();
+    let mut unknown_reason = None;
+    let mut note = None;
     let empty_dequeues = dequeues.iter().filter(|dequeue| dequeue.is_empty);
     if let Some(empty) = empty_dequeues.max_by_key(|dequeue| dequeue.interval.invoked) {
         let missing: Vec<_> =
             remaining.extract_if(.., |enqueue| enqueue.interval.completed < empty.interval.invoked).collect();
-        let indeterminate = dequeues.iter().filter(|dequeue| dequeue.completion == Completion::Info).count();
-        if missing.len() > indeterminate {
+        let indeterminate = indeterminate_until(dequeues, empty.interval.completed);
+
+        if missing.len() <= indeterminate {
+            note = describe_missing(missing.len(), indeterminate);
+        } else if first_drain.is_some_and(|invoked| invoked <= empty.interval.completed) {
+            let elements = counted(missing.len(), "acknowledged element");
+            unknown_reason =
+                Some(format!("no dequeue returned {elements}, which an indeterminate drain can have taken"));
+        } else {
+            note = describe_missing(missing.len(), indeterminate);
             wrong.extend(missing.into_iter().map(|enqueue| lost(enqueue, empty)));
         }
     }
 
-    let unknown_reason = match remaining.len() {
-        0 => None,
-        count => {
-            Some(format!("{count} acknowledged elements were never dequeued, and can still be in the queue"))
-        }
-    };
-    ObjectResults::new(enqueues.len() + dequeues.len(), wrong, unknown_reason)
+    let unknown_reason = unknown_reason.or_else(|| lack_of_evidence(remaining.len(), dequeues));
+    let mut results = ObjectResults::new(enqueues.len() + dequeues.len(), wrong, unknown_reason);
+    results.notes.extend(note);
+    results
+}
+
+/// Number of indeterminate dequeues that can have taken an element until this time.
+fn indeterminate_until(dequeues: &[Dequeue], until: Instant) -> usize {
+    let indeterminate = dequeues.iter().filter(|dequeue| dequeue.completion == Completion::Info);
+    indeterminate.filter(|dequeue| dequeue.interval.invoked <= until).count()
+}
+
+/// States how many of the missing elements the indeterminate dequeues account for.
+fn describe_missing(missing: usize, indeterminate: usize) -> Option<String> {
+    if missing == 0 || indeterminate == 0 {
+        return None;
+    }
+
+    let elements = counted(missing, "acknowledged element");
+    let dequeues = counted(indeterminate, "indeterminate dequeue");
+    Some(if missing <= indeterminate {
+        format!("never observed: {elements}, which {dequeues} can have taken")
+    } else {
+        format!(
+            "at least {} of these {missing} are lost: {dequeues} can have taken the others",
+            missing - indeterminate
+        )
+    })
+}
+
+/// The reason why a history without an anomaly is not sufficient. `remaining` elements can still be in the queue.
+fn lack_of_evidence(remaining: usize, dequeues: &[Dequeue]) -> Option<String> {
+    if remaining > 0 {
+        return Some(format!(
+            "{remaining} acknowledged elements were never dequeued, and can still be in the queue"
+        ));
+    }
+    let has_result = |dequeue: &Dequeue| dequeue.is_empty || !dequeue.elements.is_empty();
+    (!dequeues.iter().any(has_result)).then(|| "no dequeue succeeded, so nothing was checked".to_owned())
 }
 
 /// The operations on one element.
@@ -85,13 +138,13 @@ impl<'a> Element<'a> {
         let operation = dequeue.operation;
         if self.enqueues.iter().all(|enqueue| enqueue.interval.invoked > dequeue.interval.completed) {
             let text = format!("{name} was dequeued, but not enqueued before");
-            return Some(Wrong { operation, anomaly: "unexpected-element", text });
+            return Some(Wrong::new(operation, "unexpected-element", text));
         }
 
         let enqueues = self.enqueues.len();
         if self.dequeues > enqueues {
             let text = format!("{name} was dequeued {} times, but enqueued {enqueues} times", self.dequeues);
-            return Some(Wrong { operation, anomaly: "duplicate-element", text });
+            return Some(Wrong::new(operation, "duplicate-element", text));
         }
         None
     }
@@ -106,5 +159,5 @@ impl<'a> Element<'a> {
 /// The anomaly of an element that was missing when a dequeue found the queue empty.
 fn lost(enqueue: &Enqueue, empty: &Dequeue) -> Wrong {
     let text = format!("{} was acknowledged and never dequeued, but the queue is empty", enqueue.element);
-    Wrong { operation: empty.operation, anomaly: "lost-element", text }
+    Wrong::new(empty.operation, "lost-element", text)
 }

@@ -1,6 +1,7 @@
 //! The results of the checks of a bank, a queue and a counter.
 
-use crate::workbench::checker::{Findings, Verdict};
+use crate::workbench::checker::{Findings, UNKNOWN_NODE, Verdict};
+use crate::workbench::history::{Invocation, Names};
 
 /// An operation that is impossible for a correct object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +13,22 @@ pub struct Wrong {
     pub anomaly: &'static str,
     /// A description of what is wrong.
     pub text: String,
+    /// The client, the node and the time of the operation, if the history is known.
+    pub(crate) place: Option<String>,
+}
+
+impl Wrong {
+    pub(super) const fn new(operation: usize, anomaly: &'static str, text: String) -> Self {
+        Self { operation, anomaly, text, place: None }
+    }
+
+    fn sentence(&self) -> String {
+        let Self { anomaly, text, place, .. } = self;
+        match place {
+            Some(place) => format!("{anomaly}: {text} ({place})"),
+            None => format!("{anomaly}: {text}"),
+        }
+    }
 }
 
 /// The result of a check.
@@ -26,6 +43,8 @@ pub struct ObjectResults {
     pub wrong: Findings<Wrong>,
     /// The reason why the verdict is unknown.
     pub doubt: Option<String>,
+    /// Assumptions and limits of the check, as sentences.
+    pub(crate) notes: Vec<String>,
 }
 
 impl ObjectResults {
@@ -40,14 +59,34 @@ impl ObjectResults {
             None if checked == 0 => Some("no read succeeded, so nothing was checked".to_owned()),
             reason => reason,
         };
-        Self { verdict: Verdict::from_flags(!wrong.is_empty(), doubt.is_some()), checked, wrong, doubt }
+        let verdict = Verdict::from_flags(!wrong.is_empty(), doubt.is_some());
+        Self { verdict, checked, wrong, doubt, notes: Vec::new() }
     }
 
-    /// Explains why the verdict is not valid.
+    /// Adds the client, the node and the time to each wrong operation.
+    pub(crate) fn located(mut self, history: &[Invocation], names: &Names) -> Self {
+        for wrong in &mut self.wrong.listed {
+            wrong.place = Some(place(&history[wrong.operation], names));
+        }
+        self
+    }
+
+    /// Explains why the verdict is not valid, and what the check assumed.
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = Vec::new();
-        self.wrong.explain(&mut sentences, |wrong| format!("{}: {}", wrong.anomaly, wrong.text));
+        self.wrong.explain(&mut sentences, Wrong::sentence);
         sentences.extend(self.doubt.clone());
+        sentences.extend_from_slice(&self.notes);
         sentences
+    }
+}
+
+/// Formats the response of an operation as `n2 to c7 at 1.203 s`.
+pub(crate) fn place(invocation: &Invocation, names: &Names) -> String {
+    let client = names.client(invocation.process);
+    let time = names.time(invocation.interval.completed);
+    match invocation.node {
+        UNKNOWN_NODE => format!("{client} at {time}"),
+        node => format!("n{node} to {client} at {time}"),
     }
 }

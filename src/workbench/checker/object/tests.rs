@@ -19,7 +19,7 @@ fn balances(balances: &[i64]) -> Balances {
 }
 
 #[test]
-fn a_bank_keeps_its_most_frequent_total() {
+fn a_bank_keeps_its_first_total() {
     let reads = [balances(&[5, 5]), balances(&[7, 3]), balances(&[7, 5])];
     assert_eq!(check_bank(&reads[..2], None).verdict, Verdict::Valid);
     assert_eq!(

@@ -1,13 +1,19 @@
 //! `queue`: elements that are taken once, in any order.
 
-use super::contract::{FinalStep, Finding, Generator, GeneratorContext, Workload};
+mod timeouts;
+
+use std::sync::Arc;
+
+use self::timeouts::{Effect, Timeouts};
+use super::contract::{CompletedTest, FinalStep, Finding, Generator, GeneratorContext, Workload};
 use super::rpc::Shape::{Integer, Nullable};
 use super::rpc::{Field, Rpc};
 use crate::time::Duration;
+use crate::workbench::checker::Completion;
 use crate::workbench::checker::object::{self, Dequeue, Enqueue};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, Invocation, Operation, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Names, Operation, Outcome};
 
 static ENQUEUE: Rpc = Rpc::new("enqueue", "enqueue_ok", "Adds an element to the queue").takes(&[Field::new(
     "element",
@@ -25,6 +31,9 @@ static DEQUEUE: Rpc = Rpc::new(
 
 /// The operation that takes all elements, in histories of Jepsen.
 const DRAIN: &str = "drain";
+
+/// The results with which clients of Jepsen report an empty queue.
+const EMPTY_WORDS: [&str; 2] = ["empty", "exhausted"];
 
 /// See the [module](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,35 +81,76 @@ impl Workload for Queue {
         }
     }
 
-    fn check(&self, history: &[Invocation], _: &Settings) -> Box<dyn Finding> {
-        let mut enqueues = Vec::new();
-        let mut dequeues = Vec::new();
-        for (index, invocation) in history.iter().enumerate() {
-            if invocation.operation.f == ENQUEUE.request {
-                enqueues.push(enqueue(invocation));
-            } else {
-                dequeues.push(dequeue(index, invocation));
-            }
-        }
-        Box::new(object::check_queue(&enqueues, &dequeues))
+    fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
+        self.check_with_names(history, settings, &Arc::default())
+    }
+
+    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+        check(history, names, |_| None)
+    }
+
+    #[expect(private_interfaces, reason = "see the trait")]
+    fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
+        let timeouts = Timeouts::new(test);
+        check(test.history, test.names, |dequeue| timeouts.effect(dequeue))
     }
 }
 
-fn enqueue(invocation: &Invocation) -> Enqueue {
+/// Checks a history. `proven_effect` returns the effect of an indeterminate dequeue, if it is known.
+fn check(
+    history: &[Invocation],
+    names: &Names,
+    proven_effect: impl Fn(&Invocation) -> Option<Effect>,
+) -> Box<dyn Finding> {
+    let is_enqueue = |invocation: &Invocation| invocation.operation.f == ENQUEUE.request;
+    let enqueues: Vec<_> = history
+        .iter()
+        .filter(|invocation| is_enqueue(invocation))
+        .map(|invocation| enqueue(invocation, names))
+        .collect();
+
+    // A word that a client enqueued is an element.
+    let mut empty_words = EMPTY_WORDS.map(|word| Data::from(word).to_string()).to_vec();
+    empty_words.retain(|word| enqueues.iter().all(|enqueue| enqueue.element != *word));
+
+    let mut dequeues = Vec::new();
+    for (index, invocation) in history.iter().enumerate().filter(|(_, invocation)| !is_enqueue(invocation)) {
+        let mut dequeue = dequeue(index, invocation, names);
+        if matches!(&dequeue.elements[..], [word] if empty_words.contains(word)) {
+            dequeue.elements.clear();
+            dequeue.is_empty = true;
+        }
+        if let Some(effect) = proven_effect(invocation) {
+            resolve(&mut dequeue, effect);
+        }
+        dequeues.push(dequeue);
+    }
+
+    let first_drain = history
+        .iter()
+        .filter(|invocation| {
+            invocation.operation.f == DRAIN && invocation.outcome.completion() == Completion::Info
+        })
+        .map(|drain| drain.interval.invoked)
+        .min();
+    Box::new(object::check_queue_with_drains(&enqueues, &dequeues, first_drain).located(history, names))
+}
+
+fn enqueue(invocation: &Invocation, names: &Names) -> Enqueue {
     Enqueue {
-        element: invocation.operation.value.to_string(),
+        element: names.data(&invocation.operation.value).to_string(),
         interval: invocation.interval,
         completion: invocation.outcome.completion(),
     }
 }
 
 /// Converts the dequeue or drain at this index of the history.
-fn dequeue(index: usize, invocation: &Invocation) -> Dequeue {
+fn dequeue(index: usize, invocation: &Invocation, names: &Names) -> Dequeue {
     let is_drain = invocation.operation.f == DRAIN;
     let elements = match invocation.answer() {
-        Some(list) if is_drain => list.items().map(|element| element.to_string()).collect(),
+        Some(list) if is_drain => list.items().map(|element| names.data(&element).to_string()).collect(),
         Some(Data::Null) | None => Vec::new(),
-        Some(element) => vec![element.to_string()],
+        Some(element) => vec![names.data(element).to_string()],
     };
     let is_empty = match &invocation.outcome {
         Outcome::Ok(result) => is_drain || *result == Data::Null,
@@ -114,6 +164,18 @@ fn dequeue(index: usize, invocation: &Invocation) -> Dequeue {
         is_empty,
         interval: invocation.interval,
         completion: invocation.outcome.completion(),
+    }
+}
+
+/// Gives an indeterminate dequeue its result.
+fn resolve(dequeue: &mut Dequeue, effect: Effect) {
+    match effect {
+        Effect::TookNothing => dequeue.completion = Completion::Fail,
+        Effect::Took { element, at } => {
+            dequeue.elements = vec![element.to_string()];
+            dequeue.interval.completed = at;
+            dequeue.completion = Completion::Ok;
+        }
     }
 }
 
