@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::super::contract::CompletedTest;
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::workload::contract::CompletedTest;
 
 /// The effect of a dequeue that timed out.
 #[derive(Clone, Copy, Debug)]
@@ -103,7 +103,7 @@ fn late_effect(response: &Entry, msg_id: u64) -> Option<Effect> {
     match (body.kind.as_str(), body.element) {
         ("dequeue_ok", Some(element)) => Some(Effect::Took { element, at: response.sent }),
         ("dequeue_ok", None) => Some(Effect::TookNothing),
-        ("error", _) if ErrorCode(body.code?.try_into().ok()?).is_definite() => Some(Effect::TookNothing),
+        ("error", _) if ErrorCode(body.code?).is_definite() => Some(Effect::TookNothing),
         _ => None,
     }
 }
