@@ -296,7 +296,7 @@ fn nodes_that_never_replicate_are_invalid_or_have_a_note() {
         match workload {
             "echo" => assert_result(result, Verdict::Valid, ""),
             "queue" => {
-                assert_result(result, Verdict::Valid, "never observed: a dequeue of an element that was")
+                assert_result(result, Verdict::Valid, "never observed: a dequeue of an element that was");
             }
             _ => assert_result(result, Verdict::Invalid, ""),
         }
