@@ -1,5 +1,6 @@
 //! Shared parts of `broadcast` and `g-set`, whose clients add consecutive integers and read all elements.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -79,9 +80,16 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let missing = self.lost.listed.iter().chain(&self.stale.listed).map(|missing| missing.from);
+        let missing = self.lost.listed.iter().chain(&self.stale.listed);
+        let mut reads: Vec<usize> = missing.filter_map(|missing| read_without(missing, history)).collect();
+
+        let denied = self.denied.listed.iter().map(|denied| denied.read);
         let unexpected = self.unexpected.listed.iter().map(|unexpected| unexpected.read);
-        answered_at(history, missing.chain(unexpected))
+        reads.extend(answered_at(history, denied.chain(unexpected)));
+
+        let mut seen = BTreeSet::new();
+        reads.retain(|read| seen.insert(*read));
+        reads
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
@@ -125,16 +133,22 @@ impl Finding for set_full::SetFullResults {
 
 /// Creates the question why a read does not show an element.
 fn question(missing: &set_full::Missing, history: &[Invocation], names: &Names) -> Option<Question> {
-    let set_full::Missing { element, from, .. } = *missing;
+    let element = missing.element;
     let write = history.iter().position(|Invocation { operation, .. }| {
         operation.f != "read" && operation.value.as_int() == Some(element)
     })?;
-    let read = history.iter().position(|invocation| {
-        invocation.node == from.node
-            && invocation.interval.invoked == from.at
-            && invocation.answer().and_then(Data::as_ints).is_some_and(|shown| !shown.contains(&element))
-    })?;
+    let read = read_without(missing, history)?;
     Some(Question::Missed(Missed::new(write, names.value(element), Mark::value(&element), read)))
+}
+
+/// The index of the read that lacks an element. The elements of a recorded history can be names instead of numbers.
+fn read_without(missing: &set_full::Missing, history: &[Invocation]) -> Option<usize> {
+    let has_element = |shown: &Data| shown.as_ints().is_some_and(|shown| shown.contains(&missing.element));
+    history.iter().position(|invocation| {
+        invocation.operation.f == "read"
+            && (invocation.node, invocation.interval.invoked) == (missing.from.node, missing.from.at)
+            && invocation.answer().is_some_and(|shown| !has_element(shown))
+    })
 }
 
 fn missing_elements(missing: &[set_full::Missing]) -> Vec<i64> {
@@ -144,4 +158,31 @@ fn missing_elements(missing: &[set_full::Missing]) -> Vec<i64> {
 /// Whether no element is missing.
 fn is_complete(results: &set_full::SetFullResults) -> bool {
     results.lost.is_empty() && results.stale.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::Instant;
+    use crate::workbench::checker::Interval;
+    use crate::workbench::history::Outcome;
+
+    #[test]
+    fn a_read_that_takes_time_is_offending() {
+        let invocation = |f, value, micros: [u64; 2]| {
+            let [invoked, completed] = micros.map(Instant::from_micros);
+            Invocation {
+                process: 0,
+                node: 0,
+                operation: Operation { f, value },
+                interval: Interval { invoked, completed },
+                outcome: Outcome::Ok(Data::Null),
+                is_final: false,
+                is_probe: false,
+                error: None,
+            }
+        };
+        let history = [invocation("add", Data::Int(7), [0, 10]), invocation("read", Data::Null, [20, 30])];
+        assert_eq!(check(&history, &Arc::default()).offending(&history), [1]);
+    }
 }
