@@ -128,7 +128,7 @@ fn first_cycle(graph: &Graph<Precedence>) -> Option<Vec<u32>> {
 struct TimedAccess<'a> {
     access: &'a Access,
     /// 0 for the order in real time, which holds across processes.
-    process: u32,
+    process: usize,
     start: Instant,
     end: Instant,
 }
@@ -144,7 +144,7 @@ impl<'a> TimedAccess<'a> {
         }
     }
 
-    const fn group(&self) -> (u32, u32) {
+    const fn group(&self) -> (u32, usize) {
         (self.access.key, self.process)
     }
 }

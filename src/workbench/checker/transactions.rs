@@ -16,6 +16,9 @@ use crate::workbench::history::Names;
 /// Marks a missing transaction, version, micro-operation or other number.
 pub(super) const NONE: u32 = u32::MAX;
 
+/// The process of a transaction whose client is unknown.
+pub(super) const NO_PROCESS: usize = usize::MAX;
+
 /// The transactions of a history, in the order in which they were added.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
@@ -40,7 +43,8 @@ pub struct Transactions {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Transaction {
     pub interval: Interval,
-    pub process: u32,
+    /// The process, or [`NO_PROCESS`]. The number of a named process does not fit into 32 bits.
+    pub process: usize,
     pub node: u32,
     /// The first micro-operation. The transaction ends before the first micro-operation of the next transaction.
     first_op: u32,
@@ -136,7 +140,7 @@ impl Transactions {
         assert!(self.all.len() < 1 << 31, "at most 2^31 transactions");
         self.all.push(Transaction {
             interval,
-            process: u32::try_from(process).unwrap_or(NONE),
+            process,
             node: u32::try_from(node).unwrap_or(NONE),
             first_op: number(self.ops.len()),
             completion,
@@ -187,6 +191,11 @@ impl Transactions {
     pub fn read_unknown(&mut self, key: i64) {
         let key = self.key(key);
         self.ops.push(MicroOp { key, action: Action::Unread });
+    }
+
+    /// Records that a write repeats the initial value of its key.
+    pub(crate) fn repeat_initial(&mut self, key: i64, value: i64) {
+        self.repeated.get_or_insert((key, value));
     }
 
     /// Returns a key and a value that was written to the key twice. A read of that value does not identify its write.

@@ -105,14 +105,22 @@ impl Workload for LinKv {
         self.check_with_names(history, settings, &Arc::default())
     }
 
-    fn check_with_names(&self, history: &[Invocation], _: &Settings, names: &Arc<Names>) -> Box<dyn Finding> {
+    fn check_with_names(
+        &self,
+        history: &[Invocation],
+        settings: &Settings,
+        names: &Arc<Names>,
+    ) -> Box<dyn Finding> {
         let operations: Vec<_> = history.iter().filter_map(register_operation).collect();
-        Box::new(linearizable::check_with_names(&operations, STEPS_MAX, names))
+        Box::new(match settings.initial.register {
+            None => linearizable::check_with_names(&operations, STEPS_MAX, names),
+            initial => linearizable::check_from(initial, &operations, STEPS_MAX, names),
+        })
     }
 }
 
 /// Maximum steps of the search for an order of a key's operations. This many steps take some seconds.
-const STEPS_MAX: u64 = 100_000_000;
+pub(super) const STEPS_MAX: u64 = 100_000_000;
 
 /// Maximum processes of a key. Each process can end with an indeterminate operation, which makes the search harder.
 const PROCESSES_PER_KEY: usize = 20;

@@ -81,7 +81,7 @@ impl Workload for ListAppend {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let mut transactions = transactions::from_history(history, Values::Lists).with_names(names);
+        let mut transactions = transactions::from_history(history, Values::Lists, None).with_names(names);
         Box::new(list_append::check(&mut transactions, &settings.transactions.models))
     }
 }

@@ -18,6 +18,7 @@
 //! 3. All faults end, and the nodes have time to [recover](crate::workbench::environment::settings::Settings::recovery). If the workload has a
 //!    [final phase](Workload::final_phase), [`Generator::final_step`] returns each worker's operations.
 
+mod append;
 pub mod bank;
 pub mod broadcast;
 mod client;
@@ -32,6 +33,7 @@ pub mod lin_kv;
 pub mod list_append;
 #[doc(hidden)]
 pub mod manual;
+mod mutex;
 mod object;
 mod pictures;
 mod plain_client;
@@ -67,6 +69,11 @@ pub static ALL: [&dyn Workload; 13] = [
     &queue::Queue,
     &counter::CurrentCounter,
 ];
+
+/// The workloads whose recorded histories can be checked: these, and those that have no tests.
+pub(crate) fn checkable(tested: &[&'static dyn Workload]) -> Vec<&'static dyn Workload> {
+    [tested, &[&mutex::Mutex, &append::Append]].concat()
+}
 
 /// The workload with this name or alias.
 pub fn by_name(name: &str) -> Option<&'static dyn Workload> {

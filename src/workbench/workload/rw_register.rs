@@ -92,7 +92,9 @@ impl Workload for RwRegister {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let mut transactions = transactions::from_history(history, Values::Registers).with_names(names);
+        let mut transactions =
+            transactions::from_history(history, Values::Registers, settings.initial.register)
+                .with_names(names);
         let models = &settings.transactions.models;
         Box::new(rw_register::check(&mut transactions, models, Assumptions::default()))
     }

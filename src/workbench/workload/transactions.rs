@@ -282,11 +282,11 @@ pub(super) fn initial_value(history: &[Invocation]) -> Option<i64> {
     read.into_iter().find(|value| !written.contains(value))
 }
 
-/// Converts a history to the input of the checkers.
-pub(super) fn from_history(history: &[Invocation], values: Values) -> Transactions {
+/// Converts a history to the input of the checkers. `given` is the initial value of each register, if the user gave one.
+pub(super) fn from_history(history: &[Invocation], values: Values, given: Option<i64>) -> Transactions {
     let mut transactions =
         if values == Values::Lists { Transactions::over_lists() } else { Transactions::over_registers() };
-    let initial = initial_value(history);
+    let initial = given.or_else(|| initial_value(history));
 
     for invocation in history.iter().filter(|invocation| invocation.operation.f == TXN) {
         let completion = invocation.outcome.completion();
@@ -298,6 +298,9 @@ pub(super) fn from_history(history: &[Invocation], values: Values) -> Transactio
             if !is_read(&micro_op) {
                 if let Some(value) = value.as_int() {
                     transactions.write(key, value);
+                    if Some(value) == given {
+                        transactions.repeat_initial(key, value);
+                    }
                 }
             } else if invocation.answer().is_none() {
                 transactions.read_unknown(key);

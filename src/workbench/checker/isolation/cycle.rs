@@ -5,7 +5,7 @@ use super::versions::{Source, VersionPair, Versions};
 use crate::time::Instant;
 use crate::workbench::checker::graph::{kind, search};
 use crate::workbench::checker::models::{Class, Order};
-use crate::workbench::checker::transactions::{Action, NONE, Transactions};
+use crate::workbench::checker::transactions::{Action, NO_PROCESS, NONE, Transactions};
 use crate::workbench::text::format::{Seconds, list};
 
 /// Describes a cycle, beginning with its earliest transaction. `assumed` has versions whose order is assumed, not known.
@@ -76,7 +76,7 @@ fn member(transactions: &Transactions, index: u32) -> Member {
     let transaction = &transactions.all[index as usize];
     let known = |number: u32| (number != NONE).then_some(number as usize);
     Member {
-        process: known(transaction.process),
+        process: (transaction.process != NO_PROCESS).then_some(transaction.process),
         node: known(transaction.node),
         interval: transaction.interval,
         completion: transaction.completion,

@@ -11,6 +11,7 @@ mod reachability;
 mod reads;
 mod refutation;
 mod results;
+mod serial;
 #[cfg(test)]
 mod tests;
 mod text;

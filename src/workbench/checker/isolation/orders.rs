@@ -8,7 +8,7 @@ use crate::time::Instant;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::graph::{Edge, Graph, kind};
 use crate::workbench::checker::models::{Model, Order};
-use crate::workbench::checker::transactions::{NONE, Transactions, number};
+use crate::workbench::checker::transactions::{NO_PROCESS, Transactions, number};
 
 /// Returns the orders that the models include.
 pub(super) fn needed_by(models: &[Model]) -> Vec<Order> {
@@ -46,10 +46,10 @@ pub(super) fn graph(
 
 /// Adds an edge from each transaction of a client to the client's next transaction.
 fn add_process_order(transactions: &Transactions, by_invocation: &[u32], edges: &mut Vec<Edge>) {
-    let mut last_ok = HashMap::<u32, u32, FixedState>::default();
+    let mut last_ok = HashMap::<usize, u32, FixedState>::default();
     for &index in by_invocation {
         let transaction = &transactions.all[index as usize];
-        if transaction.process == NONE {
+        if transaction.process == NO_PROCESS {
             continue;
         }
 

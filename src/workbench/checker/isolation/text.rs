@@ -1,6 +1,6 @@
 //! Transactions, keys and values as text.
 
-use crate::workbench::checker::transactions::{Action, NONE, Transactions};
+use crate::workbench::checker::transactions::{Action, NO_PROCESS, Transactions};
 
 /// How many elements of a list are shown before and after the one that matters.
 const ELEMENTS_BEFORE: usize = 4;
@@ -10,8 +10,8 @@ impl Transactions {
     /// The client of a transaction: `c3`.
     pub(super) fn client(&self, index: u32) -> String {
         match self.all.get(index as usize).map(|transaction| transaction.process) {
-            None | Some(NONE) => "a client".to_owned(),
-            Some(process) => self.names.client(process as usize),
+            None | Some(NO_PROCESS) => "a client".to_owned(),
+            Some(process) => self.names.client(process),
         }
     }
 

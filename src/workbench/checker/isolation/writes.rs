@@ -1,16 +1,18 @@
 //! Finds an order of the writes to a key if reads do not show their order.
 //!
 //! The history satisfies a model if at least one order of these writes does. The search first tries the order in real time,
-//! because correct databases nearly always keep it. If that order closes a forbidden cycle, the search reorders the writes
-//! of the transactions around the cycle with a [`Polygraph`].
+//! because correct databases nearly always keep it. If that order closes a forbidden cycle, it tries a [`Serial`] order. If
+//! there is none, it reorders the writes of the transactions around each cycle with a [`Polygraph`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::{iter, mem};
 
+use super::orders;
 use super::polygraph::{Polygraph, STEPS_MAX};
 use super::refutation::Refutation;
 use super::results::Example;
+use super::serial::{Failure, Serial};
 use super::versions::{VersionPair, Versions};
 use crate::workbench::checker::graph::search::LimitReached;
 use crate::workbench::checker::graph::{Edge, Graph, kind, order_kinds, plain_kinds, state_bits};
@@ -42,12 +44,61 @@ impl Search<'_> {
         }
 
         let class = if order == Order::Realtime { class } else { class.min(Class::GNonadjacent) };
+        let is_witness = |ranks: &[u32]| self.cycles_in_order(ranks, class, order).is_empty();
+        let ranks = self.topological_ranks(&self.times(), &Groups::new(0), class, order);
+        if is_witness(&ranks) {
+            return Ok(None);
+        }
+
+        let suspects = match self.serial_ranks(order) {
+            Some(Ok(ranks)) if is_witness(&ranks) => return Ok(None),
+            Some(Err(Failure::Refuted(suspects))) if suspects.len() <= GROUP_MAX => suspects,
+            _ => Vec::new(),
+        };
+        self.reorder(class, order).or_else(|LimitReached| {
+            let mut budget = STEPS_MAX;
+            match self.polygraph(&suspects, class, order).solve(&ranks, &mut budget)? {
+                None => Ok(Some(self.core(&suspects, &ranks, class, order))),
+                Some(_) => Err(LimitReached),
+            }
+        })
+    }
+
+    /// The estimated time at which each vertex took effect.
+    fn times(&self) -> Vec<u64> {
+        let transactions = self.versions.history.all.iter();
+        let mut times: Vec<u64> =
+            transactions.map(|transaction| transaction.took_effect().as_micros()).collect();
+        times.resize(self.graph.vertices(), 0);
+        times
+    }
+
+    /// Looks for a serial order. Tries real time first even if the model does not need it, because it leaves few choices.
+    fn serial_ranks(&self, order: Order) -> Option<Result<Vec<u32>, Failure>> {
+        let versions = self.versions;
+        if versions.history.has_lists {
+            return None;
+        }
+
+        if order != Order::Realtime {
+            let (edges, vertices) = versions.dependencies();
+            let graph = orders::graph(versions.history, &Order::ALL, edges, vertices);
+            if let Some(Ok(ranks)) = (Search { versions, graph: &graph }).serial_ranks(Order::Realtime) {
+                return Some(Ok(ranks));
+            }
+        }
+
+        let ranks = self.topological_ranks(&self.times(), &Groups::new(0), Class::G2, Order::Realtime);
+        let has_cycle = ranks.contains(&NONE);
+        (!has_cycle).then(|| Serial::new(versions, self.graph, ranks).run())
+    }
+
+    /// Reorders the writes around forbidden cycles until none is left. Returns the core if that is impossible.
+    fn reorder(&self, class: Class, order: Order) -> Result<Option<Vec<u32>>, LimitReached> {
         let transactions = &self.versions.history.all;
         let mut groups = Groups::new(transactions.len());
         let mut budget = STEPS_MAX;
-        let mut priorities: Vec<u64> =
-            transactions.iter().map(|transaction| transaction.took_effect().as_micros()).collect();
-        priorities.resize(self.graph.vertices(), 0);
+        let mut priorities = self.times();
 
         for round in 0..ROUNDS {
             let ranks = self.topological_ranks(&priorities, &groups, class, order);

@@ -1,19 +1,23 @@
 //! Checks that registers are linearizable: the operations on each key have an order in which each operation takes effect at one
 //! moment between its request and its response.
 //!
-//! A key has no value at first. A failed operation did not take effect. As in Maelstrom, its error does not show the value. An
+//! A key has no value at first, unless the check has an initial value. A failed operation did not take effect. As in Maelstrom, its error does not show the value. An
 //! indeterminate operation can take effect at any time after its request, or never.
 
+mod bisection;
+pub(crate) mod mutex;
 mod operation;
 mod ring;
 mod search;
+pub(crate) mod strings;
+mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::operation::value_text;
 pub use self::operation::{Action, RegisterOperation};
-use self::search::{DeadEnd, Search, SearchEnd};
+use self::search::{Misfit, Search, SearchEnd};
 use super::{Completion, Findings, Verdict, unchecked};
 use crate::workbench::history::Names;
 
@@ -31,6 +35,8 @@ pub struct LinearizableResults {
     pub anomalies: Findings<Anomaly>,
     /// The keys whose search reached its limit, in order.
     pub undecided: Findings<i64>,
+    /// An initial value with which an invalid history would be valid.
+    fitting_initial: Option<i64>,
     pub(crate) names: Arc<Names>,
 }
 
@@ -46,13 +52,15 @@ pub struct Anomaly {
     pub values: Vec<Option<i64>>,
     /// The write of the value that the operation saw.
     pub origin: Origin,
+    /// The value of the register before its first operation.
+    pub(crate) initial: Option<i64>,
 }
 
 /// The write of a value that an operation saw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Origin {
-    /// An earlier operation wrote the value, or the operation saw no value.
+    /// An earlier operation wrote the value, or the operation saw the initial value or no value.
     Written,
     /// No operation wrote the value.
     Nobody,
@@ -64,8 +72,10 @@ pub enum Origin {
 
 impl Origin {
     /// Finds the origin of the value that `reader` needs among the operations on its key.
-    fn find(reader: &RegisterOperation, operations: &[&RegisterOperation]) -> Self {
-        let Some(value) = reader.needs() else { return Self::Written };
+    fn find(reader: &RegisterOperation, operations: &[&RegisterOperation], initial: Option<i64>) -> Self {
+        let Some(value) = reader.needs().filter(|&value| Some(value) != initial) else {
+            return Self::Written;
+        };
         let mut writes = operations.to_vec();
         writes.retain(|write| write.writes() == Some(value) && *write != reader);
         writes.sort_by_key(|write| write.interval.invoked);
@@ -102,21 +112,34 @@ pub(crate) fn check_with_names(
     steps: u64,
     names: &Arc<Names>,
 ) -> LinearizableResults {
-    let mut keys = BTreeMap::<i64, Vec<&RegisterOperation>>::new();
-    for operation in operations {
-        keys.entry(operation.key).or_default().push(operation);
+    let mut results = check_from(None, operations, steps, names);
+    if let Some(anomaly) = results.anomalies.listed.first() {
+        // The flag takes only integers.
+        results.fitting_initial = fitting_initial(operations, anomaly.operation.key, steps)
+            .filter(|&value| names.replaced(value).is_none());
     }
+    results
+}
 
+/// Checks registers that all begin with this value.
+pub(crate) fn check_from(
+    initial: Option<i64>,
+    operations: &[RegisterOperation],
+    steps: u64,
+    names: &Arc<Names>,
+) -> LinearizableResults {
+    let keys = by_key(operations);
     let mut anomalies = Vec::new();
     let mut undecided = Vec::new();
     for (&key, operations) in &keys {
-        match Search::new(operations, steps).run() {
+        match check_key(operations, initial, steps) {
             SearchEnd::Linearizable => {}
-            SearchEnd::Stuck(operation, DeadEnd { order, values, .. }) => anomalies.push(Anomaly {
+            SearchEnd::Stuck(Misfit { operation, order, values }) => anomalies.push(Anomaly {
                 operation,
                 order,
                 values: values.into_iter().collect(),
-                origin: Origin::find(&operation, operations),
+                origin: Origin::find(&operation, operations, initial),
+                initial,
             }),
             SearchEnd::LimitReached => undecided.push(key),
         }
@@ -129,8 +152,64 @@ pub(crate) fn check_with_names(
         explained,
         anomalies: anomalies.into_iter().collect(),
         undecided: undecided.into_iter().collect(),
+        fitting_initial: None,
         names: Arc::clone(names),
     }
+}
+
+fn by_key(operations: &[RegisterOperation]) -> BTreeMap<i64, Vec<&RegisterOperation>> {
+    let mut keys = BTreeMap::<i64, Vec<_>>::new();
+    for operation in operations {
+        keys.entry(operation.key).or_default().push(operation);
+    }
+    keys
+}
+
+/// Checks the operations on one key. Tries the orders that need no search first, which takes a step for each operation.
+fn check_key(operations: &[&RegisterOperation], initial: Option<i64>, steps: u64) -> SearchEnd {
+    if steps < operations.len() as u64 {
+        return Search::new(operations, initial, steps).run();
+    }
+    if witness::find(operations, initial).is_some() {
+        return SearchEnd::Linearizable;
+    }
+
+    match Search::new(operations, initial, steps).run() {
+        SearchEnd::LimitReached if witness::has_unique_values(operations, initial) => {
+            bisection::first_misfit(operations, initial, steps)
+                .map_or(SearchEnd::LimitReached, SearchEnd::Stuck)
+        }
+        end => end,
+    }
+}
+
+/// Returns an initial value with which all keys are linearizable. `key` is not linearizable without one.
+fn fitting_initial(operations: &[RegisterOperation], key: i64, steps: u64) -> Option<i64> {
+    const CANDIDATES_MAX: usize = 4;
+
+    let keys = by_key(operations);
+    let is_successful_write = |operation: &&&RegisterOperation| {
+        operation.completion == Completion::Ok && operation.writes().is_some()
+    };
+    let replaced = keys[&key].iter().filter(is_successful_write).map(|write| write.completed()).min();
+
+    // Only an operation that began before the first write completed can have seen the initial value.
+    let mut early = keys[&key].clone();
+    early.retain(|operation| {
+        operation.completion != Completion::Fail && replaced.is_none_or(|at| operation.interval.invoked <= at)
+    });
+    early.sort_by_key(|operation| (operation.completion != Completion::Ok, operation.completed()));
+    let mut tried = BTreeSet::new();
+    let candidates =
+        early.iter().filter_map(|operation| operation.needs()).filter(|&value| tried.insert(value));
+
+    // A hint is not worth a long search.
+    candidates.take(CANDIDATES_MAX).find(|&value| {
+        let fits = |operations: &Vec<_>| {
+            matches!(check_key(operations, Some(value), steps / 10), SearchEnd::Linearizable)
+        };
+        fits(&keys[&key]) && keys.values().all(fits)
+    })
 }
 
 impl LinearizableResults {
@@ -142,6 +221,12 @@ impl LinearizableResults {
             let key = self.names.value(key);
             format!("the search for an order of the operations on key {key} reached its limit")
         });
+        sentences.extend(self.fitting_initial.map(|value| {
+            format!(
+                "the history is linearizable if each register starts with {value}; if that is intended, use \
+                 `messenger check --initial-value {value}`"
+            )
+        }));
         sentences
     }
 }

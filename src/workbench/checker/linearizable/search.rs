@@ -14,6 +14,7 @@
 //! The problem is NP-complete, so the number of steps has a limit.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem;
 
 use super::operation::{Action, RegisterOperation};
 use super::ring::Ring;
@@ -25,9 +26,17 @@ const WORD: usize = u64::BITS as usize;
 /// The result of a search.
 pub(super) enum SearchEnd {
     Linearizable,
-    /// No order includes this operation, but the operations before it have an order.
-    Stuck(RegisterOperation, DeadEnd),
+    Stuck(Misfit),
     LimitReached,
+}
+
+/// An operation that no order includes, although the operations before it have an order.
+pub(super) struct Misfit {
+    pub(super) operation: RegisterOperation,
+    /// An order of the earlier operations.
+    pub(super) order: Vec<RegisterOperation>,
+    /// The values that the register can hold after the earlier operations.
+    pub(super) values: BTreeSet<Option<i64>>,
 }
 
 /// The search for an order of one key's operations.
@@ -73,21 +82,26 @@ struct Placed<'a> {
     operation: &'a RegisterOperation,
     choice: usize,
     value_before: Option<i64>,
+    /// Number of words of the bitmap up to the last word that is not empty, after this operation.
+    words: usize,
 }
 
 /// The state with the greatest [`Search::first`] in which no operation fitted.
-pub(super) struct DeadEnd {
+#[derive(Default)]
+struct DeadEnd {
     first: usize,
     /// The placed operations.
-    pub(super) order: Vec<RegisterOperation>,
+    order: Vec<RegisterOperation>,
+    /// Number of operations at the start of `order` that are still placed.
+    shared: usize,
     /// The values that the register can hold in all dead ends with this `first`.
-    pub(super) values: BTreeSet<Option<i64>>,
+    values: BTreeSet<Option<i64>>,
     /// For each action in [`Search::indeterminate`]: the least number of operations that such a dead end used.
     used: Vec<usize>,
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(operations: &[&'a RegisterOperation], steps: u64) -> Self {
+    pub(super) fn new(operations: &[&'a RegisterOperation], initial: Option<i64>, steps: u64) -> Self {
         let with_result = |completion| -> Vec<_> {
             operations.iter().copied().filter(|operation| operation.completion == completion).collect()
         };
@@ -109,11 +123,11 @@ impl<'a> Search<'a> {
             indeterminate,
             unneeded,
             placed: Vec::new(),
-            value: None,
+            value: initial,
             first: 0,
             entered: HashMap::new(),
             steps_left: steps,
-            furthest: DeadEnd { first: 0, order: Vec::new(), values: BTreeSet::new(), used: Vec::new() },
+            furthest: DeadEnd::default(),
         }
     }
 
@@ -133,7 +147,10 @@ impl<'a> Search<'a> {
             self.record_dead_end();
             match self.backtrack() {
                 Some(following) => choice = following,
-                None => return SearchEnd::Stuck(*self.successful[self.furthest.first], self.furthest),
+                None => {
+                    let DeadEnd { first, order, values, .. } = self.furthest;
+                    return SearchEnd::Stuck(Misfit { operation: *self.successful[first], order, values });
+                }
             }
         }
         SearchEnd::Linearizable
@@ -222,7 +239,9 @@ impl<'a> Search<'a> {
     }
 
     fn place(&mut self, choice: usize, operation: &'a RegisterOperation, value: Option<i64>) {
-        self.placed.push(Placed { operation, choice, value_before: self.value });
+        let own_words = if self.group_of(choice).is_some() { 0 } else { choice / WORD + 1 };
+        let words = own_words.max(self.words());
+        self.placed.push(Placed { operation, choice, value_before: self.value, words });
         self.value = value;
         if let Some(group) = self.group_of(choice) {
             self.used[group] += 1;
@@ -236,10 +255,16 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Number of words of the bitmap up to the last word that is not empty.
+    fn words(&self) -> usize {
+        self.placed.last().map_or(0, |placed| placed.words)
+    }
+
     /// Removes the last write or cas, and the reads after it, from the order. Returns the choice that follows the removed write
     /// or cas, or `None` if no write or cas is placed.
     fn backtrack(&mut self) -> Option<usize> {
-        while let Some(Placed { operation, choice, value_before }) = self.placed.pop() {
+        while let Some(Placed { operation, choice, value_before, .. }) = self.placed.pop() {
+            self.furthest.shared = self.furthest.shared.min(self.placed.len());
             self.value = value_before;
             if let Some(group) = self.group_of(choice) {
                 self.used[group] -= 1;
@@ -260,8 +285,7 @@ impl<'a> Search<'a> {
     /// value, and did not use more indeterminate operations of any action.
     fn enter(&mut self) -> bool {
         let full_words = self.first / WORD;
-        let end = self.is_placed.iter().rposition(|&word| word != 0).map_or(full_words, |last| last + 1);
-        let words = self.is_placed[full_words..end].into();
+        let words = self.is_placed[full_words..self.words()].into();
         let visits = self.entered.entry(Configuration { full_words, words, value: self.value }).or_default();
 
         let covering =
@@ -279,9 +303,12 @@ impl<'a> Search<'a> {
 
     fn record_dead_end(&mut self) {
         if self.first > self.furthest.first || self.furthest.values.is_empty() {
-            let order = self.placed.iter().map(|placed| *placed.operation).collect();
-            self.furthest =
-                DeadEnd { first: self.first, order, values: BTreeSet::new(), used: self.used.clone() };
+            let mut order = mem::take(&mut self.furthest.order);
+            order.truncate(self.furthest.shared);
+            order.extend(self.placed[order.len()..].iter().map(|placed| *placed.operation));
+
+            let (shared, used) = (order.len(), self.used.clone());
+            self.furthest = DeadEnd { first: self.first, order, shared, values: BTreeSet::new(), used };
         }
         if self.first != self.furthest.first {
             return;
@@ -370,7 +397,7 @@ mod tests {
     fn an_indeterminate_cas_needs_only_the_value_that_it_expects() {
         let cas = operation(Action::Cas { from: 1, to: 2 }, Completion::Info);
         let read = operation(Action::Read(Some(2)), Completion::Ok);
-        let mut search = Search::new(&[&cas, &read], 100);
+        let mut search = Search::new(&[&cas, &read], None, 100);
 
         assert!(search.is_needed(1));
         assert!(!search.is_needed(3));

@@ -226,12 +226,16 @@ fn a_response_before_its_request_counts_at_the_time_of_the_request() {
 
 /// The values after all possible orders of the operations.
 fn orders(operations: &[RegisterOperation]) -> BTreeSet<Option<i64>> {
+    orders_from(None, operations)
+}
+
+fn orders_from(initial: Option<i64>, operations: &[RegisterOperation]) -> BTreeSet<Option<i64>> {
     let happened: Vec<_> = operations
         .iter()
         .filter(|operation| operation.completion != Completion::Fail)
         .map(|operation| (operation.interval, operation.completion, operation.action))
         .collect();
-    final_states(&happened, &None, &|action, value| match action {
+    final_states(&happened, &initial, &|action, value| match action {
         Action::Write(to) => vec![Some(to)],
         Action::Cas { from, to } if *value == Some(from) => vec![Some(to)],
         Action::Read(read) if read == *value => vec![read],
@@ -358,4 +362,101 @@ fn two_hundred_open_operations_are_decided_in_few_steps() {
             assert_eq!(report.verdict, verdict, "seed {seed}, {values} values");
         }
     }
+}
+
+#[test]
+fn an_initial_value_lasts_until_the_first_write() {
+    let check = |operations: &[RegisterOperation]| check_from(Some(0), operations, STEPS, &Arc::default());
+    assert_eq!(check(&[read(0, 0, 1), cas(0, 2, 2, 3), read(2, 4, 5)]).verdict, Verdict::Valid);
+    assert_eq!(check(&[read_missing(0, 1)]).verdict, Verdict::Invalid);
+    assert_eq!(check(&[write(1, 0, 1), read(0, 2, 3)]).anomalies.listed[0].origin, Origin::Written);
+}
+
+#[test]
+fn an_initial_value_is_suggested_only_if_it_changes_the_verdict() {
+    let suggested = |operations: &[RegisterOperation]| check(operations, STEPS).fitting_initial;
+    assert_eq!(suggested(&[read(7, 0, 1), write(1, 2, 3)]), Some(7));
+    assert_eq!(suggested(&[indeterminate(cas(0, 2, 0, 1)), read(2, 2, 3), read(0, 1, 2)]), Some(0));
+    assert_eq!(suggested(&[read(0, 0, 1), write(1, 2, 3), read(0, 4, 5)]), None);
+    assert_eq!(suggested(&[read(0, 0, 1), RegisterOperation { key: 4, ..read(1, 0, 1) }]), None);
+}
+
+/// Generates operations that write each value at most once. No two times are equal if `scale` is at least 16.
+fn with_unique_values(scale: u64) -> impl Strategy<Value = Vec<RegisterOperation>> {
+    let drawn = prop::collection::vec((0..3u8, -1..4i64, completion(), 0..12u64, 0..10u64), 1..8);
+    drawn.prop_map(move |drawn| {
+        let mut written = 0;
+        let operations = (0..).zip(drawn).map(|(index, (kind, seen, completion, from, took))| {
+            if kind > 0 {
+                written += 1;
+            }
+            let action = match kind {
+                0 => Action::Read(Some(seen).filter(|&seen| seen >= 0)),
+                1 if seen >= 0 => Action::Cas { from: seen, to: written },
+                _ => Action::Write(written),
+            };
+            let [from, to] =
+                [(from, 2 * index), (from + took, 2 * index + 1)].map(|(at, rest)| at * scale + rest % scale);
+            RegisterOperation { completion, ..operation(index, action, from, to) }
+        });
+        operations.collect()
+    })
+}
+
+proptest! {
+    #![proptest_config(crate::workbench::checker::random_histories(5_000))]
+
+    #[test]
+    fn agrees_with_trying_all_orders_from_an_initial_value(history in history(), initial in 0..3i64) {
+        let verdict = check_from(Some(initial), &history, STEPS, &Arc::default()).verdict;
+        prop_assert_eq!(verdict == Verdict::Invalid, orders_from(Some(initial), &history).is_empty());
+    }
+
+    #[test]
+    fn unique_values_give_an_order_if_there_is_one(
+        mut history in with_unique_values(1),
+        initial in prop::option::of(Just(0)),
+    ) {
+        history.retain(|operation| operation.completion == Completion::Ok || operation.writes().is_some());
+        let found = witness::find(&Vec::from_iter(&history), initial);
+        prop_assert_eq!(found.is_none(), orders_from(initial, &history).is_empty());
+    }
+
+    #[test]
+    fn bisection_and_search_find_the_same_misfit(history in with_unique_values(16)) {
+        let operations = Vec::from_iter(&history);
+        let SearchEnd::Stuck(searched) = Search::new(&operations, None, STEPS).run() else { return Ok(()) };
+        let bisected = bisection::first_misfit(&operations, None, STEPS).unwrap();
+        prop_assert!(bisected.order.iter().all(|operation| history.contains(operation)));
+        prop_assert_eq!((bisected.operation, bisected.values), (searched.operation, searched.values));
+    }
+}
+
+/// Returns 2,000 operations on a correct register with unique values. About 50 run at a time.
+fn with_fifty_clients() -> Vec<RegisterOperation> {
+    let mut rng = fastrand::Rng::with_seed(1);
+    let mut value = None;
+    let mut history = Vec::new();
+    for moment in 0..2_000 {
+        let action = match (rng.u8(..4), value) {
+            (0, _) => Action::Write(moment),
+            (1, Some(from)) => Action::Cas { from, to: moment },
+            _ => Action::Read(value),
+        };
+        let at = 10 * moment.unsigned_abs() + 500;
+        let done = operation(at, action, at - rng.u64(..500), at + rng.u64(..500));
+        value = done.writes().or(value);
+        history.push(if rng.u8(..20) == 0 { indeterminate(done) } else { done });
+    }
+    history
+}
+
+#[test]
+fn fifty_clients_with_unique_values_need_no_search() {
+    let mut history = with_fifty_clients();
+    assert_eq!(check(&history, 2_000).verdict, Verdict::Valid);
+
+    let stale = read(history.iter().find_map(RegisterOperation::writes).unwrap(), 15_000, 15_001);
+    history.push(stale);
+    assert_eq!(check(&history, 200_000).anomalies.listed[0].operation, stale);
 }

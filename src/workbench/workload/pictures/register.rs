@@ -30,9 +30,10 @@ pub(crate) fn draw(
 ) -> Picture {
     let key = anomaly.operation.key;
     let (earlier, shown) = anomaly.order.split_at(anomaly.order.len().saturating_sub(OPERATIONS_MAX));
-    let first_value = earlier.iter().rev().find_map(RegisterOperation::writes);
+    let first_value = earlier.iter().rev().find_map(RegisterOperation::writes).or(anomaly.initial);
     let start = match earlier.len() {
-        0 => "The key was missing at first".to_owned(),
+        0 if first_value.is_none() => "The key was missing at first".to_owned(),
+        0 => format!("The initial value was {}", value_name(first_value, names)),
         count => format!("{count} earlier operations left the value {}", value_name(first_value, names)),
     };
 
@@ -266,6 +267,7 @@ mod tests {
             order: vec![write; OPERATIONS_MAX + 1],
             values: vec![Some(old), None],
             origin: Origin::Written,
+            initial: None,
         };
 
         let Picture { caption, svg, .. } = draw(&anomaly, &names, |_| Some((0, 1)));
