@@ -118,3 +118,20 @@ impl Finding for StringResults {
         ]
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn value(key: &str, text: Data) -> Data {
+        Data::list([key.into(), text])
+    }
+
+    #[test]
+    fn a_get_returns_a_string_or_null_of_its_key() {
+        let get = Operation::new("get", value("a", Data::Null));
+        let fits = |result| Append.misfit(&get, Some(&result)).is_none();
+        assert!(fits(value("a", "x".into())) && fits(value("a", Data::Null)));
+        assert!(!fits(value("b", "x".into())) && !fits(value("a", 1.into())) && !fits("x".into()));
+    }
+}

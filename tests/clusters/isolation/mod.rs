@@ -4,4 +4,5 @@ pub mod broken_nodes;
 mod brute_force;
 mod histories;
 mod oracles;
+mod recorded;
 mod simulated;

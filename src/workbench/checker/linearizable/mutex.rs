@@ -77,3 +77,41 @@ impl MutexResults {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::Completion::{Fail, Info, Ok};
+    use crate::workbench::checker::interval;
+
+    /// Checks operations that run one after the other, each with the index of its lock.
+    fn sentences(history: &[(i64, Action, Completion)]) -> Vec<String> {
+        let operations = (0..).zip(history).map(|(process, &(key, action, completion))| {
+            let interval = interval(2_000 * process, 2_000 * process + 1_000);
+            RegisterOperation { key, process, action, interval, completion }
+        });
+        let locks = vec!["lock a".to_owned(), "lock b".to_owned()];
+        check(&Vec::from_iter(operations), locks, 1_000, &Arc::default()).explain()
+    }
+
+    #[test]
+    fn a_lock_has_one_holder() {
+        assert_eq!(
+            sentences(&[(0, ACQUIRE, Ok), (1, ACQUIRE, Ok), (0, RELEASE, Fail), (0, ACQUIRE, Ok)]),
+            ["not linearizable: c3 acquired lock a (0.006 s to 0.007 s) while it was held; a possible order of the \
+              earlier operations ends with: c0 acquired it (0.000 s to 0.001 s)"]
+        );
+    }
+
+    #[test]
+    fn a_free_lock_cannot_be_released() {
+        let sentence = "not linearizable: c0 released lock b (0.000 s to 0.001 s) while it was free";
+        assert_eq!(sentences(&[(1, RELEASE, Ok)]), [sentence]);
+    }
+
+    #[test]
+    fn an_indeterminate_release_frees_the_lock_once() {
+        let history = [(0, ACQUIRE, Ok), (0, RELEASE, Info), (0, ACQUIRE, Ok), (0, ACQUIRE, Ok)];
+        assert_eq!([3, 4].map(|count| sentences(&history[..count]).len()), [0, 1]);
+    }
+}
