@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::contract::{Detail, Finding, Generator, Workload};
 use super::lin_kv::STEPS_MAX;
 use super::rpc::Rpc;
+use super::untested::NoOperations;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::linearizable::strings::{self, Kind, StringOperation, StringResults};
 use crate::workbench::environment::settings::Settings;
@@ -32,7 +33,7 @@ impl Workload for Append {
     }
 
     fn generator(&self, _: &Settings) -> Box<dyn Generator> {
-        unreachable!("only `check` accepts this workload")
+        Box::new(NoOperations)
     }
 
     fn is_idempotent(&self, f: &str) -> bool {

@@ -43,6 +43,7 @@ mod rpc;
 pub mod rw_register;
 mod transactions;
 pub mod unique_ids;
+mod untested;
 
 pub(crate) use self::contract::CompletedTest;
 pub use self::contract::{

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::contract::{Detail, Finding, Generator, Workload};
 use super::lin_kv::STEPS_MAX;
 use super::rpc::Rpc;
+use super::untested::NoOperations;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::linearizable::RegisterOperation;
 use crate::workbench::checker::linearizable::mutex::{self, ACQUIRE, MutexResults, RELEASE};
@@ -33,7 +34,7 @@ impl Workload for Mutex {
     }
 
     fn generator(&self, _: &Settings) -> Box<dyn Generator> {
-        unreachable!("only `check` accepts this workload")
+        Box::new(NoOperations)
     }
 
     fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
