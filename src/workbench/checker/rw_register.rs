@@ -55,7 +55,7 @@ pub fn check(
 }
 
 /// Finds the order of versions. Ignores a source of order that contradicts itself or an earlier source.
-fn order_values(
+pub(super) fn order_values(
     versions: &mut Versions<'_>,
     accesses: &[Access],
     assumptions: Assumptions,

@@ -74,7 +74,7 @@ impl Search<'_> {
     }
 
     /// Looks for a serial order. Tries real time first even if the model does not need it, because it leaves few choices.
-    fn serial_ranks(&self, order: Order) -> Option<Result<Vec<u32>, Failure>> {
+    pub(super) fn serial_ranks(&self, order: Order) -> Option<Result<Vec<u32>, Failure>> {
         let versions = self.versions;
         if versions.history.has_lists {
             return None;

@@ -98,8 +98,10 @@ mod tests {
     fn a_lock_has_one_holder() {
         assert_eq!(
             sentences(&[(0, ACQUIRE, Ok), (1, ACQUIRE, Ok), (0, RELEASE, Fail), (0, ACQUIRE, Ok)]),
-            ["not linearizable: c3 acquired lock a (0.006 s to 0.007 s) while it was held; a possible order of the \
-              earlier operations ends with: c0 acquired it (0.000 s to 0.001 s)"]
+            [
+                "not linearizable: c3 acquired lock a (0.006 s to 0.007 s) while it was held; a possible order of the \
+              earlier operations ends with: c0 acquired it (0.000 s to 0.001 s)"
+            ]
         );
     }
 

@@ -1,7 +1,7 @@
 //! The search for a serial order of transactions on registers. It takes about linear time for a correct database.
 //!
 //! A *run* is a write of a key, the writes that replace it after reading it, and their readers. An order that keeps the known
-//! dependencies is serial if no two runs of a key overlap. The search replays such an order. At an overlap, it decides which
+//! dependencies is serial if no two runs of a key overlap. The search replays an order. At an overlap, it decides which
 //! run is first, and moves the other run behind it (Marchetti-Spaccamela, Nanni and Rohnert, 1996). If each order of two runs
 //! closes a cycle, it reverses the newest guess on these cycles, and keeps all unrelated decisions (Ginsberg, 1993).
 //!
@@ -18,11 +18,17 @@ use crate::workbench::checker::Completion;
 use crate::workbench::checker::graph::Graph;
 use crate::workbench::checker::transactions::{NONE, number};
 
-/// Maximum steps for each transaction that the replay has reached. A step visits or moves a vertex.
-const STEPS_PER_TRANSACTION: usize = 20_000;
+/// Maximum steps for each vertex that the replay has reached. A step visits or moves a vertex.
+const STEPS_PER_VERTEX: usize = 20_000;
 
 /// Maximum steps without progress of the replay.
 const STEPS_IN_PLACE: usize = 100_000_000;
+
+/// Maximum size of all decisions, in numbers that their proofs store. A number takes about ten bytes.
+const STORED_MAX: usize = 50_000_000;
+
+/// The size of a decision without its proof, in such numbers.
+const DECISION_SIZE: usize = 16;
 
 /// An index in [`Serial::decisions`].
 type DecisionId = u32;
@@ -65,6 +71,10 @@ struct Proof {
 }
 
 impl Proof {
+    fn size(&self) -> usize {
+        self.guesses.len() + self.transactions.len()
+    }
+
     fn extend(&mut self, other: &Self) {
         self.guesses.extend(&other.guesses);
         self.transactions.extend(&other.transactions);
@@ -106,6 +116,8 @@ pub(super) struct Serial<'a> {
     /// The vertices that the current walk reached.
     reached: Vec<u32>,
     steps_left: usize,
+    /// The size of all decisions. See [`STORED_MAX`].
+    stored: usize,
 }
 
 impl<'a> Serial<'a> {
@@ -136,6 +148,7 @@ impl<'a> Serial<'a> {
             arrivals: vec![None; graph.vertices()],
             reached: Vec::new(),
             steps_left: STEPS_IN_PLACE,
+            stored: 0,
         }
     }
 
@@ -143,9 +156,12 @@ impl<'a> Serial<'a> {
     pub(super) fn run(mut self) -> Result<Vec<u32>, Failure> {
         let mut furthest = 0;
         while let Some(overlap) = self.replay() {
+            if self.stored >= STORED_MAX {
+                return Err(Failure::LimitReached);
+            }
             let progress = self.replayed.saturating_sub(furthest);
             furthest += progress;
-            let earned = progress.saturating_mul(STEPS_PER_TRANSACTION);
+            let earned = progress.saturating_mul(STEPS_PER_VERTEX);
             self.steps_left = self.steps_left.saturating_add(earned).min(STEPS_IN_PLACE);
 
             self.separate(overlap)?;
@@ -236,7 +252,7 @@ impl<'a> Serial<'a> {
             self.reached.push(vertex);
             if self.runs.last(pair.earlier).binary_search(&vertex).is_ok() {
                 let proof = self.cycle(pair, vertex);
-                self.spend_steps(proof.transactions.len());
+                self.spend_steps(proof.size());
                 return Ok(Some(proof));
             }
 
@@ -279,6 +295,7 @@ impl<'a> Serial<'a> {
         for &last in self.runs.last(pair.earlier) {
             self.decided[last as usize].push(id);
         }
+        self.stored += DECISION_SIZE + proof.as_ref().map_or(0, Proof::size);
         self.decisions.push(Decision { pair, proof, dependents: Vec::new() });
 
         let start = self.ranks[self.runs.first(pair.later) as usize] as usize;

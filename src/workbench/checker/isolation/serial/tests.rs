@@ -4,8 +4,13 @@ use std::ops::Range;
 
 use fastrand::Rng;
 
-use crate::workbench::checker::models::Model;
-use crate::workbench::checker::rw_register::{Assumptions, check};
+use super::{Failure, STORED_MAX, Serial};
+use crate::time::Instant;
+use crate::workbench::checker::isolation::versions::Versions;
+use crate::workbench::checker::isolation::writes::Search;
+use crate::workbench::checker::isolation::{Notes, orders};
+use crate::workbench::checker::models::{Model, Order};
+use crate::workbench::checker::rw_register::{Assumptions, check, order_values};
 use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Interval, Verdict, final_states, interval};
 
@@ -56,7 +61,7 @@ fn history(rng: &mut Rng, count: u64, clients: u64) -> Vec<Txn> {
     history
 }
 
-fn verdict(history: &[Txn], model: Model) -> Verdict {
+fn transactions(history: &[Txn]) -> Transactions {
     let mut transactions = Transactions::over_registers();
     for (process, txn) in history.iter().enumerate() {
         transactions.begin(process, 0, txn.interval, txn.completion);
@@ -67,23 +72,60 @@ fn verdict(history: &[Txn], model: Model) -> Verdict {
             }
         }
     }
-    check(&mut transactions, &[model], Assumptions::default()).verdict
+    transactions
+}
+
+fn verdict(history: &[Txn], model: Model) -> Verdict {
+    check(&mut transactions(history), &[model], Assumptions::default()).verdict
+}
+
+/// The state after a transaction, or `None` if one of its reads does not fit.
+fn apply(ops: &[Op], mut state: State) -> Option<State> {
+    for &op in ops {
+        match op {
+            Op::Read(key, value) if state[key] != value => return None,
+            Op::Read(..) => {}
+            Op::Write(key, value) => state[key] = Some(value),
+        }
+    }
+    Some(state)
 }
 
 fn has_order(history: &[Txn]) -> bool {
     let all: Vec<_> = history.iter().map(|txn| (txn.interval, txn.completion, &txn.ops)).collect();
-    let states = final_states(&all, &State::default(), &|ops, state| {
-        let mut state = *state;
-        for &op in ops {
-            match op {
-                Op::Read(key, value) if state[key] != value => return Vec::new(),
-                Op::Read(..) => {}
-                Op::Write(key, value) => state[key] = Some(value),
-            }
+    !final_states(&all, &State::default(), &|ops, state| Vec::from_iter(apply(ops, *state))).is_empty()
+}
+
+/// Calls `run` with the versions of a history and their dependencies in real time.
+fn with_search<T>(history: &[Txn], run: impl FnOnce(Search<'_>) -> T) -> T {
+    let transactions = transactions(history);
+    let mut versions = Versions::new(&transactions);
+    let accesses = versions.accesses();
+    order_values(&mut versions, &accesses, Assumptions::default(), &mut Notes::default());
+
+    let (edges, vertices) = versions.dependencies();
+    run(Search { versions: &versions, graph: &orders::graph(&transactions, &Order::ALL, edges, vertices) })
+}
+
+/// Whether the search finds an order. Asserts that the order keeps real time and explains all reads.
+fn finds_order(history: &[Txn]) -> bool {
+    with_search(history, |search| {
+        let Some(Ok(ranks)) = search.serial_ranks(Order::Realtime) else { return false };
+        let mut order: Vec<_> = (0..).zip(history).collect();
+        order.retain(|(index, txn)| {
+            txn.completion == Completion::Ok || search.versions.writers.contains(index)
+        });
+        order.sort_by_key(|&(index, _)| ranks[index as usize]);
+
+        let mut state = State::default();
+        let mut now = Instant::START;
+        for (_, txn) in order {
+            now = now.max(txn.interval.invoked);
+            assert!(txn.completion != Completion::Ok || now <= txn.interval.completed);
+            state = apply(&txn.ops, state).expect("each read fits");
         }
-        vec![state]
-    });
-    !states.is_empty()
+        true
+    })
 }
 
 /// `count` seeds, or the number in the variable `BRUTE_FORCE`.
@@ -108,9 +150,32 @@ fn agrees_with_trying_all_orders() {
             has_order,
             "seed {seed}"
         );
+        assert_eq!(finds_order(&history), has_order, "seed {seed}");
         counts[usize::from(has_order)] += 1;
     }
     assert!(counts.iter().all(|&count| count > 0), "{counts:?}");
+}
+
+#[test]
+fn the_order_of_a_serial_database_is_found() {
+    for seed in seeds(20) {
+        assert!(finds_order(&history(&mut Rng::with_seed(seed), 300, 5 + seed % 20 * 5)), "seed {seed}");
+    }
+}
+
+#[test]
+fn the_search_ends_at_its_limits() {
+    with_search(&history(&mut Rng::with_seed(1), 300, 50), |search| {
+        let Some(Ok(ranks)) = search.serial_ranks(Order::Realtime) else {
+            panic!("the history has an order")
+        };
+        let serial = || Serial::new(search.versions, search.graph, ranks.clone());
+        assert!(matches!(Serial { stored: STORED_MAX, ..serial() }.run(), Err(Failure::LimitReached)));
+
+        let mut serial = Serial { steps_left: 0, ..serial() };
+        let overlap = serial.replay().unwrap();
+        assert!(matches!(serial.separate(overlap), Err(Failure::LimitReached)));
+    });
 }
 
 #[test]
