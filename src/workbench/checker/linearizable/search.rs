@@ -145,13 +145,11 @@ impl<'a> Search<'a> {
                 continue;
             }
             self.record_dead_end();
-            match self.backtrack() {
-                Some(following) => choice = following,
-                None => {
-                    let DeadEnd { first, order, values, .. } = self.furthest;
-                    return SearchEnd::Stuck(Misfit { operation: *self.successful[first], order, values });
-                }
-            }
+            let Some(following) = self.backtrack() else {
+                let DeadEnd { first, order, values, .. } = self.furthest;
+                return SearchEnd::Stuck(Misfit { operation: *self.successful[first], order, values });
+            };
+            choice = following;
         }
         SearchEnd::Linearizable
     }

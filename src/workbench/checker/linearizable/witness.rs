@@ -88,7 +88,7 @@ fn by_values<'a>(operations: &[&'a RegisterOperation], initial: Option<i64>) -> 
         match operation.action {
             Action::Write(_) => writes.push(operation),
             Action::Read(_) | Action::Cas { .. } => {
-                users.entry(operation.needs()).or_default().push(operation)
+                users.entry(operation.needs()).or_default().push(operation);
             }
         }
     }

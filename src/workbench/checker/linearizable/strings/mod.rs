@@ -45,7 +45,7 @@ pub(crate) fn check(operations: &[StringOperation<'_>], steps: u64, names: &Name
         match Search::new(operations).run(steps) {
             Ok(None) => {}
             Ok(Some(get)) => {
-                wrong.push(WrongGet { index: get.index, sentence: explain(get, operations, names) })
+                wrong.push(WrongGet { index: get.index, sentence: explain(get, operations, names) });
             }
             Err(LimitReached) => undecided.push(key.to_owned()),
         }
