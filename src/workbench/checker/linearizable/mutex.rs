@@ -91,7 +91,7 @@ mod tests {
             RegisterOperation { key, process, action, interval, completion }
         });
         let locks = vec!["lock a".to_owned(), "lock b".to_owned()];
-        check(&Vec::from_iter(operations), locks, 1_000, &Arc::default()).explain()
+        check(&operations.collect::<Vec<_>>(), locks, 1_000, &Arc::default()).explain()
     }
 
     #[test]
