@@ -25,6 +25,8 @@ pub(super) struct Finder<'a> {
     history: &'a History,
     logs: &'a Logs<'a>,
     pub(super) cases: BTreeMap<Kind, Vec<Case>>,
+    /// Number of acknowledged messages that only a poll with unknown messages can have returned.
+    pub(super) unchecked: usize,
 }
 
 /// A message that a poll returned, ordered by its first index.
@@ -45,7 +47,7 @@ struct LogEnd {
 
 impl<'a> Finder<'a> {
     pub(super) const fn new(logs: &'a Logs<'a>) -> Self {
-        Self { history: logs.history, logs, cases: BTreeMap::new() }
+        Self { history: logs.history, logs, cases: BTreeMap::new(), unchecked: 0 }
     }
 
     fn add(&mut self, kind: Kind, key: Key, weight: u64, witness: Witness, other: Witness) {
@@ -74,10 +76,18 @@ impl<'a> Finder<'a> {
     /// Finds messages that are lost, unseen or unexpected.
     pub(super) fn check_messages(&mut self) {
         let highest_polled = self.highest_polled();
+        let interval = |id| self.history.operation(id).interval;
+        let last_unrecorded =
+            self.history.unrecorded_polls.iter().map(|&poll| interval(poll).completed).max();
+
         for (message, facts) in self.logs.messages() {
             if let Some(poll) = facts.ok_poll {
                 self.check_polled(message, facts, poll);
             } else if let Some(send) = facts.ok_send {
+                if last_unrecorded >= Some(self.history.operation(send).interval.invoked) {
+                    self.unchecked += 1;
+                    continue;
+                }
                 let key = self.history.key_of(message);
                 self.add_unseen(message, send, highest_polled[key.index()]);
             }
@@ -135,6 +145,10 @@ impl<'a> Finder<'a> {
             match &operation.action {
                 Action::Send { message, offset } if operation.completion != Completion::Fail => {
                     self.check_send(&mut process, id, *message, *offset);
+                }
+                Action::Poll { .. } if self.history.is_unrecorded(id) => {
+                    process.last_polled.clear();
+                    process.highest_offsets.clear();
                 }
                 Action::Poll { lists, .. } => {
                     for (key, list) in lists {

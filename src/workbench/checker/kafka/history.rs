@@ -15,6 +15,8 @@ pub struct History {
     key_ids: HashMap<Box<str>, u32, RandomState>,
     pub(super) messages: Vec<(Key, Payload)>,
     message_ids: HashMap<(Key, Payload), u32, RandomState>,
+    /// The successful polls whose messages are unknown, in ascending order.
+    pub(super) unrecorded_polls: Vec<OperationId>,
 }
 
 /// The value of a message. Texts are compared byte by byte, so they have to be canonical.
@@ -162,6 +164,15 @@ impl History {
     /// Adds an operation.
     pub fn push(&mut self, operation: LogOperation) {
         self.operations.push(operation);
+    }
+
+    /// Marks the last operation as a successful poll whose messages are unknown.
+    pub(crate) fn mark_unrecorded(&mut self) {
+        self.unrecorded_polls.push(to_u32(self.operations.len() - 1));
+    }
+
+    pub(super) fn is_unrecorded(&self, poll: OperationId) -> bool {
+        self.unrecorded_polls.binary_search(&poll).is_ok()
     }
 
     /// The operations, in the order of their addition.

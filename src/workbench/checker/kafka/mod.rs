@@ -38,7 +38,8 @@ use crate::workbench::history::Names;
 #[non_exhaustive]
 pub struct KafkaResults {
     /// Invalid if there is an anomaly, or if ten or more commits all failed. Unknown if fewer commits all failed, if there
-    /// were no messages, or if messages are unseen and all final polls of a process failed.
+    /// were no messages, if messages are unseen and all final polls of a process failed, or if the history lacks the
+    /// messages of the polls that can have returned them.
     pub verdict: Verdict,
     /// Number of acknowledged messages.
     pub sent: usize,
@@ -66,6 +67,10 @@ pub struct KafkaResults {
     pub keys: Vec<Box<str>>,
     /// Keys with anomalies, the most severe first. Each key has the offset of its most severe anomaly.
     pub broken: Vec<(Key, Option<i64>)>,
+    /// Number of successful polls whose messages are not in the history.
+    unrecorded_polls: usize,
+    /// Number of acknowledged messages that only these polls can have returned.
+    unchecked: usize,
     pub(crate) names: Arc<Names>,
 }
 
@@ -89,6 +94,9 @@ impl KafkaResults {
             let clients = clients.join(", ");
             sentences.push(format!("unseen messages may exist: at the end no poll of {clients} succeeded"));
         }
+        if self.unrecorded_polls > 0 {
+            sentences.push(self.explain_unrecorded());
+        }
         if self.commits > 0 && self.commits_ok == 0 {
             sentences.push(format!("none of {} commit_offsets succeeded", self.commits));
         }
@@ -98,6 +106,18 @@ impl KafkaResults {
             ));
         }
         sentences
+    }
+
+    fn explain_unrecorded(&self) -> String {
+        let polls = match self.unrecorded_polls {
+            1 => "1 successful poll".to_owned(),
+            count => format!("{count} successful polls"),
+        };
+        let consequence = match self.unchecked {
+            0 => String::new(),
+            count => format!(", and no other poll returned {count} of the acknowledged messages"),
+        };
+        format!("the file lacks the messages of {polls}{consequence}; Maelstrom's history.txt has them")
     }
 }
 
@@ -123,10 +143,10 @@ pub(crate) fn check_with_names(history: &History, names: &Arc<Names>) -> KafkaRe
     }
     finder.check_commits();
 
-    let mut cases = finder.cases;
+    let Finder { mut cases, unchecked, .. } = finder;
     let describer = Describer::new(&logs, names);
     let anomalies = cases.iter_mut().map(|(&kind, cases)| (kind, describer.describe(kind, cases))).collect();
-    let counts = Counts::new(&logs);
+    let counts = Counts { unchecked, ..Counts::new(&logs) };
     let blind = final_polls::failed_processes(history, &processes);
 
     // Moving the whole values frees their other tables before the last one is built.
@@ -147,6 +167,8 @@ pub(crate) fn check_with_names(history: &History, names: &Arc<Names>) -> KafkaRe
         unseen: unseen_over_time(history, &facts),
         keys: history.keys.clone(),
         broken: broken_keys(&cases),
+        unrecorded_polls: history.unrecorded_polls.len(),
+        unchecked,
         names: Arc::clone(names),
     }
 }
@@ -156,6 +178,7 @@ pub(crate) fn check_with_names(history: &History, names: &Arc<Names>) -> KafkaRe
 struct Counts {
     sent: usize,
     polled: usize,
+    unchecked: usize,
     commits_ok: usize,
     commits_failed: usize,
     lists: usize,
@@ -194,7 +217,7 @@ fn verdict(anomalies: &BTreeMap<Kind, Findings<Anomaly>>, counts: &Counts, blind
 
     if has_certain_anomaly || commits_failed >= COMMITS_MIN {
         Verdict::Invalid
-    } else if !anomalies.is_empty() || commits_failed > 0 || !has_messages {
+    } else if !anomalies.is_empty() || counts.unchecked > 0 || commits_failed > 0 || !has_messages {
         Verdict::Unknown
     } else {
         Verdict::Valid

@@ -1,6 +1,6 @@
 //! Conversion of a history for the checker.
 
-use super::value::{acknowledged_send, assigned, key_text, messages, polled, requested_send};
+use super::value::{acknowledged_send, assigned, key_text, lacks_messages, messages, polled, requested_send};
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::kafka::{self, Action, Commit, History, Key, Message, Payload};
 use crate::workbench::history::Invocation;
@@ -26,6 +26,9 @@ pub(super) fn compact(history: &[Invocation]) -> History {
             completion: invocation.outcome.completion(),
             action,
         });
+        if invocation.operation.f == "poll" && result.is_some_and(lacks_messages) {
+            compact.mark_unrecorded();
+        }
     }
     compact.finish()
 }

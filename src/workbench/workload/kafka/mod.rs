@@ -13,6 +13,8 @@
 //! | `assign` | `[key, …]`, or `{"keys": …, "from": "committed"}` | `{"keys": …, "from": …, "committed": {key: offset}}` |
 //! | `assign` | `{"keys": …, "from": "beginning"}` | the value of the invocation |
 //! | `crash` | `null` | always indeterminate |
+//!
+//! In a recorded history, the result of a `poll` can be `[["poll"]]`. Its messages are unknown.
 
 mod client;
 mod compact;

@@ -92,8 +92,15 @@ fn is_poll_result(value: &Data) -> bool {
     let Some(poll) = value.item(0) else { return false };
     match poll.item(1).as_deref() {
         Some(Data::Map(lists)) => lists.iter().all(|(_, list)| is_message_list(list)),
-        _ => false,
+        _ => lacks_messages(value),
     }
+}
+
+/// Whether the result of a `poll` is only its request, `[["poll"]]`. Maelstrom's `history.edn` has such final polls.
+pub(super) fn lacks_messages(result: &Data) -> bool {
+    result.item(0).is_some_and(|poll| {
+        poll.item_count() == Some(1) && poll.item(0).is_some_and(|f| f.as_text() == Some("poll"))
+    })
 }
 
 /// Whether a value is a list of `[offset, message]`.
