@@ -153,10 +153,8 @@ fn operations_can_lack_their_completion_or_their_invocation() {
     assert!(matches!(open[0].outcome, Outcome::Info(_)) && open[0].interval.completed == Instant::END);
     let ends = "{:time 9000 :type :ok :process 0 :f :read :value [1 nil]} {:time 9999 :type :ok :process 0 :f :write :value [1 2]}";
     let ends = read(ends, &LinKv).unwrap();
-    assert_eq!(
-        (ends.len(), ends[1].interval.invoked, ends[1].interval.completed.as_micros()),
-        (2, Instant::START, 10)
-    );
+    let times = ends.iter().map(|of| (of.interval.invoked.as_micros(), of.interval.completed.as_micros()));
+    assert_eq!(times.collect::<Vec<_>>(), [(0, 9), (10, 10)]);
 }
 
 #[test]
@@ -641,14 +639,14 @@ fn histories_of_other_programs_are_checked() {
         (
             "bank",
             Verdict::Valid,
-            r#"{"type":"ok","process":0,"f":"read","value":{"a":"7","b":3.0}} {"type":"ok","process":0,"f":"read","value":[4,6]}"#,
+            r#"{"type":"ok","process":0,"f":"read","value":{"a":7,"b":3.0}} {"type":"ok","process":0,"f":"read","value":[4,6]}"#,
         ),
         ("bank", Verdict::Invalid, r#"{"type":"ok","process":0,"f":"read","value":{}}"#),
         (
             "counter",
             Verdict::Invalid,
-            r#"{"type":"invoke","process":0,"f":"add","value":"2"} {"type":"ok","process":0,"f":"add","value":"2"}
-               {"type":"invoke","process":0,"f":"read"} {"type":"ok","process":0,"f":"read","value":"1"}"#,
+            r#"{"type":"invoke","process":0,"f":"add","value":2.0} {"type":"ok","process":0,"f":"add","value":2.0}
+               {"type":"invoke","process":0,"f":"read"} {"type":"ok","process":0,"f":"read","value":1}"#,
         ),
     ] {
         let recorded = history_file::read_all(text.as_bytes(), by_name(name), Limits::default());

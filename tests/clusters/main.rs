@@ -19,6 +19,7 @@ mod lazy_nodes;
 mod plans;
 mod raft;
 mod report;
+mod saved_runs;
 mod shrinking;
 mod simulation;
 mod strictness;

@@ -24,6 +24,9 @@ pub struct Names {
     numbers: HashMap<String, i64>,
     /// The line and `:index` of each event, if the file has no times. The index of an event is its time in milliseconds.
     pub(crate) events: Vec<(u64, Option<i64>)>,
+    /// The line of the first completion without an invocation, if the file has several processes. The order of their operations
+    /// is unknown.
+    pub(crate) unordered_line: Option<u64>,
 }
 
 /// Values of a file are never NaN.
@@ -45,10 +48,11 @@ impl Names {
         }
     }
 
-    /// A key or value: the number itself, or the value that it replaces. A string has no quotes.
+    /// A key or value: the number itself, or the value that it replaces. A string has quotes only if it would look like
+    /// another value without them.
     pub fn value(&self, number: i64) -> String {
         match self.replaced(number) {
-            Some(Data::Text(text)) => text.to_string(),
+            Some(Data::Text(text)) if !needs_quotes(text) => text.to_string(),
             Some(other) => other.to_string(),
             None => number.to_string(),
         }
@@ -131,6 +135,11 @@ impl Names {
         self.events.push((line, index));
     }
 
+    /// The values that numbers replace, in the order of these numbers.
+    pub(crate) fn values(&self) -> &[Data] {
+        &self.values
+    }
+
     /// Whether a number replaces this value.
     pub(crate) fn has(&self, value: &Data) -> bool {
         self.numbers.contains_key(&value.to_string())
@@ -141,6 +150,11 @@ impl Names {
         let index = usize::try_from(number.checked_sub(FIRST)?).ok()?;
         self.values.get(index)
     }
+}
+
+fn needs_quotes(text: &str) -> bool {
+    let is_number = text.contains(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_ok();
+    is_number || text.trim() != text || matches!(text, "" | "null" | "nil" | "true" | "false")
 }
 
 #[cfg(test)]
@@ -164,6 +178,14 @@ mod tests {
         assert_eq!([key, 5, large].map(|number| names.value(number)), ["a key", "5", &key.to_string()]);
         assert_eq!(names.client(key.try_into().unwrap()), "a key");
         assert_eq!(names.data(&Data::Ints(vec![1, key])), Data::list([1.into(), "a key".into()]));
+    }
+
+    #[test]
+    fn a_string_that_looks_like_another_value_has_quotes() {
+        let mut names = Names::default();
+        let numbers = ["4", "00e1", "", "null", "x4", "inf"].map(|text| names.number(&text.into(), None));
+        let expected = [r#""4""#, r#""00e1""#, r#""""#, r#""null""#, "x4", "inf"];
+        assert_eq!(numbers.map(|number| names.value(number)), expected);
     }
 
     #[test]

@@ -13,29 +13,27 @@ pub(super) fn members(line: u64, text: &[u8]) -> Result<Members, ReadError> {
         Data::Text(name) => name,
         other => other.to_string().into(),
     };
-    match forms(line, text)?.into_iter().next() {
-        Some(Data::Map(members)) => Ok(members.into_iter().map(|(key, value)| (name(key), value)).collect()),
-        _ => Err(ReadError::malformed(line, "an operation in EDN", "something else")),
+    match <[Data; 1]>::try_from(forms(line, text)?) {
+        Ok([Data::Map(members)]) => Ok(members.into_iter().map(|(key, value)| (name(key), value)).collect()),
+        _ => Err(ReadError::malformed(line, "one operation in EDN", "something else")),
     }
 }
 
 /// Returns all values in a text.
-pub(super) fn forms(line: u64, text: &[u8]) -> Result<Vec<Data>, ReadError> {
+fn forms(line: u64, text: &[u8]) -> Result<Vec<Data>, ReadError> {
     let text = std::str::from_utf8(text).map_err(|error| {
         let found = format!("other bytes, {} bytes after its beginning", error.valid_up_to());
         ReadError::malformed(line, "an operation in UTF-8", found)
     })?;
     let mut reader = Reader { rest: text };
-    reader.forms().map_err(|error| {
-        let (before, rest) = text.split_at(text.len() - reader.rest.len());
-        let line = line + before.matches('\n').count() as u64;
-        match error {
-            SyntaxError::Expected(expected) => ReadError::malformed(line, expected, quote_first_word(rest)),
-            SyntaxError::TooDeep => {
-                ReadError::malformed(line, format!("at most {MAX_DEPTH} levels of nesting"), "one more")
-            }
-        }
-    })
+    reader.forms().map_err(|error| error.at(line, text, reader.rest))
+}
+
+/// Returns the first value of a text, if it has one, and the text after the value.
+pub(super) fn first_form(line: u64, text: &str) -> Result<(Option<Data>, &str), ReadError> {
+    let mut reader = Reader { rest: text };
+    let form = reader.form(0).map_err(|error| error.at(line, text, reader.rest))?;
+    Ok((form, reader.rest))
 }
 
 /// Describes the text at which the reader stopped.
@@ -54,6 +52,19 @@ enum SyntaxError {
     Expected(&'static str),
     /// Values are nested deeper than [`MAX_DEPTH`].
     TooDeep,
+}
+
+impl SyntaxError {
+    /// Adds the place of the error. `text` begins on this line, and `rest` is its part that was not read.
+    fn at(self, line: u64, text: &str, rest: &str) -> ReadError {
+        let line = line + text[..text.len() - rest.len()].matches('\n').count() as u64;
+        match self {
+            Self::Expected(expected) => ReadError::malformed(line, expected, quote_first_word(rest)),
+            Self::TooDeep => {
+                ReadError::malformed(line, format!("at most {MAX_DEPTH} levels of nesting"), "one more")
+            }
+        }
+    }
 }
 
 const UNCLOSED_STRING: SyntaxError = SyntaxError::Expected("the quote that closes this string");
@@ -83,7 +94,7 @@ impl<'a> Reader<'a> {
             let form = match (next.next(), next.next()) {
                 (None | Some(')' | ']' | '}'), _) => return Ok(None),
                 (Some(';'), _) => {
-                    self.rest = self.rest.split_once('\n').map_or("", |(_, rest)| rest);
+                    self.rest = self.rest.split_once(['\n', '\r']).map_or("", |(_, rest)| rest);
                     continue;
                 }
                 // Skip the value after `#_`, or the metadata after `^`.
@@ -276,26 +287,39 @@ fn text(json: String) -> Data {
 
 /// Reads an integer of any size, a float or a ratio.
 fn number(word: &str) -> Option<Data> {
-    let signed = word.strip_suffix('N').unwrap_or(word);
-    let signed = signed.strip_prefix('+').unwrap_or(signed);
-    let unsigned = signed.strip_prefix('-').unwrap_or(signed);
-
-    if unsigned.bytes().all(|byte| byte.is_ascii_digit()) {
-        if unsigned.starts_with('0') && unsigned != "0" {
-            return None;
-        }
-        return Some(signed.parse().map_or_else(|_| Data::Raw(signed.into()), Data::Int));
+    let unsigned = word.strip_prefix(['+', '-']).unwrap_or(word);
+    let sign = if word.starts_with('-') { "-" } else { "" };
+    if !unsigned.starts_with(|c: char| c.is_ascii_digit()) {
+        return None;
     }
-    if let Some(hexadecimal) = unsigned.strip_prefix("0x") {
-        return i64::from_str_radix(hexadecimal, 16).ok().map(Data::Int);
+
+    let integer = |text: &str| text.parse().map_or_else(|_| Data::Raw(text.into()), Data::Int);
+    let digits = unsigned.strip_suffix('N').unwrap_or(unsigned);
+    if digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        // After a zero, the digits are octal in Clojure and decimal in other programs.
+        let is_ambiguous = digits.starts_with('0') && digits != "0";
+        return (!is_ambiguous).then(|| integer(word.trim_start_matches('+').trim_end_matches('N')));
+    }
+    if let Some((radix, digits)) = radix_and_digits(unsigned) {
+        let magnitude = u128::from_str_radix(digits, radix).ok().filter(|_| !digits.starts_with('+'))?;
+        return Some(integer(&format!("{sign}{magnitude}")));
     }
     if let Some((numerator, denominator)) = unsigned.split_once('/') {
         let is_ratio = numerator.parse::<u64>().is_ok() && denominator.parse::<u64>().is_ok();
-        return is_ratio.then(|| signed.into());
+        return is_ratio.then(|| Data::Text([sign, unsigned].concat().into()));
     }
 
-    let float = signed.strip_suffix('M').unwrap_or(signed).parse::<f64>().ok()?;
+    let float = word.strip_suffix('M').unwrap_or(word).parse::<f64>().ok()?;
     float.is_finite().then(|| Data::Raw(format!("{float:?}").into()))
+}
+
+/// Returns the radix and the digits of an integer such as `0x1f` or `2r101`.
+fn radix_and_digits(unsigned: &str) -> Option<(u32, &str)> {
+    if let Some(digits) = unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X")) {
+        return Some((16, digits.strip_suffix('N').unwrap_or(digits)));
+    }
+    let (radix, digits) = unsigned.split_once(['r', 'R'])?;
+    Some((radix.parse().ok().filter(|radix| (2..=36).contains(radix))?, digits))
 }
 
 #[cfg(test)]
@@ -344,6 +368,17 @@ mod tests {
             r#"[0,7,-7,31,"1/2",1.5,18446744073709551616]"#
         );
         for number in ["07", "7z", "1/x", "1e999"] {
+            assert_eq!(read(number), format!("line 1: expected a number, found `{number}`"));
+        }
+    }
+
+    #[test]
+    fn a_sign_applies_in_every_radix() {
+        assert_eq!(
+            read("-0x10 +0X10 -0x10N -2r101 36rN -1/2 -0x8000000000000000 0xffffffffffffffff"),
+            r#"[-16,16,-16,-5,23,"-1/2",-9223372036854775808,18446744073709551615]"#
+        );
+        for number in ["0x-10", "0x+10", "+-5", "-07", "2r2", "1r0", "37r1", "0x", "1.5N"] {
             assert_eq!(read(number), format!("line 1: expected a number, found `{number}`"));
         }
     }

@@ -115,29 +115,36 @@ fn word(text: &str) -> String {
 }
 
 fn process(value: &Data) -> Result<Process, InvalidEvent> {
-    let is_number =
-        |text: &str| text.starts_with(|c: char| c == '-' || c.is_ascii_digit()) && decimal(text).is_some();
-    match value {
-        Data::Null => Ok(Process::Unknown),
-        Data::Text(name) if name.trim_start_matches(':').starts_with("nemesis") => Ok(Process::Nemesis),
-        Data::Text(name) if !name.is_empty() && !is_number(name) => Ok(Process::Named(name.clone())),
-        value => match integer(value).map(usize::try_from) {
-            Some(Ok(number)) => Ok(Process::Number(number)),
-            _ => Err(InvalidEvent::new("process to be a number from 0 on, or a name", value)),
+    let number = match value {
+        Data::Null => return Ok(Process::Unknown),
+        Data::Text(name) if name.trim_start_matches(':').starts_with("nemesis") => {
+            return Ok(Process::Nemesis);
+        }
+        // Names such as `012` and `1e1` are not the processes 12 and 10.
+        Data::Text(name) if !name.is_empty() => match name.parse::<i64>() {
+            Ok(number) if number.to_string() == **name => Some(number),
+            _ => return Ok(Process::Named(name.clone())),
         },
+        Data::Raw(number) => whole_number(number),
+        other => other.as_int(),
+    };
+    match number.map(usize::try_from) {
+        Some(Ok(number)) => Ok(Process::Number(number)),
+        _ => Err(InvalidEvent::new("process to be a number from 0 on, or a name", value)),
     }
 }
 
-/// Converts a value to an integer. Accepts numbers in quotes, and floats without a fraction.
-pub(super) fn integer(value: &Data) -> Option<i64> {
-    match value {
-        Data::Int(integer) => Some(*integer),
-        Data::Text(text) | Data::Raw(text) => {
-            let billionths = decimal(text)?;
-            if billionths % BILLION == 0 { i64::try_from(billionths / BILLION).ok() } else { None }
-        }
-        _ => None,
-    }
+/// Reads a number without a fraction, such as `3.0` or `1e3`.
+pub(super) fn whole_number(text: &str) -> Option<i64> {
+    let billionths = decimal(text)?;
+    if billionths % BILLION == 0 { i64::try_from(billionths / BILLION).ok() } else { None }
+}
+
+/// Reads the reason of a failure from its value, in which Jepsen's clients can report an empty queue.
+pub(super) fn reason_in_value(value: &Data) -> Option<Reason> {
+    let text = value.as_text()?;
+    let kind = error_kind(text).filter(|kind| *kind == ErrorKind::QueueEmpty)?;
+    Some(Reason::Error { text: text.into(), kind: Some(kind) })
 }
 
 /// Reads the kind of an error: a word of Jepsen, or the `error 11: ` with which `history.jsonl` begins a reason.

@@ -5,17 +5,18 @@
 //! | `history.jsonl` | `messenger test`; [`history`](crate::workbench::history) describes it |
 //! | `history.edn` | Jepsen, Maelstrom, Elle, Knossos |
 //! | JSON, one event per line or all events in an array | elle-cli |
-//! | lines `3 :invoke :read nil`, with or without a prefix `… - ` | Jepsen's `history.txt` and log, Porcupine |
+//! | lines `3 :invoke :read nil`, with or without the prefix of a log | Jepsen's `history.txt` and `jepsen.log`, Porcupine |
 //!
 //! Each operation has an event when a client invokes it, and another when it completes.
 //!
 //! - The file can be compressed with gzip, encoded in UTF-16, or begin with a byte order mark.
 //! - Events of a process called `nemesis` are skipped. Other processes are numbers or names. In a file without processes, a
 //!   completion belongs to the only open operation that can have this result. If several can have it, the file is refused.
-//! - Keys and values can be strings where the workload has integers. [`Names`] stores the strings. A file can have one register
-//!   without a key, or several sets or counters with values `[key, value]`.
+//! - Keys and values can be strings where the workload has integers. [`Names`] stores the strings. A string is never equal to a
+//!   number. A file can have one register without a key, or several sets or counters with values `[key, value]`.
 //! - An operation without a completion is indeterminate. A file can also have only completions. Then each operation can have
-//!   been invoked at any time before its completion.
+//!   been invoked at any time after the previous completion of its process.
+//! - Other messages of a log, and further lines of an error, are skipped unless they look like an operation.
 //! - Times are nanoseconds, seconds with a decimal point, or dates, with or without quotes. They are rounded down to
 //!   microseconds, but later events stay later. If there are no times, or all times are equal, events are in the order of their
 //!   `index`. If they have no `index` either, they are in the order of the file.
@@ -28,6 +29,8 @@ mod clock;
 mod edn;
 mod error;
 mod event;
+mod log;
+mod memory;
 mod pairing;
 mod records;
 mod released;
@@ -39,9 +42,11 @@ use std::io::BufRead;
 
 pub use self::error::ReadError;
 use self::event::{Event, Members};
+use self::log::{Line, Log};
+use self::memory::Memory;
 use self::pairing::Pairing;
 pub use self::pairing::Recorded;
-use self::records::Records;
+use self::records::{Record, Records};
 pub use self::write::write_edn;
 use crate::json::parser::Parser;
 use crate::workbench::history::Invocation;
@@ -55,14 +60,23 @@ use crate::workbench::workload::Workload;
 pub struct Limits {
     /// Maximum length of a record, in bytes.
     pub record_bytes: usize,
-    /// Maximum memory of all operations, in bytes. Their size is estimated.
+    /// Maximum memory for reading and checking the history, in bytes. It is estimated from the operations.
     pub memory_bytes: usize,
 }
 
-/// Allows records of 64 MiB, and 4 GiB for all operations: about four million transactions of lists.
+/// Allows records of 64 MiB, and 4 GiB of memory: about two million transactions of lists.
 impl Default for Limits {
     fn default() -> Self {
         Self { record_bytes: 64 << 20, memory_bytes: 4 << 30 }
+    }
+}
+
+impl Limits {
+    const fn check(self, memory: &Memory, line: u64) -> Result<(), ReadError> {
+        if memory.bytes() > self.memory_bytes {
+            return Err(ReadError::TooLarge { line, what: "the history", limit: self.memory_bytes });
+        }
+        Ok(())
     }
 }
 
@@ -90,24 +104,32 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
     let mut parser = Parser::new();
     let mut records = Records::new(text_file::decoded(file)?, limits.record_bytes);
     let mut pairing = Pairing::new(workload);
+    let mut log = Log::default();
 
-    while let Some((line, text)) = records.next()? {
-        let members = if !text.starts_with(b"{") {
-            let Some(members) = log_members(line, text)? else { continue };
-            members
-        } else if is_json(text) {
-            json_members(&mut parser, line, text)?
-        } else {
-            edn::members(line, text)?
+    while let Some((line, record)) = records.next()? {
+        let (Record::Map(text) | Record::Line(text)) = record;
+        pairing.memory.add_record(text.len());
+        limits.check(&pairing.memory, line)?;
+
+        let members = match record {
+            Record::Map(text) => map_members(&mut parser, line, text)?,
+            Record::Line(text) => match log.read(line, text)? {
+                Line::Event(members) => members,
+                Line::Map(text) => map_members(&mut parser, line, text)?,
+                Line::Other => continue,
+            },
         };
 
         let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
         pairing.add(event).map_err(|error| error.at_line(line))?;
-        if pairing.memory_bytes > limits.memory_bytes {
-            return Err(ReadError::TooLarge { line, what: "the history", limit: limits.memory_bytes });
-        }
+        limits.check(&pairing.memory, line)?;
     }
+    log.finish()?;
     pairing.finish()
+}
+
+fn map_members(parser: &mut Parser, line: u64, text: &[u8]) -> Result<Members, ReadError> {
+    if is_json(text) { json_members(parser, line, text) } else { edn::members(line, text) }
 }
 
 /// Whether the first key of a map is a string with a colon after it.
@@ -123,27 +145,6 @@ fn json_members(parser: &mut Parser, line: u64, text: &[u8]) -> Result<Members, 
     })?;
     let members = value.as_object().into_iter().flatten();
     Ok(members.map(|(key, value)| (key.as_str().unwrap_or_default().into(), Data::from(value))).collect())
-}
-
-/// Returns the members of a log line such as `INFO  jepsen.util - 3 :invoke :write 5`, or `None` for any other line.
-fn log_members(line: u64, text: &[u8]) -> Result<Option<Members>, ReadError> {
-    let prefix_end = text.windows(3).position(|part| part == b" - ").map(|index| index + 3);
-    match edn::forms(line, &text[prefix_end.unwrap_or(0)..]) {
-        Ok(forms) if is_event(&forms) => {
-            let names = ["process", "type", "f", "value", "error"].map(Into::into);
-            Ok(Some(names.into_iter().zip(forms).collect()))
-        }
-        // A log also has other messages.
-        _ if prefix_end.is_some() => Ok(None),
-        Ok(_) => Err(ReadError::malformed(line, "a process, a type, f and a value", "something else")),
-        Err(error) => Err(error),
-    }
-}
-
-/// Whether the values of a log line begin with a process, a type and `f`.
-fn is_event(forms: &[Data]) -> bool {
-    let [_, kind, _, ..] = forms else { return false };
-    matches!(kind.as_text(), Some("invoke" | "ok" | "fail" | "info"))
 }
 
 #[cfg(test)]

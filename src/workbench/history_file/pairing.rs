@@ -7,10 +7,11 @@ use foldhash::fast::RandomState;
 
 use super::clock::{Clock, sort_events};
 use super::error::{InvalidEvent, ReadError};
-use super::event::{Event, Process, Reason};
-use super::shape::{self, Keyed};
+use super::event::{Event, Process, Reason, reason_in_value};
+use super::memory::Memory;
+use super::shape::{self, Keyed, Step};
 use super::time::Notation;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, Invocation, Names, Outcome};
@@ -31,8 +32,7 @@ pub(super) struct Pairing<'a> {
     workload: &'a dyn Workload,
     /// The workload's names of operations.
     kinds: Vec<&'static str>,
-    /// Approximate size of the history in bytes.
-    pub(super) memory_bytes: usize,
+    pub(super) memory: Memory,
     names: Names,
     history: Vec<Invocation>,
     /// An entry for each operation of the history.
@@ -41,6 +41,7 @@ pub(super) struct Pairing<'a> {
     processes: HashMap<usize, State, RandomState>,
     /// Operations that have no completion yet, in a file without processes.
     open: Vec<usize>,
+    has_invocations: bool,
     first: Option<Layout>,
 }
 
@@ -84,13 +85,14 @@ impl<'a> Pairing<'a> {
         Self {
             workload,
             kinds: workload.operations(),
-            memory_bytes: 0,
+            memory: Memory::new(workload),
             names: Names::default(),
             history: Vec::new(),
             entries: Vec::new(),
             clock: Clock::default(),
             processes: HashMap::default(),
             open: Vec::new(),
+            has_invocations: false,
             first: None,
         }
     }
@@ -100,13 +102,13 @@ impl<'a> Pairing<'a> {
             return self.check_not_cut(&event);
         }
         self.check_layout(&event)?;
-        let f = self.kind(&event)?;
+        let step = Step::of(self.workload, event.f.as_deref());
+        let f = if step.is_some() { Step::KIND } else { self.kind(&event)? };
 
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = shape::with_key(self.workload, value, &event.more, &self.names);
-        self.memory_bytes += allocated_bytes(&event.value);
-        if let Some(Reason::Error { text, .. }) = &event.error {
-            self.memory_bytes += text.len();
+        if let Some(step) = step {
+            event.value = step.delta(event.value);
         }
 
         self.names.add_event(event.line, event.index);
@@ -116,9 +118,11 @@ impl<'a> Pairing<'a> {
 
         let process = self.process_number(&event.process);
         match event.completion {
-            None => self.invoke(process, f, event),
-            Some(completion) => self.complete(process, f, completion, event),
+            None => self.invoke(process, f, event)?,
+            Some(completion) => self.complete(process, f, completion, event)?,
         }
+        self.memory.add_names(&self.names);
+        Ok(())
     }
 
     /// Refuses a file that lacks its final phase. Without the final reads, a correct node can seem to have lost values.
@@ -176,6 +180,7 @@ impl<'a> Pairing<'a> {
     }
 
     fn invoke(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
+        self.has_invocations = true;
         match process {
             Some(process) => self.begin_in_process(process, f, event.line)?,
             None => self.open.push(self.history.len()),
@@ -206,8 +211,8 @@ impl<'a> Pairing<'a> {
 
     /// Adds an open operation for its first event.
     fn push(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
-        self.memory_bytes += mem::size_of::<Invocation>() + mem::size_of::<Entry>();
         let (key, operation) = shape::operation(self.workload, f, event.value, &mut self.names)?;
+        self.memory.add_operation(&operation);
 
         let invoked = if event.completion.is_none() { Some(self.current_event()) } else { None };
         self.entries.push(Entry { line: event.line, key, invoked, completed: None });
@@ -261,8 +266,11 @@ impl<'a> Pairing<'a> {
             entry.key = key;
             invocation.outcome = Outcome::Ok(result);
         } else {
+            let is_request = value == invocation.operation.value && entry.invoked.is_some();
+            let reason = reason.or_else(|| reason_in_value(&value).filter(|_| !is_request));
             set_error(invocation, completion, reason);
         }
+        self.memory.add_outcome(&invocation.outcome);
         Ok(())
     }
 
@@ -317,7 +325,7 @@ impl<'a> Pairing<'a> {
                 self.open.retain(|&other| other != index);
                 Ok(Some(index))
             }
-            [] if self.entries.iter().all(|entry| entry.invoked.is_none()) => Ok(None),
+            [] if !self.has_invocations => Ok(None),
             [] => Err(InvalidEvent::new("the invocation of this operation before its end", "none")),
             _ => Err(InvalidEvent::new(
                 "process, to find the operation that ended",
@@ -357,6 +365,7 @@ impl<'a> Pairing<'a> {
             let completed = entry.completed.map_or(Instant::END, |event| instants[event].max(invoked));
             invocation.interval = Interval { invoked, completed };
         }
+        self.order_completions();
 
         let mut histories = split_by_key(self.history, &self.entries)?;
         // If several files were joined into one, the operations are not in order. An operation is large: sort only the keys.
@@ -364,6 +373,25 @@ impl<'a> Pairing<'a> {
             history.sort_by_cached_key(|invocation| invocation.interval.invoked);
         }
         Ok(Recorded { histories, names: self.names })
+    }
+
+    /// Lets each operation without an invocation begin after the previous operation of its process.
+    fn order_completions(&mut self) {
+        let mut indices: Vec<usize> =
+            (0..self.entries.len()).filter(|&index| self.entries[index].invoked.is_none()).collect();
+        let Some(&first) = indices.first() else { return };
+        if self.history.iter().any(|other| other.process != self.history[first].process) {
+            self.names.unordered_line = Some(self.entries[first].line);
+        }
+
+        indices.sort_by_key(|&index| self.history[index].interval.completed);
+        let mut last_completions = HashMap::<usize, Instant, RandomState>::default();
+        for index in indices {
+            let Invocation { process, interval, .. } = &mut self.history[index];
+            if let Some(previous) = last_completions.insert(*process, interval.completed) {
+                interval.invoked = (previous + Duration::from_micros(1)).min(interval.completed);
+            }
+        }
     }
 }
 
@@ -411,20 +439,26 @@ fn split_by_key(
     entries: &[Entry],
 ) -> Result<Vec<Keyed<Vec<Invocation>>>, ReadError> {
     let first_key = entries.iter().find_map(|entry| entry.key);
-    let mut histories = vec![(first_key, Vec::new())];
+    if first_key.is_none() {
+        return Ok(vec![(None, operations)]);
+    }
+
+    let mut histories = Vec::new();
+    let mut indices = HashMap::<_, usize, RandomState>::default();
     for (invocation, entry) in operations.into_iter().zip(entries) {
         // A failed read does not need a key.
         let needs_key = invocation.operation.f != "read" || invocation.answer().is_some();
-        if entry.key.is_none() && first_key.is_some() && needs_key {
+        if entry.key.is_none() && needs_key {
             let expected = "every value to be [key, value], as others of the file";
             return Err(ReadError::malformed(entry.line, expected, invocation.operation.to_string()));
         }
 
         let key = entry.key.or(first_key);
-        match histories.iter_mut().find(|(other, _)| *other == key) {
-            Some((_, history)) => history.push(invocation),
-            None => histories.push((key, vec![invocation])),
-        }
+        let index = *indices.entry(key).or_insert_with(|| {
+            histories.push((key, Vec::new()));
+            histories.len() - 1
+        });
+        histories[index].1.push(invocation);
     }
 
     if let [(key, _)] = &mut histories[..] {
@@ -441,20 +475,4 @@ fn can_have_result(request: &Data, result: &Data) -> bool {
     request.item_count().is_some()
         && request.item_count() == result.item_count()
         && request.items().zip(result.items()).all(|(request, result)| can_have_result(&request, &result))
-}
-
-/// Approximate number of bytes that a value allocates.
-fn allocated_bytes(value: &Data) -> usize {
-    /// The overhead of an allocation in bytes.
-    const ALLOCATION: usize = 16;
-    let item = |value: &Data| mem::size_of::<Data>() + allocated_bytes(value);
-    match value {
-        Data::Null | Data::Bool(_) | Data::Int(_) | Data::Beginning(..) | Data::Constant(_) => 0,
-        Data::Text(text) | Data::Raw(text) => ALLOCATION + text.len(),
-        Data::Ints(integers) | Data::Pairs(integers) => ALLOCATION + 8 * integers.capacity(),
-        Data::List(items) => ALLOCATION + items.iter().map(item).sum::<usize>(),
-        Data::Map(members) => {
-            ALLOCATION + members.iter().map(|(key, value)| item(key) + item(value)).sum::<usize>()
-        }
-    }
 }

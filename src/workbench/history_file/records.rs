@@ -1,6 +1,6 @@
 //! Splits a file into its operations.
 
-use std::io::{self, BufRead};
+use std::io::BufRead;
 
 use super::error::ReadError;
 
@@ -13,6 +13,24 @@ pub(super) struct Records<R> {
     text: Vec<u8>,
     /// The brackets that close the arrays around the operations.
     open: Vec<u8>,
+    layout: Layout,
+}
+
+/// A part of a file that can have an operation.
+#[derive(Clone, Copy)]
+pub(super) enum Record<'a> {
+    Map(&'a [u8]),
+    /// A line without its end.
+    Line(&'a [u8]),
+}
+
+/// The layout of a file, which its first record shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Layout {
+    Unknown,
+    Maps,
+    /// A log. Its messages are any text, so brackets and quotes need not be closed.
+    Lines,
 }
 
 /// Maximum number of arrays around all operations.
@@ -24,21 +42,31 @@ fn is_in_word(byte: u8) -> bool {
 
 impl<R: BufRead> Records<R> {
     pub(super) const fn new(file: R, bytes_max: usize) -> Self {
-        Self { file, bytes_max, line: 1, text: Vec::new(), open: Vec::new() }
+        Self { file, bytes_max, line: 1, text: Vec::new(), open: Vec::new(), layout: Layout::Unknown }
     }
 
-    /// Returns the line number of the next operation, from 1, and its text: a map in braces, or a line of a log.
-    pub(super) fn next(&mut self) -> Result<Option<(u64, &[u8])>, ReadError> {
+    /// Returns the next record with the number of its first line, from 1.
+    pub(super) fn next(&mut self) -> Result<Option<(u64, Record<'_>)>, ReadError> {
+        if self.layout != Layout::Lines {
+            return self.next_among_maps();
+        }
+        if self.peek()?.is_none() {
+            return Ok(None);
+        }
+        let line = self.line;
+        self.take_line()?;
+        Ok(Some((line, Record::Line(&self.text))))
+    }
+
+    fn next_among_maps(&mut self) -> Result<Option<(u64, Record<'_>)>, ReadError> {
         // Number of values that `#_` discards.
         let mut discarded = 0;
         while let Some(byte) = self.peek()? {
             let line = self.line;
             match byte {
-                b'\n' => self.line += 1,
-                b',' | b' ' | b'\t' | b'\r' => {}
-                b';' => {
-                    self.file.skip_until(b'\n')?;
-                    self.line += 1;
+                b',' | b' ' | b'\t' => {}
+                b'\n' | b'\r' | b';' => {
+                    self.take_line()?;
                     continue;
                 }
                 b'#' => {
@@ -58,17 +86,27 @@ impl<R: BufRead> Records<R> {
                     continue;
                 }
                 b'{' => {
+                    self.layout = Layout::Maps;
                     self.take_value()?;
-                    return Ok(Some((line, &self.text)));
+                    return Ok(Some((line, Record::Map(&self.text))));
                 }
                 b'[' | b'(' if self.open.len() < BRACKETS_MAX => {
                     self.open.push(if byte == b'[' { b']' } else { b')' });
                 }
                 b']' | b')' if self.open.last() == Some(&byte) => drop(self.open.pop()),
-                other => {
+                b'[' | b'(' | b']' | b')' => {
+                    return Err(ReadError::malformed(
+                        line,
+                        "an operation",
+                        format!("`{}`", char::from(byte)),
+                    ));
+                }
+                _ => {
+                    if self.layout == Layout::Unknown {
+                        self.layout = Layout::Lines;
+                    }
                     self.take_line()?;
-                    check_log_line(line, other, &self.text)?;
-                    return Ok(Some((line, &self.text)));
+                    return Ok(Some((line, Record::Line(&self.text))));
                 }
             }
             self.file.consume(1);
@@ -98,12 +136,26 @@ impl<R: BufRead> Records<R> {
         if b"{[(\"".contains(&first) { self.take_value() } else { self.skip_word() }
     }
 
+    /// Takes the rest of a line, which ends with LF, CR or both.
     fn take_line(&mut self) -> Result<(), ReadError> {
         self.text.clear();
-        let limit = self.bytes_max as u64 + 1;
-        let length = io::Read::take(&mut self.file, limit).read_until(b'\n', &mut self.text)?;
-        if length > self.bytes_max {
-            return Err(ReadError::TooLarge { line: self.line, what: "a line", limit: self.bytes_max });
+        loop {
+            let buffer = self.file.fill_buf()?;
+            let length = memchr::memchr2(b'\n', b'\r', buffer).unwrap_or(buffer.len());
+            if length == 0 {
+                break;
+            }
+            if self.text.len() + length > self.bytes_max {
+                return Err(ReadError::TooLarge { line: self.line, what: "a line", limit: self.bytes_max });
+            }
+            self.text.extend_from_slice(&buffer[..length]);
+            self.file.consume(length);
+        }
+
+        for end in [b'\r', b'\n'] {
+            if self.peek()? == Some(end) {
+                self.file.consume(1);
+            }
         }
         self.line += 1;
         Ok(())
@@ -141,15 +193,6 @@ impl<R: BufRead> Records<R> {
     }
 }
 
-/// Checks that a line has words such as `3 :invoke :read nil`, or the message of a log.
-fn check_log_line(line: u64, first: u8, text: &[u8]) -> Result<(), ReadError> {
-    if text.windows(2).any(|pair| matches!(pair, b"\t:" | b" :" | b" -")) {
-        return Ok(());
-    }
-    let expected = "an operation, such as {\"type\":\"invoke\", …} or {:type :invoke, …}";
-    Err(ReadError::malformed(line, expected, format!("`{}`", char::from(first).escape_default())))
-}
-
 /// Finds the end of a string or of a value in brackets.
 struct Scanner {
     /// Number of open brackets.
@@ -178,7 +221,7 @@ impl Scanner {
             (Within::Value, b';') => self.within = Within::Comment,
             (Within::Value, b'"') | (Within::TextEscape, _) => self.within = Within::Text,
             (Within::Text, b'\\') => self.within = Within::TextEscape,
-            (Within::Text, b'"') | (Within::Comment, b'\n') | (Within::Character, _) => {
+            (Within::Text, b'"') | (Within::Comment, b'\n' | b'\r') | (Within::Character, _) => {
                 self.within = Within::Value;
             }
             _ => {}
@@ -189,13 +232,17 @@ impl Scanner {
 
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use super::*;
 
     /// Reads a file byte by byte. Returns each record after its line, or the error.
     fn split(file: &str, bytes_max: usize) -> Result<Vec<String>, String> {
         let mut records = Records::new(io::BufReader::with_capacity(1, file.as_bytes()), bytes_max);
         let mut texts = Vec::new();
-        while let Some((line, text)) = records.next().map_err(|error| error.to_string())? {
+        while let Some((line, Record::Map(text) | Record::Line(text))) =
+            records.next().map_err(|error| error.to_string())?
+        {
             texts.push(format!("{line} {}", String::from_utf8_lossy(text)));
         }
         Ok(texts)
@@ -234,6 +281,11 @@ mod tests {
             split("({}", 99).unwrap_err(),
             "line 1: expected `)` or another operation, found the end of the file"
         );
+    }
+
+    #[test]
+    fn a_line_ends_with_lf_or_cr_or_both() {
+        assert_eq!(split("; a\rb\r\n{c\n\nd", 99).unwrap(), ["2 b", "3 {c", "4 ", "5 d"]);
     }
 
     #[test]

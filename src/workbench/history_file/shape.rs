@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::error::InvalidEvent;
-use super::event::integer;
+use super::event::whole_number;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Names, Operation};
 use crate::workbench::workload::Workload;
@@ -35,8 +35,45 @@ pub(super) fn kind(names: &[&'static str], f: Option<&str>) -> Option<&'static s
     }
 }
 
-/// Adds the key to a value, if the file has the key in a separate member. In such a file, an empty string means that there is
-/// no value, unless a client wrote an empty string.
+/// An operation that changes a counter, and whose value has no sign.
+#[derive(Clone, Copy)]
+pub(super) enum Step {
+    Increment,
+    Decrement,
+}
+
+impl Step {
+    /// The workload's name for both operations.
+    pub(super) const KIND: &str = "add";
+
+    pub(super) fn of(workload: &dyn Workload, f: Option<&str>) -> Option<Self> {
+        let step = match f? {
+            "increment" | "incr" | "inc" => Self::Increment,
+            "decrement" | "decr" | "dec" => Self::Decrement,
+            _ => return None,
+        };
+        matches!(Form::of(workload), Form::Object { has_elements: false }).then_some(step)
+    }
+
+    /// Converts an amount to the added number. Without an amount, the counter changes by 1. Other values stay as they are.
+    pub(super) fn delta(self, value: Data) -> Data {
+        if let Some((key, amount)) = pair(&value) {
+            return Data::list([key, self.delta(amount)]);
+        }
+
+        let amount = if value == Data::Null { Some(1) } else { integers(&value).as_int() };
+        match (self, amount) {
+            (_, None) => value,
+            (Self::Increment, Some(amount)) => Data::Int(amount),
+            (Self::Decrement, Some(amount)) => amount
+                .checked_neg()
+                .map_or_else(|| Data::Raw(amount.unsigned_abs().to_string().into()), Data::Int),
+        }
+    }
+}
+
+/// Returns the value as `[key, value]`, if the file has the key in a separate member. For registers, sets and counters in such a
+/// file, an empty string means that there is no value, unless a client wrote an empty string.
 pub(super) fn with_key(
     workload: &dyn Workload,
     value: Data,
@@ -46,11 +83,12 @@ pub(super) fn with_key(
     let Some((_, key)) = more.iter().find(|(name, key)| &**name == "key" && *key != Data::Null) else {
         return value;
     };
-    if !matches!(Form::of(workload), Form::Registers | Form::Object { .. }) {
-        return value;
-    }
 
-    let is_missing = value.as_text() == Some("") && !names.has(&value);
+    let is_missing = match Form::of(workload) {
+        Form::Registers | Form::Object { .. } => value.as_text() == Some("") && !names.has(&value),
+        Form::OwnWithKey => false,
+        Form::Transactions | Form::Bank | Form::Own => return value,
+    };
     Data::list([key.clone(), if is_missing { Data::Null } else { value }])
 }
 
@@ -114,6 +152,8 @@ enum Form {
     },
     /// The balances of accounts.
     Bank,
+    /// The workload's own form `[key, value]`. A file can have the key in a separate member.
+    OwnWithKey,
     /// Only the workload's own form.
     Own,
 }
@@ -126,6 +166,7 @@ impl Form {
             "broadcast" | "g-set" | "set" => Self::Object { has_elements: true },
             "g-counter" | "pn-counter" | "counter" => Self::Object { has_elements: false },
             "bank" => Self::Bank,
+            "append" | "mutex" => Self::OwnWithKey,
             _ => Self::Own,
         }
     }
@@ -168,7 +209,7 @@ fn interpretations(
             interpretations
         }
         Form::Bank => vec![(None, integers(value))],
-        Form::Own => Vec::new(),
+        Form::OwnWithKey | Form::Own => Vec::new(),
     }
 }
 
@@ -193,14 +234,15 @@ fn numbers(value: &Data, names: &mut Names) -> Data {
     }
 }
 
-/// Returns the value with integers for numbers in quotes and for floats without a fraction.
+/// Returns the value with integers for floats without a fraction.
 fn integers(value: &Data) -> Data {
     match value {
         Data::List(items) => Data::list(items.iter().map(integers)),
         Data::Map(members) => {
             Data::Map(members.iter().map(|(key, value)| (key.clone(), integers(value))).collect())
         }
-        value => integer(value).map_or_else(|| value.clone(), Data::Int),
+        Data::Raw(number) => whole_number(number).map_or_else(|| value.clone(), Data::Int),
+        other => other.clone(),
     }
 }
 
@@ -228,7 +270,7 @@ fn micro_operation(list: &Data, names: &mut Names) -> Option<Data> {
     Some(Data::List(vec![f.into(), key.into(), value]))
 }
 
-/// Returns the value if it is an integer, or the number that replaces it.
+/// Returns the value if it is an integer, or the number that replaces it. As in Jepsen, `4`, `4.0` and `"4"` are three values.
 pub(super) fn number(value: &Data, names: &mut Names) -> i64 {
-    names.number(value, integer(value))
+    names.number(value, value.as_int())
 }

@@ -7,6 +7,7 @@ use crate::workbench::workload::counter::PnCounter;
 use crate::workbench::workload::g_set::GSet;
 use crate::workbench::workload::lin_kv::LinKv;
 use crate::workbench::workload::list_append::ListAppend;
+use crate::workbench::workload::queue::Queue;
 
 fn recorded(workload: &dyn Workload, lines: &[&str]) -> Result<Recorded, String> {
     read_all(lines.join("\n").as_bytes(), workload, Limits::default()).map_err(|error| error.to_string())
@@ -66,6 +67,7 @@ fn another_version_is_refused() {
 #[test]
 fn a_process_is_a_name_or_a_number_from_zero() {
     assert_eq!(error(&["0 :invoke :read nil", "reader :invoke :read nil"]), None);
+    assert_eq!(error(&["12 :invoke :read nil", "\"012\" :invoke :read nil"]), None);
     assert_eq!(
         error(&["-1 :invoke :read nil"]).unwrap(),
         "line 1: expected process to be a number from 0 on, or a name, found -1"
@@ -230,10 +232,43 @@ fn a_set_of_two_elements_is_not_a_key_with_a_value() {
 }
 
 #[test]
-fn an_integer_can_have_quotes_or_a_zero_fraction() {
-    assert_eq!(
-        operations(&PnCounter, &["0 :ok :add \"2\"", "0 :ok :add 3.0"]),
-        ["add 2 -> \"2\"", "add 3 -> 3.0"]
-    );
-    assert!(recorded(&PnCounter, &["0 :ok :add 3.5"]).is_err());
+fn an_amount_can_have_a_zero_fraction_but_no_quotes() {
+    assert_eq!(operations(&PnCounter, &["0 :ok :add 3.0"]), ["add 3 -> 3.0"]);
+    for line in ["0 :ok :add 3.5", "0 :ok :add \"2\"", "0 :ok :read \"2\""] {
+        assert!(recorded(&PnCounter, &[line]).is_err(), "{line}");
+    }
+}
+
+#[test]
+fn an_increment_or_decrement_is_an_add() {
+    for (operation, expected) in [
+        (":increment 2", "add 2"),
+        (":decrement 2", "add -2"),
+        (":decrement -2", "add 2"),
+        (":inc nil", "add 1"),
+        (":dec nil", "add -1"),
+        (":decrement [7 2]", "add -2"),
+        (":decrement [7 nil]", "add -1"),
+    ] {
+        let line = format!("0 :invoke {operation}");
+        assert_eq!(operations(&PnCounter, &[&line]), [format!("{expected} -> Info")]);
+    }
+    assert!(recorded(&PnCounter, &["0 :invoke :decrement -9223372036854775808"]).is_err());
+    assert!(recorded(&GSet, &["0 :invoke :increment 1"]).is_err());
+}
+
+#[test]
+fn the_value_of_a_failure_can_report_an_empty_queue() {
+    let kind = |lines: &str| read(lines.as_bytes(), &Queue, Limits::default()).unwrap()[0].error;
+    assert_eq!(kind("0 :invoke :dequeue nil\n0 :fail :dequeue :exhausted"), Some(ErrorKind::QueueEmpty));
+    assert_eq!(kind("0 :invoke :dequeue nil\n0 :fail :dequeue :timeout"), None);
+    assert_eq!(kind("0 :invoke :enqueue :empty\n0 :fail :enqueue :empty"), None);
+}
+
+#[test]
+fn several_processes_without_invocations_have_no_order() {
+    let line = |lines: &[&str]| recorded(&LinKv, lines).unwrap().names.unordered_line;
+    assert_eq!(line(&["0 :ok :write 1", "0 :ok :read 1"]), None);
+    assert_eq!(line(&["0 :invoke :write 1", "1 :ok :read 1"]), Some(2));
+    assert_eq!(line(&["{:type :ok :f :write :value 1}", "{:type :ok :f :read :value 1}"]), Some(1));
 }
