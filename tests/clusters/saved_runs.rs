@@ -107,6 +107,7 @@ fn a_damaged_operation_is_refused_with_its_line() {
     for damaged in [
         &b"1\t:okay\t:read\t1"[..],
         b"1\t:ok",
+        b"\t:ok\t:read\t1",
         b"1\t:ok\t:read\t[1",
         b"1\t:ok\t:read\t\"\xe9\"",
         b"1\t:invoke\t:read\tnil 1\t:ok\t:read\t1",
@@ -117,6 +118,11 @@ fn a_damaged_operation_is_refused_with_its_line() {
         }
     }
     assert!(read("lin-kv", "0\t:invoke\t:read\tnil\nno error precedes this").is_err());
+}
+
+#[test]
+fn an_operation_in_a_comment_is_skipped() {
+    assert_eq!(read("lin-kv", "0 :invoke :read nil\n; 1 :invoke :read nil").unwrap().len(), 1);
 }
 
 #[test]

@@ -39,6 +39,10 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn read<'a>(&mut self, line: u64, bytes: &'a [u8]) -> Result<Line<'a>, ReadError> {
+        if bytes.trim_ascii_start().starts_with(b";") {
+            return Ok(Line::Other);
+        }
+
         // Only values must be UTF-8. Messages have the encoding of the machine that ran the test.
         let text = String::from_utf8_lossy(bytes);
         let Some(start) = operation_start(&text) else {
@@ -76,9 +80,10 @@ impl Log {
             if matches!(before, "" | "[" | "(" | "," | "#jepsen.history.Op") {
                 return Ok(Line::Map(&bytes[before.len()..]));
             }
-            if !before.trim_start().starts_with(';') {
-                self.quoting_line.get_or_insert(line);
-            }
+            self.quoting_line.get_or_insert(line);
+        }
+        if text.split('\t').any(|column| column.strip_prefix(':').is_some_and(|kind| TYPES.contains(&kind))) {
+            return Err(ReadError::malformed(line, "a process, a type, f and a value", "something else"));
         }
 
         self.skip(line, text.trim())?;
@@ -95,13 +100,13 @@ impl Log {
         }
     }
 
-    /// Checks that a line without an operation is empty, a comment, or part of a message or an error.
+    /// Checks that a line without an operation is empty, or part of a message or an error.
     fn skip(&mut self, line: u64, text: &str) -> Result<(), ReadError> {
         if is_message(text) {
             self.is_in_text = true;
             self.is_final |= text.ends_with(FINAL_PHASE);
         }
-        let Some(first) = text.chars().next().filter(|&first| !self.is_in_text && first != ';') else {
+        let Some(first) = text.chars().next().filter(|_| !self.is_in_text) else {
             return Ok(());
         };
 
@@ -154,7 +159,7 @@ fn operation_start(text: &str) -> Option<usize> {
 /// The place of a word in its line. The more often operations begin at a place, the less else must agree.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
-    /// Where Jepsen writes the process: at the start of the line, or after the name of its logger.
+    /// Where Jepsen writes the process: at the start of the line, or after its logger or a dash.
     Column,
     /// At the start of another message, or after indentation.
     Message,
@@ -164,8 +169,8 @@ enum Place {
 impl Place {
     fn after(word: &str) -> Self {
         match word.trim_end_matches(':') {
-            "jepsen.util" | "jepsen.print" => Self::Column,
-            name if name == "-" || name != word => Self::Message,
+            "-" | "jepsen.util" | "jepsen.print" => Self::Column,
+            name if name != word => Self::Message,
             _ => Self::Within,
         }
     }
@@ -184,7 +189,7 @@ fn is_operation(place: Place, process: &str, kind: &str, f: Option<&str>) -> boo
         };
     }
     let is_name = process != ":type" && !process.contains(['{', '[', '(']);
-    is_name && is_type && has_keywords && place != Place::Within
+    is_name && is_type && has_keywords && (place != Place::Within || process == ":nemesis")
 }
 
 /// Whether the text after an opening brace looks like an operation.

@@ -1,6 +1,6 @@
 //! Estimates the peak memory for reading and checking a history.
 //!
-//! The constants are above the resident memory that `messenger check` needs for a million operations of each workload.
+//! The constants are above the resident memory that `messenger check` was measured to need for a million operations.
 
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Names, Operation, Outcome};

@@ -64,7 +64,7 @@ pub struct Limits {
     pub memory_bytes: usize,
 }
 
-/// Allows records of 64 MiB, and 4 GiB of memory: about two million transactions of lists.
+/// Allows records of 64 MiB, and 4 GiB of memory: about 1.7 million transactions of lists.
 impl Default for Limits {
     fn default() -> Self {
         Self { record_bytes: 64 << 20, memory_bytes: 4 << 30 }
