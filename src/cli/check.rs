@@ -26,7 +26,7 @@ use crate::workbench::workload::{self, Workload};
 #[command(after_help = EXAMPLES)]
 pub(super) struct CheckArgs {
     /// Workload of the history
-    #[arg(short, long, value_parser = workloads(&workload::checkable(&workload::ALL)))]
+    #[arg(short, long, value_parser = workloads(&workload::ALL))]
     workload: &'static dyn Workload,
     /// History: EDN or JSON of Jepsen, Maelstrom, Elle, elle-cli or Knossos, Jepsen's log, or history.jsonl; - for stdin
     #[arg(value_name = "FILE")]

@@ -159,8 +159,9 @@ pub(super) fn program(name: PathBuf) -> PathBuf {
 /// Sets the workloads that `-w` accepts in each subcommand.
 pub(super) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
     for name in ["test", "explore", "check"] {
+        let accepted = if name == "check" { workload::checkable(all) } else { all.to_vec() };
         command = command.mut_subcommand(name, |subcommand| {
-            subcommand.mut_arg("workload", |arg| arg.value_parser(workloads(all)))
+            subcommand.mut_arg("workload", |arg| arg.value_parser(workloads(&accepted)))
         });
     }
     command

@@ -354,8 +354,11 @@ impl<'a> Pairing<'a> {
     /// Returns the histories. The operations are in the order of their invocations.
     pub(super) fn finish(mut self) -> Result<Recorded, ReadError> {
         let instants = if let Some(instants) = self.clock.instants() {
-            // Texts have times, not lines.
-            self.names.events = Vec::new();
+            // Texts have times, and only some have lines.
+            let events = std::mem::take(&mut self.names.events);
+            let completions = self.entries.iter().filter_map(|entry| entry.completed);
+            self.names.completions = completions.map(|event| (instants[event], events[event].0)).collect();
+            self.names.completions.sort_unstable();
             instants
         } else {
             sort_events(&mut self.names.events)

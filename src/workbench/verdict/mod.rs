@@ -158,7 +158,9 @@ impl Judgement {
         let mut verdict = finding.verdict();
         let mut notes = Vec::new();
         if verdict == Verdict::Valid && faults.is_none() {
-            if let Some(reason) = evidence::missing(history, workload) {
+            if let Some(reason) = evidence::missing_order(workload, settings, &names)
+                .or_else(|| evidence::missing(history, workload))
+            {
                 verdict = Verdict::Unknown;
                 notes.push(reason);
             } else {
@@ -316,13 +318,15 @@ impl Results {
     pub(crate) fn from_judgement(world: &World, judgement: Judgement) -> Self {
         let history = world.history();
         let settings = world.settings();
-        let Judgement { verdict, finding, stats, mut notes, names, .. } = judgement;
+        let Judgement { mut verdict, finding, mut stats, mut notes, names, .. } = judgement;
 
         notes.extend(world.left_out());
-        for node in world.slow_nodes() {
-            notes.push(format!(
-                "n{node} did not respond at the end, but it lacked processor time: try fewer nodes"
-            ));
+        // A correct node that lacks processor time can miss every timeout.
+        if !world.starved_nodes().is_empty() {
+            stats.verdict = stats.verdict.min(Verdict::Unknown);
+        }
+        if !world.slow_nodes().is_empty() {
+            verdict = verdict.max(Verdict::Unknown);
         }
 
         let mut results = Self {
