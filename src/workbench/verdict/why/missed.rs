@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use super::carried::{has_key, has_value};
 use super::evidence::{Call, Evidence, arrival, has_arrived};
 use super::reason::Why;
+use super::stale::StaleRead;
 use crate::time::Instant;
-use crate::workbench::checker::question::Missed;
+use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of responses that are followed back to the node or service that sent them.
@@ -45,9 +47,9 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
         written: evidence.first_request(write)?.arrived,
         node: read.node,
         requested: evidence.first_request(read)?.arrived,
-        responded: read.interval.completed,
+        responded: evidence.responded(read),
     };
-    if reader.responded < reader.written {
+    if reader.responded < reader.written || has_read(read, &missed.mark) {
         return None;
     }
 
@@ -60,7 +62,7 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
         messages.extend([request, response]);
 
         let (Some(arrived), Some(node)) = (arrival(request), request.dest.node()) else {
-            text += &reader.cause_in_service(request)?;
+            text += &reader.cause_in_service(request, response)?;
             return Some(Why::new(text, &messages, &operations));
         };
         reader = Reader { node, requested: arrived, responded: response.sent, ..reader };
@@ -69,6 +71,16 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
     let cause = reader.cause()?;
     messages.extend(cause.message);
     Some(Why::new(text + &cause.text, &messages, &operations))
+}
+
+/// Whether a transaction read a list with the value. If reads have different orders, a cycle can include such a read.
+fn has_read(transaction: &Invocation, mark: &Mark) -> bool {
+    let is_text = |data: &Data, text: &str| data.as_int().is_some_and(|number| number.to_string() == text);
+    let (Some(micro_ops), Some(key)) = (transaction.answer(), &mark.key) else { return false };
+    micro_ops.items().any(|micro_op| {
+        micro_op.item(1).is_some_and(|other| is_text(&other, key))
+            && micro_op.item(2).is_some_and(|list| list.items().any(|item| is_text(&item, &mark.value)))
+    })
 }
 
 /// Explains why two operations did not see each other's writes: they overlapped.
@@ -110,7 +122,7 @@ impl<'a> Reader<'a> {
             "{} of n{} at {} misses {}, which {written}: ",
             read.operation.f,
             read.node,
-            evidence.time(read.interval.completed),
+            evidence.time(self.responded),
             self.missed.name
         )
     }
@@ -146,7 +158,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Explains where the value was when a service responded without it.
-    fn cause_in_service(&self, request: &Entry) -> Option<String> {
+    fn cause_in_service(&self, request: &'a Entry, response: &'a Entry) -> Option<String> {
         let evidence = self.evidence;
         let service = request.dest;
         let writer = Address::Node(self.write.node);
@@ -157,6 +169,8 @@ impl<'a> Reader<'a> {
         let sent_to_service: Vec<&Entry> =
             carrying.filter(|entry| entry.src == writer && entry.dest == service).collect();
         if let Some(delivered) = sent_to_service.iter().find(|entry| has_arrived(entry, request.sent)) {
+            // The service can also have rejected the write, or a later write can have replaced it.
+            StaleRead::find(evidence, request, response)?;
             let sent = evidence.time(delivered.sent);
             return Some(format!(
                 "{writer} had sent {name} to {service} at {sent}, but {service} returned an older value"
@@ -193,6 +207,10 @@ impl<'a> Reader<'a> {
             return Some(Cause { text: self.describe_loss(&acknowledged, completed), message: None });
         }
 
+        // The remaining causes state that the node did not get the value.
+        if evidence.is_sent_by_service(&self.missed.mark, node, self.written, self.responded) {
+            return None;
+        }
         let Some(&last) = incoming.last() else { return self.never_sent(&carrying) };
         // If a message arrived between the request and the response, it is unclear whether it was too late.
         if has_arrived(last, self.responded) {
