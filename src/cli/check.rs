@@ -91,7 +91,7 @@ const EXAMPLES: &str = "Examples:
   Convert a history of `messenger test` for Jepsen:
     messenger check -w broadcast store/latest/history.jsonl --edn > history.edn
 
-A history may take 4 GiB of memory, about four million transactions.
+A history may take 4 GiB of memory, about 1.7 million transactions or 5 million operations of registers.
 
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 invalid arguments or history, 255 the file cannot be read.";
 

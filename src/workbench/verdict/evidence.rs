@@ -3,28 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
-use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, Invocation, Names};
+use crate::workbench::history::{ErrorKind, Invocation};
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::Workload;
 
 const READ: &str = "read";
-
-/// Returns a reason if the checker needs to know when the operations began, and the file does not say it.
-pub(super) fn missing_order(workload: &dyn Workload, settings: &Settings, names: &Names) -> Option<String> {
-    let line = names.unordered_line?;
-    let needs_order = match workload.name() {
-        "echo" | "unique-ids" | "bank" => false,
-        "txn-list-append" | "txn-rw-register" => {
-            settings.transactions.models.iter().any(|model| model.needs_realtime_order())
-        }
-        _ => true,
-    };
-    needs_order.then(|| {
-        format!("the operation in line {line} has no invocation, so the order in real time was not checked")
-    })
-}
 
 /// Returns the reason why a recorded history is not sufficient for the verdict valid.
 ///

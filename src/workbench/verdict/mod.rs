@@ -2,6 +2,7 @@
 
 mod evidence;
 mod explain;
+mod order;
 #[doc(hidden)]
 pub mod why;
 
@@ -158,9 +159,8 @@ impl Judgement {
         let mut verdict = finding.verdict();
         let mut notes = Vec::new();
         if verdict == Verdict::Valid && faults.is_none() {
-            if let Some(reason) = evidence::missing_order(workload, settings, &names)
-                .or_else(|| evidence::missing(history, workload))
-            {
+            let unordered = order::missing(workload, settings, &names);
+            if let Some(reason) = unordered.or_else(|| evidence::missing(history, workload)) {
                 verdict = Verdict::Unknown;
                 notes.push(reason);
             } else {

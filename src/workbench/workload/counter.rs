@@ -42,7 +42,7 @@ pub struct PnCounter;
 pub struct CurrentCounter;
 
 macro_rules! workloads {
-    ($($counter:ident, $name:literal, $about:literal, $deltas:expr, $check:expr;)*) => {$(
+    ($($counter:ident, $name:literal, $about:literal, $deltas:expr, $check:expr, $note:expr;)*) => {$(
         impl Workload for $counter {
             fn name(&self) -> &'static str {
                 $name
@@ -68,6 +68,10 @@ macro_rules! workloads {
                 expected_value(operation, result)
             }
 
+            fn notes(&self, history: &[Invocation]) -> Vec<String> {
+                $note(history).into_iter().collect()
+            }
+
             fn check(&self, history: &[Invocation], settings: &Settings) -> Box<dyn Finding> {
                 self.check_with_names(history, settings, &Arc::default())
             }
@@ -85,9 +89,9 @@ macro_rules! workloads {
 }
 
 workloads! {
-    GCounter, "g-counter", "A counter that only grows", 0..5, check_final;
-    PnCounter, "pn-counter", "A counter that can also shrink", -5..5, check_final;
-    CurrentCounter, "counter", "A counter; each read returns the current value", -5..5, check_all;
+    GCounter, "g-counter", "A counter that only grows", 0..5, check_final, unmarked_reads;
+    PnCounter, "pn-counter", "A counter that can also shrink", -5..5, check_final, unmarked_reads;
+    CurrentCounter, "counter", "A counter; each read returns the current value", -5..5, check_all, |_| None;
 }
 
 /// Returns what was expected if the value of an operation is invalid.
@@ -137,6 +141,15 @@ fn check_final(history: &[Invocation], names: &Arc<Names>) -> Box<dyn Finding> {
     let adds: Vec<_> = history.iter().filter_map(as_add).collect();
     let reads: Vec<_> = history.iter().filter(|invocation| invocation.is_final).filter_map(as_read).collect();
     Box::new(counter::CounterResults { names: Arc::clone(names), ..counter::check(&adds, &reads) })
+}
+
+/// Returns a note if a history has successful reads, but no operation that is marked as final.
+fn unmarked_reads(history: &[Invocation]) -> Option<String> {
+    let has_read = history.iter().any(|invocation| as_read(invocation).is_some());
+    (has_read && !history.iter().any(|invocation| invocation.is_final)).then(|| {
+        "no read is marked as final: Maelstrom's history.txt lacks these marks, its history.edn has them"
+            .to_owned()
+    })
 }
 
 /// The acknowledged adds that changed the counter, each as its index in the history and its amount.
