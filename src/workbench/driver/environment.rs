@@ -1,0 +1,75 @@
+//! The environment of nodes in virtual time, which makes their runs repeatable.
+
+use std::os::unix::fs::symlink;
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, io};
+
+use super::program::Program;
+use crate::assertions::WORKBENCH;
+
+/// A note for a test whose program takes random numbers from the processor.
+pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: the program uses std::random_device, RDRAND or RDSEED, whose numbers \
+     do not come from the seed: to repeat a test, use getrandom or /dev/urandom";
+
+/// Creates the commands of nodes.
+///
+/// The nodes reach their data folders through a link whose path has a fixed length. The length of a path changes what
+/// a program allocates, and so the times of its garbage collections.
+pub(super) struct Environment {
+    /// The program, with the link as its folder for data.
+    program: Program,
+    /// `None` if `/tmp` is not writable.
+    link: Option<PathBuf>,
+}
+
+impl Environment {
+    pub(super) fn new(program: &Program) -> Self {
+        let link = link_to(&program.data).ok();
+        let data = link.as_ref().unwrap_or(&program.data).clone();
+        Self { program: Program { data, ..program.clone() }, link }
+    }
+
+    /// Creates the data folder of a node, and the command that starts the node.
+    pub(super) fn command(&self, node: usize) -> io::Result<Command> {
+        let mut command = self.program.command(node)?;
+        command.env(WORKBENCH, "1");
+
+        // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short
+        // test, the second compiler takes more time than it saves.
+        append_to_variable(&mut command, "JAVA_TOOL_OPTIONS", " -XX:-UsePerfData -XX:TieredStopAtLevel=1");
+        // Without these flags, Erlang's schedulers wait in busy loops.
+        append_to_variable(&mut command, "ERL_ZFLAGS", " +sbwt none +sbwtdcpu none +sbwtdio none");
+        // The diagnostics of .NET wait on FIFOs in `/tmp` that are named by process id.
+        set_default(&mut command, "DOTNET_EnableDiagnostics", "0");
+        Ok(command)
+    }
+}
+
+impl Drop for Environment {
+    fn drop(&mut self) {
+        if let Some(link) = &self.link {
+            let _ = fs::remove_file(link);
+        }
+    }
+}
+
+/// Creates a folder and a link to it. The link is not in `TMPDIR`, whose length differs between shells.
+fn link_to(folder: &Path) -> io::Result<PathBuf> {
+    let link = PathBuf::from(format!("/tmp/messenger-data-{:016x}", fastrand::u64(..)));
+    fs::create_dir_all(folder)?;
+    symlink(path::absolute(folder)?, &link)?;
+    Ok(link)
+}
+
+fn append_to_variable(command: &mut Command, name: &str, suffix: &str) {
+    let mut value = env::var_os(name).unwrap_or_default();
+    value.push(suffix);
+    command.env(name, value);
+}
+
+fn set_default(command: &mut Command, name: &str, value: &str) {
+    if env::var_os(name).is_none() {
+        command.env(name, value);
+    }
+}

@@ -1,0 +1,102 @@
+//! Recognises programs that take random numbers from the processor, with the instructions RDRAND and RDSEED.
+//!
+//! These instructions cannot be traced, so such a program does not repeat with its seed. Only the program's own file is
+//! examined: the libraries of most runtimes contain the instructions, but do not use them by default.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::sync::Mutex;
+
+use memchr::memmem;
+use nix::unistd::Pid;
+use object::read::elf::ElfFile64;
+use object::{LittleEndian, Object as _, ObjectSection as _, ObjectSymbol as _};
+
+/// Maximum bytes of an examined file. Larger files are runtimes, such as Node.js.
+const FILE_BYTES_MAX: u64 = 32 * 1024 * 1024;
+
+/// Maximum files whose result is kept.
+const FILES_MAX: usize = 256;
+
+/// The function of libstdc++ that `std::random_device` calls.
+const RANDOM_DEVICE: &str = "_ZNSt13random_device9_M_getvalEv";
+
+/// Texts in cryptographic libraries that have the instructions as a fallback: OpenSSL and its forks, and libsodium.
+const CRYPTO_LIBRARIES: [&[u8]; 2] = [b"OPENSSL_ia32cap", b"sodium_crit_enter"];
+
+/// Identifies the contents of a file.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FileId {
+    device: u64,
+    inode: u64,
+    changed: (i64, i64),
+}
+
+/// Whether the program of a process takes random numbers from the processor.
+pub(super) fn is_used_by(process: Pid) -> bool {
+    static KNOWN: Mutex<BTreeMap<FileId, bool>> = Mutex::new(BTreeMap::new());
+
+    let path = format!("/proc/{process}/exe");
+    let Ok(file) = fs::metadata(&path) else { return false };
+    if file.len() > FILE_BYTES_MAX {
+        return false;
+    }
+
+    let mut known = KNOWN.lock().expect("no thread panicked");
+    if known.len() >= FILES_MAX {
+        known.clear();
+    }
+    let id = FileId { device: file.dev(), inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) };
+    *known.entry(id).or_insert_with(|| fs::read(&path).is_ok_and(|bytes| is_used_in(&bytes)))
+}
+
+fn is_used_in(file: &[u8]) -> bool {
+    let Ok(elf) = ElfFile64::<LittleEndian>::parse(file) else { return false };
+    if elf.architecture() != object::Architecture::X86_64 {
+        return false;
+    }
+    if elf.dynamic_symbols().any(|symbol| symbol.is_undefined() && symbol.name() == Ok(RANDOM_DEVICE)) {
+        return true;
+    }
+
+    let code = elf.section_by_name(".text").and_then(|section| section.data().ok()).unwrap_or_default();
+    has_instruction(code) && !CRYPTO_LIBRARIES.iter().any(|text| memmem::find(file, text).is_some())
+}
+
+/// Whether machine code has RDRAND or RDSEED, followed by a test of the carry flag, which reports their success.
+///
+/// The code is not decoded, so the same bytes can be a part of another instruction.
+fn has_instruction(code: &[u8]) -> bool {
+    const OPCODE: &[u8] = &[0x0F, 0xC7];
+    const CARRY_DISTANCE_MAX: usize = 16;
+
+    memmem::find_iter(code, OPCODE).any(|at| match &code[at + OPCODE.len()..] {
+        // The high bytes of a distance. This also excludes RDSEED with one register.
+        [0xFF, ..] | [_, 0x00 | 0xFE | 0xFF, ..] => false,
+        // `jc` and `jnc` with a short distance.
+        [0xF0..=0xFE, 0x72 | 0x73, ..] => true,
+        // `cmovc`, `jc` and `setc`, and their opposites.
+        [0xF0..=0xFE, rest @ ..] => (rest.windows(2).take(CARRY_DISTANCE_MAX))
+            .any(|opcode| matches!(opcode, [0x0F, 0x42 | 0x43 | 0x82 | 0x83 | 0x92 | 0x93])),
+        _ => false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instructions_are_told_from_distances() {
+        // rdrand rax; jnc
+        assert!(has_instruction(&[0x48, 0x0F, 0xC7, 0xF0, 0x73, 0xFA]));
+        // rdseed eax; mov [rdx], eax; setc al
+        assert!(has_instruction(&[0x0F, 0xC7, 0xF8, 0x89, 0x02, 0x0F, 0x92, 0xC0]));
+        // call; jc
+        assert!(!has_instruction(&[0xE8, 0x0F, 0xC7, 0xF8, 0xFF, 0x0F, 0x82, 0, 0, 0, 0]));
+        // cmpxchg16b [rdi]; jc
+        assert!(!has_instruction(&[0x48, 0x0F, 0xC7, 0x0F, 0x72, 0x00]));
+        assert!(!has_instruction(&[0x0F, 0xC7]));
+    }
+}
