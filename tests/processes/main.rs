@@ -15,6 +15,8 @@ mod formats;
 mod grade;
 mod help;
 mod kills;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod launch;
 mod maelstrom;
 mod new;
 mod own_workbench;

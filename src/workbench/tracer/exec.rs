@@ -38,13 +38,12 @@ impl Node {
         }
 
         if let Some(vdso) = vdso {
-            match map_clock_page(tid, vdso.value) {
-                Some(addr) => self.pages.push(ClockPage::new(tid, addr)),
+            if let Some(addr) = map_clock_page(tid, vdso.value) {
+                self.pages.push(ClockPage::new(tid, addr));
+            } else {
                 // Without a vDSO, the program reads the time by system calls.
-                None => {
-                    vdso.kind = libc::AT_IGNORE;
-                    memory::write_words(tid, vdso.addr, [vdso.kind]);
-                }
+                vdso.kind = libc::AT_IGNORE;
+                memory::write_words(tid, vdso.addr, [vdso.kind]);
             }
         }
         self.show_time(index);

@@ -3,6 +3,8 @@
 //! Go copies each variable to its heap. That moves each garbage collection, and a collection reorders goroutines. The
 //! allocator rounds sizes up to classes, so a fixed number of strings in each class leaves the same heap. Most of the
 //! padding repeats one name: Go hides such duplicates from the program and its children.
+//!
+//! Before Go 1.24, the size of a map also depends on the hashes of its keys, so other names can still move a collection.
 
 use std::collections::BTreeSet;
 
@@ -149,12 +151,12 @@ mod tests {
     fn padded(texts: &[String]) -> Vec<String> {
         let variables = (END..).zip(texts).map(|(addr, text)| Variable { addr, text: text.as_bytes() });
         let Padded { environment, strings, addr: start } = pad(variables, END);
-        let text = |addr: u64| match addr.checked_sub(END) {
-            Some(index) => texts[index as usize].clone(),
-            None => {
-                let text = std::ffi::CStr::from_bytes_until_nul(&strings[(addr - start) as usize..]);
-                text.unwrap().to_str().unwrap().to_owned()
+        let text = |addr: u64| {
+            if addr >= END {
+                return texts[(addr - END) as usize].clone();
             }
+            let text = std::ffi::CStr::from_bytes_until_nul(&strings[(addr - start) as usize..]);
+            text.unwrap().to_str().unwrap().to_owned()
         };
         environment.into_iter().map(text).collect()
     }

@@ -22,6 +22,9 @@ const FILES_MAX: usize = 256;
 /// The function of libstdc++ that `std::random_device` calls.
 const RANDOM_DEVICE: &str = "_ZNSt13random_device9_M_getvalEv";
 
+/// A text in programs that contain libstdc++. They have its instructions even if they do not call them.
+const STATIC_LIBSTDCXX: &[u8] = b"random_device::random_device(";
+
 /// Texts in cryptographic libraries that have the instructions as a fallback: OpenSSL and its forks, and libsodium.
 const CRYPTO_LIBRARIES: [&[u8]; 2] = [b"OPENSSL_ia32cap", b"sodium_crit_enter"];
 
@@ -60,8 +63,28 @@ fn is_used_in(file: &[u8]) -> bool {
         return true;
     }
 
-    let code = elf.section_by_name(".text").and_then(|section| section.data().ok()).unwrap_or_default();
-    has_instruction(code) && !CRYPTO_LIBRARIES.iter().any(|text| memmem::find(file, text).is_some())
+    let Some(section) = elf.section_by_name(".text") else { return false };
+    let code = section.data().unwrap_or_default();
+    let has_text = |text: &[u8]| memmem::find(file, text).is_some();
+    if !has_instruction(code) {
+        return false;
+    }
+    if has_text(STATIC_LIBSTDCXX) {
+        let function = elf.symbol_by_name(RANDOM_DEVICE);
+        return function.is_some_and(|function| has_call(code, section.address(), function.address()));
+    }
+    !CRYPTO_LIBRARIES.into_iter().any(has_text)
+}
+
+/// Whether machine code at the address `start` has a `call` of a function.
+fn has_call(code: &[u8], start: u64, function: u64) -> bool {
+    const CALL: u8 = 0xE8;
+    const CALL_BYTES: usize = 5;
+
+    memchr::memchr_iter(CALL, code).any(|at| {
+        let next = start.wrapping_add((at + CALL_BYTES) as u64);
+        code[at + 1..].starts_with(&(function.wrapping_sub(next) as u32).to_le_bytes())
+    })
 }
 
 /// Whether machine code has RDRAND or RDSEED, followed by a test of the carry flag, which reports their success.

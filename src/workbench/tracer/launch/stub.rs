@@ -132,7 +132,8 @@ fn in_temporary_file() -> io::Result<File> {
 fn try_start(stub: &File) -> io::Result<()> {
     const RETRIES: usize = 100;
 
-    let start = || command_for(stub).arg0("").arg("").stdin(Stdio::null()).status().map(drop);
+    // `status` closes the pipe. An empty container has no `/dev/null`.
+    let start = || command_for(stub).arg0("").arg("").stdin(Stdio::piped()).status().map(drop);
     for _ in 0..RETRIES {
         match start() {
             // A child of another thread has a copy of the writer until it starts its program.

@@ -1,0 +1,122 @@
+//! How programs start in virtual time: the search for a program, its environment, and its sources of random numbers.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::{folder, installed, messenger, run_text};
+
+const MESSENGER: &str = env!("CARGO_BIN_EXE_messenger");
+const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced");
+
+/// Returns the command for a short test of a program.
+fn test(store: &Path, options: &[&str], program: &[&str]) -> Command {
+    let mut command = messenger(&["test", "-w", "unique-ids", "--node-count", "1", "--seed", "1"]);
+    command.args(["--time-limit", "1", "--rate", "100", "--store"]).arg(store).args(options);
+    command.args(["--bin", program[0], "--"]).args(&program[1..]);
+    command
+}
+
+/// Runs a test that has to be valid. Returns its stdout.
+#[track_caller]
+fn valid(command: Command) -> String {
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(0), "{stdout}{stderr}");
+    stdout
+}
+
+fn write(path: &Path, text: &str, mode: u32) {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, text).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+}
+
+#[test]
+fn the_path_needs_only_the_program() {
+    let folder = folder("path");
+    write(&folder.join("file/node"), "", 0o644);
+    fs::create_dir_all(folder.join("folder/node")).unwrap();
+    std::os::unix::fs::symlink(MESSENGER, folder.join("node")).unwrap();
+
+    let mut command = test(&folder, &["--sim"], &["node", "node", "unique-ids"]);
+    // The empty entry is the working directory.
+    command.current_dir(&folder).env("PATH", "missing:file:folder:");
+    valid(command);
+}
+
+#[test]
+fn start_errors_are_those_of_real_time() {
+    let folder = folder("errors");
+    write(&folder.join("no-first-line"), "exit 0\n", 0o755);
+    write(&folder.join("no-interpreter"), "#!/no/such/interpreter\n", 0o755);
+    write(&folder.join("not-executable"), "#!/bin/sh\n", 0o644);
+
+    for program in ["./no-first-line", "no-first-line", "./no-interpreter", "not-executable", "missing", "/"]
+    {
+        let [real, simulated] = [&[][..], &["--sim"]].map(|options| {
+            let mut command = test(&folder, options, &[program]);
+            command.current_dir(&folder).env("PATH", &folder);
+            let (status, _, stderr) = run_text(command, b"");
+            (status, stderr)
+        });
+        assert!(real.1.contains("cannot be started"), "{program}: {real:?}");
+        assert_eq!(simulated, real, "{program}");
+    }
+}
+
+#[test]
+fn a_node_sees_the_variables_of_the_user_and_its_data_folder() {
+    let folder = folder("variables");
+    let script = r#"echo "$DOTNET_EnableDiagnostics $MESSENGER_DATA" > "$MESSENGER_DATA/seen"; exec "$0" node unique-ids"#;
+    for (value, expected) in [(None, "0"), (Some("1"), "1")] {
+        let mut command = test(&folder, &["--sim"], &["/bin/sh", "-c", script, MESSENGER]);
+        command.env_remove("DOTNET_EnableDiagnostics");
+        command.envs(value.map(|value| ("DOTNET_EnableDiagnostics", value)));
+        valid(command);
+
+        let seen = fs::read_to_string(folder.join("latest/data/n0/seen")).unwrap();
+        let (diagnostics, data) = seen.trim_end().split_once(' ').unwrap();
+        assert_eq!(diagnostics, expected);
+        assert!(!Path::new(data).parent().unwrap().is_symlink(), "{data} outlives the test");
+    }
+}
+
+#[test]
+fn a_go_node_repeats_with_other_variables_and_another_store() {
+    let Some(go) = installed(&["go"]) else { return };
+    let folder = folder("go");
+    let node = folder.join("node");
+    let built = Command::new(go).args(["build", "-o"]).arg(&node).arg(format!("{NODES}/garbage.go")).status();
+    assert!(built.unwrap().success());
+
+    let journals = [1, 6, 70, 200].map(|length| {
+        let store = folder.join("s".repeat(length));
+        let mut command = test(&store, &["--sim"], &[node.to_str().unwrap()]);
+        command.env_clear().env("GREETING", "hello");
+        command.envs([("SHORT", "x".repeat(length)), ("LONG", "x".repeat(100 * length))]);
+        valid(command);
+        fs::read_to_string(store.join("latest/journal.jsonl")).unwrap()
+    });
+    assert!(journals[0].contains("hello"));
+    assert!(journals.iter().all(|journal| *journal == journals[0]), "see {}", folder.display());
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn random_numbers_of_the_processor_get_a_note() {
+    let Some(compiler) = installed(&["g++"]) else { return };
+    let folder = folder("hardware-random");
+    let node = folder.join("node");
+    for (flags, has_note) in
+        [("-DDEVICE", true), ("-DDEVICE -static", true), ("-DINSTRUCTION -mrdrnd", true), ("-static", false)]
+    {
+        let mut build = Command::new(&compiler);
+        build.args(flags.split(' ')).arg("-o").arg(&node).arg(format!("{NODES}/random.cpp"));
+        assert!(build.status().unwrap().success());
+
+        let stdout =
+            valid(test(&folder, &["--sim"], &[node.to_str().unwrap(), MESSENGER, "node", "unique-ids"]));
+        assert_eq!(stdout.contains("RDRAND"), has_note, "{flags}: {stdout}");
+    }
+}
