@@ -24,6 +24,11 @@ use crate::workbench::text::format::counted;
 use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
 
+/// The sources of differences between two runs of a program.
+const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (std::random_device, RDRAND, \
+     RDSEED), the path of the data folder, files outside that folder, threads that compute for long without a system \
+     call, and addresses in Docker";
+
 pub(super) fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
 
@@ -39,6 +44,9 @@ pub(super) fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
         Found::Nothing(verdict) => verdict,
         Found::Difference(text) => {
             print_line(args, &text)?;
+            if args.bin.is_some() {
+                print_line(args, UNCONTROLLED)?;
+            }
             Verdict::Invalid
         }
         Found::Failure { failure, summary } => reduce(&tested, *failure, summary.as_deref())?,

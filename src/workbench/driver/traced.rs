@@ -4,22 +4,20 @@
 //! no virtual time: only the network has latencies. The same seed gives the same test.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
-use std::process::Command;
 use std::sync::LazyLock;
-use std::{env, fs, io, thread};
+use std::{fs, io, thread};
 
 use super::LINE_MAX;
+use super::environment::{Environment, HARDWARE_RANDOM_NOTE};
 use super::init_hint::Written;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
 use super::stderr::Stderr;
-use crate::assertions::WORKBENCH;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::LineBuffer;
 use crate::workbench::environment::nemesis::ProcessCommand;
-use crate::workbench::tracer::Tracer;
+use crate::workbench::tracer::{Tracer, sleeper};
 use crate::workbench::world::World;
 
 /// A note for the reports of tests in virtual time.
@@ -49,11 +47,8 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut command = Command::new("sleep");
-    command.arg("1000");
-
     let mut tracer = Tracer::new(1, 0)?;
-    tracer.start(0, &command, 0)?;
+    tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
 }
@@ -94,6 +89,7 @@ pub fn run(
         program,
         seed: world.settings().seed,
         tracer: Tracer::new(nodes.end, world.settings().seed)?,
+        environment: Environment::new(program),
         outputs: BTreeMap::new(),
         now: Instant::START,
         messages: 0,
@@ -106,6 +102,9 @@ pub fn run(
     let result = test.drive(world, &mut each_turn);
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
+    if test.tracer.nodes.iter().flatten().any(|node| node.uses_hardware_random) {
+        ending.hints.push(HARDWARE_RANDOM_NOTE.to_owned());
+    }
 
     drop(test);
     remove_empty_folders(program, nodes);
@@ -116,6 +115,7 @@ struct Test<'a> {
     program: &'a Program,
     seed: u64,
     tracer: Tracer,
+    environment: Environment,
     outputs: BTreeMap<usize, Output>,
     now: Instant,
     /// Messages of the nodes so far.
@@ -164,8 +164,7 @@ impl Output {
 
 impl Test<'_> {
     fn start(&mut self, node: usize) -> io::Result<()> {
-        let mut command = self.program.command(node)?;
-        set_environment(&mut command);
+        let command = self.environment.command(node)?;
         if let Err(error) = self.tracer.start(node, &command, node_seed(self.seed, node, self.now)) {
             // Start the program without a tracer to get the system's error for this program.
             return Err(self.program.spawn(node).err().unwrap_or(error));
@@ -287,33 +286,4 @@ impl Test<'_> {
             has_exited: node.is_none_or(|node| node.status.is_some()),
         }
     }
-}
-
-/// Sets environment variables that make the runs of a program repeatable.
-fn set_environment(command: &mut Command) {
-    command.env(WORKBENCH, "1");
-    // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short test,
-    // the second compiler takes more time than it saves.
-    append_to_variable(command, "JAVA_TOOL_OPTIONS", " -XX:-UsePerfData -XX:TieredStopAtLevel=1");
-    // Without these flags, Erlang's schedulers wait in busy loops.
-    append_to_variable(command, "ERL_ZFLAGS", " +sbwt none +sbwtdcpu none +sbwtdio none");
-    pad_environment(command);
-}
-
-fn append_to_variable(command: &mut Command, name: &str, suffix: &str) {
-    let mut value = env::var_os(name).unwrap_or_default();
-    value.push(suffix);
-    command.env(name, value);
-}
-
-/// Pads the environment to a fixed size: its size moves the stack, and some programs sort objects by address.
-fn pad_environment(command: &mut Command) {
-    /// More bytes than any environment has, and fewer than a variable may have.
-    const BYTES: usize = 64 * 1024;
-
-    let size = |text: &OsStr| text.len() + 1;
-    let variables: usize = env::vars_os().map(|(name, value)| size(&name) + size(&value)).sum();
-    let changed: usize = command.get_envs().map(|(name, value)| size(name) + value.map_or(0, size)).sum();
-    let args: usize = command.get_args().map(size).sum();
-    command.env("MESSENGER_PADDING", "x".repeat(BYTES - (variables + changed + args) % BYTES));
 }

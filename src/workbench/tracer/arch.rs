@@ -91,6 +91,11 @@ impl Call {
         self.0.rsp
     }
 
+    pub(super) const fn with_stack(mut self, addr: u64) -> Self {
+        self.0.rsp = addr;
+        self
+    }
+
     /// The address of 128 bytes that the thread does not use during the call: on its stack, below the red zone.
     pub(super) const fn scratch(&self) -> u64 {
         (self.0.rsp - 256) & !15

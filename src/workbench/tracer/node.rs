@@ -34,6 +34,8 @@ pub(crate) struct Node {
     pub(crate) status: Option<ExitStatus>,
     /// A feature that the node used, but the tracer does not support.
     pub(crate) unsupported: Option<String>,
+    /// Whether a program of the node takes random numbers from the processor.
+    pub(crate) uses_hardware_random: bool,
     pub(crate) is_paused: bool,
     /// The threads, in the order of their starts.
     pub(super) threads: Vec<Thread>,
@@ -93,6 +95,7 @@ impl Node {
             pipes,
             status: None,
             unsupported: None,
+            uses_hardware_random: false,
             is_paused: false,
             threads: vec![Thread::new(main, main, main)],
             early: Vec::new(),
