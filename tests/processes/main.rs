@@ -16,6 +16,8 @@ mod grade;
 mod help;
 mod inputs;
 mod kills;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod launch;
 mod maelstrom;
 mod new;
 mod own_nodes;
