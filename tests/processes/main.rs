@@ -14,13 +14,18 @@ mod data;
 mod formats;
 mod grade;
 mod help;
+mod inputs;
 mod kills;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod launch;
 mod maelstrom;
 mod new;
+mod own_nodes;
 mod own_workbench;
 mod reactor;
 mod readme;
 mod released_commands;
+mod resources;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod scenarios;
 mod trace;

@@ -1,5 +1,7 @@
 //! Drivers of a world: processes in real time or in virtual time, and nodes of this crate in virtual time.
 
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod environment;
 pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;
@@ -15,6 +17,8 @@ mod scripted;
 pub mod simulation;
 #[cfg(unix)]
 pub(crate) mod stderr;
+#[cfg(unix)]
+mod storage;
 #[cfg(unix)]
 #[cfg_attr(
     not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
