@@ -7,6 +7,7 @@
     clippy::cast_possible_wrap,
     reason = "registers and words of memory are 64 bits wide, as `usize` is"
 )]
+#![allow(clippy::large_types_passed_by_value, reason = "ARM64's registers are just above the lint's limit")]
 
 mod action;
 mod arch;
