@@ -24,6 +24,8 @@ mod released_commands;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod scenarios;
 mod trace;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod traced_signals;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod virtual_time;

@@ -1,8 +1,9 @@
 //! Scenarios in `tests/nodes/traced`: each holds in real time, so it has to hold in virtual time.
 
 use std::fs;
+use std::process::Command;
 
-use crate::support::{folder, interpreter};
+use crate::support::{folder, interpreter, run};
 use crate::workbench::{outcome, test};
 
 /// Runs each scenario of a file in a node of its own.
@@ -30,4 +31,27 @@ pub(crate) fn assert_scenarios_hold(file: &str) {
 #[test]
 fn waits_end_as_in_real_time() {
     assert_scenarios_hold("waits");
+}
+
+#[test]
+fn a_node_does_not_depend_on_the_machine_or_change_it() {
+    assert_scenarios_hold("machine");
+}
+
+/// With a low limit of open files, the tracer copies no descriptor of a node, as in Docker.
+#[test]
+fn waits_end_without_copies_of_descriptors() {
+    let Some(python) = interpreter() else { return };
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/waits.py");
+    let folder = folder("scenarios-without-copies");
+
+    for name in ["timerfd", "large_send", "socket_timeout", "mask_of_a_poll", "writes_fill_a_terminal"] {
+        let mut command = Command::new("sh");
+        command.args(["-c", r#"ulimit -n 31 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_messenger")]);
+        command.args("test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --store".split(' '));
+        command.arg(&folder).args(["--bin", python, "--", "-B", path, name]);
+
+        let (status, stdout) = outcome(&run(command, b""));
+        assert_eq!(status, Some(0), "{name}: {stdout}");
+    }
 }

@@ -56,6 +56,12 @@ impl Node {
             }
         }
 
+        let thread = &mut self.threads[index];
+        let call = thread.call();
+        if thread.progress.fifo.stand_in(thread.tid, &call) {
+            return thread.repeat();
+        }
+
         let watch = self.watch(index);
         // The first attempt can begin something that the second one completes, as with `connect`.
         let checked = if is_first_attempt && matches!(watch, Watch::Anything) { 0 } else { self.changes };

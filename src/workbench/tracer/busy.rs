@@ -5,6 +5,7 @@ use std::io;
 use nix::sys::ptrace;
 
 use super::effort::DELAY;
+use super::jobs::is_group_stop;
 use super::node::{Node, ignore_killed};
 use super::procfs::{blocked_call, processor_time};
 use super::thread::{Interrupted, Position, Resume, State, Wait};
@@ -49,8 +50,10 @@ impl Node {
 
     /// Notes that all threads are held.
     pub(super) fn note_idle(&mut self) {
-        if !self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Turn))) {
-            self.effort.rest();
+        if self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Turn))) {
+            self.effort.stay_busy();
+        } else {
+            self.effort.rest(self.now);
         }
     }
 
@@ -83,6 +86,7 @@ impl Node {
     pub(super) fn handle_interrupted(&mut self, index: usize, reason: Option<Interrupted>) -> io::Result<()> {
         let thread = &mut self.threads[index];
         match reason {
+            _ if is_group_stop(thread.tid)? => self.handle_group_stop(index),
             // The kernel repeats the call, and the thread stops at its entry.
             Some(Interrupted::Blocked(number)) => {
                 thread.progress.untraced = Some(number);

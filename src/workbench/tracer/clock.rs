@@ -96,9 +96,12 @@ impl Node {
 
     /// Sets the time, and ends the waits and timers that are due.
     pub(super) fn handle_timeout(&mut self, now: u64) {
+        if self.effort.is_busy() && !self.is_paused {
+            self.processor_clock += now.saturating_sub(self.clock);
+        }
         self.now = now;
         self.clock = self.clock.max(now);
-        self.effort.begin_instant();
+        self.effort.begin_instant(now);
         if self.is_paused || self.idle_until.is_some_and(|until| until >= now) {
             return;
         }
@@ -126,7 +129,8 @@ impl Node {
 
     /// Expires the timers that are due before `now`.
     pub(super) fn expire_timers(&mut self, now: u64) {
-        while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now) {
+        while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now, self.processor_clock + 1)
+        {
             if let TimerId::File(fd) = id {
                 self.expire_timerfd(process, fd);
             } else if let Ok(signal) = Signal::try_from(signal) {

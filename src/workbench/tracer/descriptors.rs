@@ -4,7 +4,7 @@ use std::os::fd::OwnedFd;
 
 use nix::unistd::Pid;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat, makedev, stat};
+use rustix::fs::{FileType, Mode, OFlags, Stat, fcntl_getfl, fstat, makedev, open, stat};
 use rustix::io::Errno;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, Resource, getrlimit, pidfd_getfd, pidfd_open};
 use rustix::time::{Itimerspec, TimerfdTimerFlags, timerfd_settime};
@@ -41,10 +41,12 @@ pub(super) enum File {
     Stdin {
         is_nonblocking: bool,
     },
-    /// Another pipe, a socket, a terminal, or an object such as an `eventfd`.
+    /// Another pipe, a socket, or an object such as an `eventfd`.
     Stream {
         is_nonblocking: bool,
     },
+    /// A terminal, or another device that can block.
+    Terminal,
     /// A device with random bytes.
     Random,
     /// The file in `/proc` that has another UUID at each read.
@@ -106,6 +108,7 @@ impl Descriptors {
             }
             FileType::CharacterDevice if is_random(&status) => File::Random,
             FileType::CharacterDevice if rustix::fs::major(status.st_rdev) == MEMORY_DEVICES => File::Other,
+            FileType::CharacterDevice => File::Terminal,
             FileType::Directory | FileType::BlockDevice => File::Other,
             FileType::RegularFile if status.st_size > 0 => File::Regular,
             // The files of `/proc` are empty. Some kernels report an `eventfd` as an empty file, too.
@@ -116,6 +119,15 @@ impl Descriptors {
             },
             _ => File::Stream { is_nonblocking: is_nonblocking() },
         }
+    }
+
+    /// Whether a terminal is known to have no room for output.
+    pub(super) fn is_full(&mut self, process: Pid, tid: Pid, fd: i32) -> bool {
+        let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let reopen = || open(format!("/proc/{tid}/fd/{fd}"), flags, Mode::empty()).ok();
+        self.copy(process, fd).or_else(reopen).is_some_and(|terminal| {
+            poll(&mut [PollFd::new(&terminal, PollFlags::OUT)], Some(&Timespec::default())) == Ok(0)
+        })
     }
 
     /// Returns a watch for events of descriptors of a process.

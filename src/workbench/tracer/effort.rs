@@ -33,21 +33,43 @@ pub(super) struct Effort {
     calls: u32,
     /// Processor time in the same interval, in nanoseconds. Ticks measure it.
     processor_time: u64,
-    /// How often a thread was held at a limit, since all threads last waited on their own.
+    /// How often a thread was held at a limit, since all threads last waited on their own for a [`DELAY`].
     delays: u32,
+    /// Whether a thread spins or is held at a limit.
+    is_busy: bool,
+    /// When all threads first waited on their own after the latest delay.
+    rests_since: Option<u64>,
     /// Whether the node has read its stdin. Until then, it may compile or load its program, so the first limits stay.
     pub(super) has_started: bool,
 }
 
 impl Effort {
-    pub(super) const fn begin_instant(&mut self) {
+    pub(super) fn begin_instant(&mut self, now: u64) {
+        // A shorter wait does not end a loop: a garbage collector suspends busy threads for a moment.
+        if self.rests_since.is_some_and(|since| now >= since + DELAY) {
+            self.delays = 0;
+        }
+        self.reset_counts();
+    }
+
+    const fn reset_counts(&mut self) {
         self.calls = 0;
         self.processor_time = 0;
     }
 
-    /// Notes that no thread is held at a limit.
-    pub(super) const fn rest(&mut self) {
-        self.delays = 0;
+    /// Notes that all threads wait on their own.
+    pub(super) fn rest(&mut self, now: u64) {
+        self.is_busy = false;
+        self.rests_since.get_or_insert(now);
+    }
+
+    /// Notes that a thread spins or is held at a limit.
+    pub(super) const fn stay_busy(&mut self) {
+        self.is_busy = true;
+    }
+
+    pub(super) const fn is_busy(&self) -> bool {
+        self.is_busy
     }
 
     /// Counts a call. At a limit, returns the time for which its thread has to be held.
@@ -83,7 +105,8 @@ impl Effort {
 
     /// Notes that a thread is held at a limit. Returns the time for which it is held.
     pub(super) const fn delay(&mut self) -> u64 {
-        self.begin_instant();
+        self.reset_counts();
+        self.rests_since = None;
         if self.has_started {
             self.delays = self.delays.saturating_add(1);
         }

@@ -83,6 +83,9 @@ pub(super) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
     None
 }
 
+/// The highest signal that is not a real-time signal.
+pub(super) const STANDARD_SIGNAL_MAX: i32 = 31;
+
 /// Masks with a bit for each signal.
 pub(super) struct Signals {
     /// The pending signals of a thread and its process.
@@ -91,16 +94,44 @@ pub(super) struct Signals {
     pub(super) blocked: u64,
     /// The signals that have a handler.
     caught: u64,
+    ignored: u64,
+}
+
+pub(super) const fn signal_bit(signal: i32) -> u64 {
+    1 << (signal - 1)
 }
 
 impl Signals {
     pub(super) const fn has_handler(&self, signal: i32) -> bool {
-        self.caught >> (signal - 1) & 1 == 1
+        self.caught & signal_bit(signal) != 0
+    }
+
+    pub(super) const fn is_ignored(&self, signal: i32) -> bool {
+        self.ignored & signal_bit(signal) != 0
+    }
+
+    pub(super) const fn is_pending(&self, signal: i32) -> bool {
+        self.pending & signal_bit(signal) != 0
+    }
+
+    /// Whether a real-time signal is pending that the thread does not block.
+    pub(super) const fn has_realtime(&self) -> bool {
+        (self.pending & !self.blocked) >> STANDARD_SIGNAL_MAX != 0
+    }
+
+    /// Whether a signal is pending that the thread does not block.
+    pub(super) const fn has_deliverable(&self) -> bool {
+        self.pending & !self.blocked != 0
     }
 }
 
 pub(super) fn signals(tid: Pid) -> Signals {
     let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
-    Signals { pending: mask("SigPnd:") | mask("ShdPnd:"), blocked: mask("SigBlk:"), caught: mask("SigCgt:") }
+    Signals {
+        pending: mask("SigPnd:") | mask("ShdPnd:"),
+        blocked: mask("SigBlk:"),
+        caught: mask("SigCgt:"),
+        ignored: mask("SigIgn:"),
+    }
 }

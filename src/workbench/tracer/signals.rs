@@ -11,7 +11,7 @@ use super::arch::after_rdtsc;
 use super::descriptors::Watch;
 use super::node::Node;
 use super::procfs::{self, state_letter};
-use super::thread::{NEVER, PendingSignal, Resume, State, Wait};
+use super::thread::{PendingSignal, Resume, State, Wait};
 
 /// The threads that may receive a signal.
 #[derive(Clone, Copy)]
@@ -26,6 +26,7 @@ impl Node {
     /// Notes that a signal has been sent.
     pub(super) fn note_signal(&mut self, receiver: Receiver) {
         self.note_change();
+        self.wake_continued();
         for thread in &mut self.threads {
             let is_receiver = match receiver {
                 Receiver::Thread(tid) => thread.tid == tid,
@@ -47,11 +48,8 @@ impl Node {
     pub(super) fn wake_receiver(&mut self) -> bool {
         for index in 0..self.threads.len() {
             let thread = &mut self.threads[index];
-            // A thread that spins receives its signals in its next turn.
-            let is_spinning = matches!(thread.state, State::Held(Wait::Turn));
             if thread.signal != PendingSignal::Unchecked
-                || is_spinning
-                || matches!(thread.state, State::Zombie)
+                || matches!(thread.state, State::Stopped | State::Zombie)
             {
                 continue;
             }
@@ -59,7 +57,15 @@ impl Node {
             let signals = procfs::signals(thread.tid);
             if signals.pending == 0 {
                 thread.signal = PendingSignal::None;
-            } else if signals.pending & !signals.blocked == 0 {
+            } else if !signals.has_deliverable() {
+                thread.signal = PendingSignal::Blocked;
+            } else if matches!(thread.state, State::Held(Wait::Turn)) {
+                // The sender of a real-time signal usually waits for the handler. Other signals wait for the next turn:
+                // they can be periodic, and each turn of a busy thread costs processor time.
+                if signals.has_realtime() {
+                    self.end_wait(index);
+                    return true;
+                }
                 thread.signal = PendingSignal::Blocked;
             } else if thread.is_held() {
                 self.make_ready(index, Resume::Repeat);
@@ -74,7 +80,9 @@ impl Node {
     /// Notes that a signal has killed threads. They exit without being resumed.
     pub(super) fn note_killed(&mut self) {
         for thread in &mut self.threads {
-            if matches!(thread.state, State::Ready(_) | State::Held(_)) && state_letter(thread.tid) != b't' {
+            if matches!(thread.state, State::Ready(_) | State::Held(_) | State::Stopped)
+                && state_letter(thread.tid) != b't'
+            {
                 thread.state = State::Running;
             }
         }
@@ -94,17 +102,21 @@ impl Node {
         // A handler ends the call that the thread was about to repeat. Without a handler, the call keeps its deadline.
         if thread.progress.is_repeated && procfs::signals(tid).has_handler(number) {
             thread.progress.is_repeated = false;
+            thread.progress.fifo.close();
             if thread.progress.transferred > 0 {
                 thread.call().returned(thread.progress.transferred.cast_signed()).write(tid)?;
             }
         }
 
-        if let Ok(signal) = Signal::try_from(number) {
-            ptrace::cont(tid, signal)?;
-        } else {
-            thread.hold(Wait::Turn, NEVER, Resume::Continue);
-            self.unsupported = Some(format!("the real-time signal {number}"));
+        // The kernel has notified the parent if the process has continued.
+        if number == libc::SIGCONT {
+            let parent = thread.parent;
+            self.note_signal(Receiver::Process(parent));
         }
-        Ok(())
+
+        match Signal::try_from(number) {
+            Ok(signal) => Ok(ptrace::cont(tid, signal)?),
+            Err(_) => self.handle_realtime_signal(index, number),
+        }
     }
 }

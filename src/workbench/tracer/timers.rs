@@ -1,4 +1,5 @@
-//! The timers of a node's processes. All times are in nanoseconds since the start of the test.
+//! The timers of a node's processes. All times are in nanoseconds since the start of the test, or in the
+//! node's processor time.
 
 use nix::unistd::Pid;
 
@@ -45,12 +46,17 @@ impl Timer {
         Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0 }
     }
 
+    /// Selects the time that this timer follows.
+    pub(super) fn time_of(&self, now: u64, processor_time: u64) -> u64 {
+        if self.clock == Clock::Processor { processor_time } else { now }
+    }
+
     /// The time until the next expiry. It is 0 only if the timer is stopped.
     pub(super) fn time_left(&self, now: u64) -> u64 {
         if self.due == NEVER { 0 } else { self.due.saturating_sub(now).max(1) }
     }
 
-    /// The time of the next expiry. Timers of processor time never expire, because computing takes no time.
+    /// The time of the next expiry. Processor time passes only while a thread is busy, and its turns end the wait.
     fn next_expiry(&self) -> u64 {
         if self.clock == Clock::Processor { NEVER } else { self.due }
     }
@@ -84,9 +90,10 @@ impl Timers {
         self.timers.iter().map(Timer::next_expiry).min().unwrap_or(NEVER)
     }
 
-    /// Returns a timer that is due before `now`, and sets its next expiry.
-    pub(super) fn pop_due(&mut self, now: u64) -> Option<Timer> {
-        let timer = self.timers.iter_mut().find(|timer| timer.next_expiry() < now)?;
+    /// Returns a timer that is due before the time of its clock, and sets its next expiry.
+    pub(super) fn pop_due(&mut self, now: u64, processor_time: u64) -> Option<Timer> {
+        let timer = self.timers.iter_mut().find(|timer| timer.due < timer.time_of(now, processor_time))?;
+        let now = timer.time_of(now, processor_time);
         if let Some(missed) = (now - timer.due).checked_div(timer.period) {
             timer.expiries += missed + 1;
             timer.due = timer.due.saturating_add((missed + 1).saturating_mul(timer.period));

@@ -95,6 +95,34 @@ def test_small_writes_fill_a_pipe():
     assert int(cat.communicate()[0]) == 160_000
 
 
+def test_writes_fill_a_terminal():
+    controller, terminal = os.openpty()
+    received = bytearray()
+
+    def receive():
+        while len(received) < 100_000:
+            received.extend(os.read(controller, 1 << 20))
+
+    later(0.1, receive)
+    with open(terminal, "wb") as file:
+        file.write(b"x" * 100_000)
+        file.flush()
+        while len(received) < 100_000:
+            time.sleep(0.01)
+
+
+def test_ends_of_a_fifo_meet():
+    os.chdir(os.environ["MESSENGER_DATA"])
+    os.mkfifo("fifo")
+    for script in ["cat fifo & sleep 0.1; echo a > fifo; wait", "echo a > fifo & sleep 0.1; cat $PWD/fifo"]:
+        assert subprocess.check_output(script, shell=True) == b"a\n"
+    assert subprocess.check_output("cat fifo & sleep 0.1; : > fifo; wait", shell=True) == b""
+
+    later(0.2, os.open, "fifo", os.O_RDONLY)
+    with takes(0.2):
+        os.open("fifo", os.O_WRONLY)
+
+
 def test_file_locks():
     first, second = data_file("lock"), data_file("lock")
     fcntl.flock(first, fcntl.LOCK_EX)
@@ -152,6 +180,17 @@ def test_time_left_of_timers():
     time.sleep(0.2)
     left, period = signal.setitimer(signal.ITIMER_REAL, 0)
     assert 4.7 < left <= 4.8 and period == 2, left
+
+
+def test_processor_time_passes_in_a_loop():
+    signal.signal(signal.SIGPROF, interrupt)
+    signal.setitimer(signal.ITIMER_PROF, 0.05)
+    time.sleep(0.2)
+    start = time.process_time()
+    with raises(InterruptedError):
+        while True:
+            os.sched_yield()
+    assert time.process_time() - start > 0.02
 
 
 def test_interrupted_sleep():

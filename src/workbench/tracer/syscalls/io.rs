@@ -32,7 +32,7 @@ impl Node {
             {
                 Action::Make
             }
-            File::Stream { .. } => Action::block(call),
+            File::Stream { .. } | File::Terminal => Action::block(call),
             File::Regular | File::Other => Action::Make,
         }
     }
@@ -75,8 +75,11 @@ impl Node {
     /// `write` and `writev`.
     pub(super) fn write(&mut self, index: usize, call: &Call) -> Action {
         let [fd, ..] = call.args();
+        let (process, tid) = (self.threads[index].process, self.threads[index].tid);
         match self.file(index, fd) {
             File::Stream { is_nonblocking: false } => self.transfer(index, call),
+            // A terminal looks for signals before it writes, so a call that is only tried never succeeds.
+            File::Terminal if self.descriptors.is_full(process, tid, int(fd)) => Action::block(call),
             _ => Action::Make,
         }
     }

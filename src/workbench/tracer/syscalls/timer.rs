@@ -8,12 +8,9 @@ use crate::workbench::tracer::arch::{Call, int, to_arg, uint};
 use crate::workbench::tracer::epoch::Clock;
 use crate::workbench::tracer::memory::{self, MICROSECOND, SECOND, TIME_BYTES};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::timerfd_clock;
+use crate::workbench::tracer::procfs::{STANDARD_SIGNAL_MAX, timerfd_clock};
 use crate::workbench::tracer::thread::NEVER;
 use crate::workbench::tracer::timers::{Timer, TimerId};
-
-/// The highest signal that is not a real-time signal.
-const STANDARD_SIGNAL_MAX: i32 = 31;
 
 /// The setting of a timer, in nanoseconds.
 #[derive(Clone, Copy, Default)]
@@ -63,9 +60,13 @@ impl Node {
     fn set_interval_timer(&mut self, index: usize, which: i32, setting: Setting) {
         let process = self.threads[index].process;
         let id = TimerId::Interval(which);
-        let clock = if which == libc::ITIMER_REAL { Clock::Monotonic } else { Clock::Processor };
+        let (clock, signal) = match which {
+            libc::ITIMER_VIRTUAL => (Clock::Processor, libc::SIGVTALRM),
+            libc::ITIMER_PROF => (Clock::Processor, libc::SIGPROF),
+            _ => (Clock::Monotonic, libc::SIGALRM),
+        };
         self.timers.remove(process, |other| other == id);
-        self.timers.add(Timer::stopped(process, id, clock, libc::SIGALRM));
+        self.timers.add(Timer::stopped(process, id, clock, signal));
         self.set_timer(index, id, 0, setting);
     }
 
@@ -185,7 +186,10 @@ impl Node {
     /// Returns the period of a timer, and the time until its next expiry.
     fn setting(&mut self, index: usize, id: TimerId) -> Setting {
         match self.timers.find(self.threads[index].process, id) {
-            Some(timer) => Setting { period: timer.period, value: timer.time_left(self.clock) },
+            Some(timer) => {
+                let now = timer.time_of(self.clock, self.processor_clock);
+                Setting { period: timer.period, value: timer.time_left(now) }
+            }
             None => Setting::default(),
         }
     }
@@ -193,6 +197,7 @@ impl Node {
     /// Sets a timer that exists. A time in the past expires at once.
     fn set_timer(&mut self, index: usize, id: TimerId, flags: u64, setting: Setting) {
         let Some(timer) = self.timers.find(self.threads[index].process, id) else { return };
+        let now = timer.time_of(self.clock, self.processor_clock);
         timer.period = setting.period;
         timer.expiries = 0;
         timer.due = if setting.value == 0 {
@@ -200,10 +205,10 @@ impl Node {
         } else if int(flags) & libc::TIMER_ABSTIME != 0 {
             self.epochs.since_start(timer.clock, setting.value)
         } else {
-            self.clock.saturating_add(setting.value)
+            now.saturating_add(setting.value)
         };
 
-        if timer.due <= self.clock {
+        if timer.due <= now {
             self.expire_timers(self.clock + 1);
         }
     }

@@ -1,0 +1,8 @@
+//! Signals in virtual time.
+
+use crate::scenarios::assert_scenarios_hold;
+
+#[test]
+fn signals_arrive_as_in_real_time() {
+    assert_scenarios_hold("signals");
+}
