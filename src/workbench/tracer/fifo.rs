@@ -30,7 +30,7 @@ impl FifoEnds {
 
         match (&self.reader, &self.writer) {
             (None, None) if flags & libc::O_ACCMODE == libc::O_RDONLY => {
-                self.reader = open_end(OFlags::RDONLY)
+                self.reader = open_end(OFlags::RDONLY);
             }
             (None, None) => {
                 // Without a reader, a writer cannot open a FIFO without waiting.
