@@ -16,6 +16,7 @@ pub(super) const TARGET: TargetArch = TargetArch::x86_64;
 /// Calls that not all processors have.
 pub(super) const SYS_ALARM: i64 = libc::SYS_alarm;
 pub(super) const SYS_EPOLL_WAIT: i64 = libc::SYS_epoll_wait;
+pub(super) const SYS_OPEN: i64 = libc::SYS_open;
 pub(super) const SYS_PAUSE: i64 = libc::SYS_pause;
 pub(super) const SYS_POLL: i64 = libc::SYS_poll;
 pub(super) const SYS_SELECT: i64 = libc::SYS_select;

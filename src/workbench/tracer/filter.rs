@@ -17,6 +17,8 @@ const PIPE_BUF: u64 = 4096;
 const TRACED: &[i64] = &[
     libc::SYS_clock_gettime,
     libc::SYS_gettimeofday,
+    libc::SYS_clock_settime,
+    libc::SYS_settimeofday,
     arch::SYS_TIME,
     libc::SYS_clock_nanosleep,
     libc::SYS_nanosleep,
@@ -50,6 +52,8 @@ const TRACED: &[i64] = &[
     libc::SYS_mq_timedreceive,
     libc::SYS_sched_yield,
     libc::SYS_sched_getaffinity,
+    libc::SYS_getcpu,
+    libc::SYS_rseq,
     libc::SYS_getrandom,
     libc::SYS_getpid,
     libc::SYS_wait4,

@@ -4,6 +4,7 @@ use nix::unistd::Pid;
 
 use super::arch::Call;
 use super::descriptors::Watch;
+use super::fifo::FifoEnds;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
 pub(super) const NEVER: u64 = u64::MAX;
@@ -43,6 +44,8 @@ pub(super) enum State {
     Held(Wait),
     /// The kernel resumes the thread when its child has started a program or exited.
     Vfork(Pid),
+    /// A signal has [stopped](super::jobs) the thread's process.
+    Stopped,
     /// A main thread that has exited before other threads of its process.
     Zombie,
 }
@@ -110,6 +113,7 @@ pub(super) struct Progress {
     pub(super) transferred: u64,
     /// What can end the wait of a call that would block.
     pub(super) watch: Watch,
+    pub(super) fifo: FifoEnds,
 }
 
 #[derive(Clone, Copy)]

@@ -106,6 +106,19 @@ const GETRANDOM: [u8; 8] = [
     0xC3,                                     // ret
 ];
 
+/// `getcpu`, which reports processor 0.
+#[rustfmt::skip]
+const GETCPU: [u8; 17] = [
+    0x31, 0xC0,       // xor eax, eax
+    0x48, 0x85, 0xFF, // test rdi, rdi
+    0x74, 0x02,       // jz +2
+    0x89, 0x07,       // mov [rdi], eax
+    0x48, 0x85, 0xF6, // test rsi, rsi
+    0x74, 0x02,       // jz +2
+    0x89, 0x06,       // mov [rsi], eax
+    0xC3,             // ret
+];
+
 /// The clock page of a process.
 ///
 /// It has the time that reads have taken since it was written, the limit of that time, and a `timespec` for each clock.
@@ -177,7 +190,8 @@ pub(super) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
 
     let gettimeofday = vdso.replace("__vdso_gettimeofday", &GETTIMEOFDAY)?;
     vdso.replace("__vdso_time", &TIME)?;
-    // Only some kernels have this function.
+    // Only some kernels have these functions.
+    let _ = vdso.replace("__vdso_getcpu", &GETCPU);
     let _ = vdso.replace("__vdso_getrandom", &GETRANDOM);
     let clock_gettime = vdso.replace("__vdso_clock_gettime", &CLOCK_GETTIME)?;
 

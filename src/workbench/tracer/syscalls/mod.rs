@@ -3,6 +3,7 @@
 //! The function for a call names the arguments as its manual page does, and returns an [`Action`]. If the arguments
 //! are invalid, it lets the kernel make the call, which returns the error.
 
+mod cpu;
 mod futex;
 mod io;
 mod ipc;
@@ -104,6 +105,7 @@ impl Node {
     /// Handles the result of a call that was observed or tried.
     pub(super) fn complete(&mut self, index: usize, result: i64) -> std::io::Result<()> {
         self.note_change();
+        self.threads[index].progress.fifo.close();
         let call = self.threads[index].call();
         let action = self.decide_on_result(index, &call, result);
         self.perform(index, action)
@@ -132,6 +134,8 @@ impl Node {
             libc::SYS_clock_gettime => self.clock_gettime(index, call),
             libc::SYS_gettimeofday => self.gettimeofday(index, call),
             arch::SYS_TIME => self.time(index, call),
+            // A node that runs as root would set the clock of the machine to a virtual time.
+            libc::SYS_clock_settime | libc::SYS_settimeofday => Action::error(libc::EPERM),
             libc::SYS_nanosleep => self.nanosleep(index, call),
             libc::SYS_clock_nanosleep => self.clock_nanosleep(index, call),
 
@@ -147,6 +151,7 @@ impl Node {
 
             libc::SYS_sched_yield => Action::Yield(0),
             libc::SYS_sched_getaffinity => process::sched_getaffinity(tid, call),
+            libc::SYS_getcpu => cpu::getcpu(tid, call),
             libc::SYS_getpid => self.getpid(index),
             libc::SYS_exit => Action::Exit { is_process: false },
             libc::SYS_exit_group => Action::Exit { is_process: true },
@@ -161,8 +166,9 @@ impl Node {
             libc::SYS_semtimedop => self.semtimedop(tid, call),
             libc::SYS_mq_timedsend | libc::SYS_mq_timedreceive => self.mq_timed(tid, call),
 
-            // Programs have an alternative to these calls.
-            libc::SYS_io_uring_setup
+            // Programs have an alternative to these calls. `rseq` would reveal the real processor.
+            libc::SYS_rseq
+            | libc::SYS_io_uring_setup
             | libc::SYS_futex_waitv
             | arch::SYS_FUTEX_WAKE
             | arch::SYS_FUTEX_WAIT => Action::error(libc::ENOSYS),
