@@ -29,6 +29,8 @@ mod resources;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod scenarios;
 mod trace;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod traced_signals;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod virtual_time;
