@@ -14,6 +14,8 @@ mod data;
 mod formats;
 mod grade;
 mod help;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod identity;
 mod kills;
 mod maelstrom;
 mod new;

@@ -1,11 +1,17 @@
 //! Calls that send a signal or wait for one.
 
+use std::fs;
+use std::mem::offset_of;
+
 use nix::libc;
 use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
-use crate::workbench::tracer::arch::{Call, int, to_arg};
+use crate::workbench::tracer::arch::{Call, int};
+use crate::workbench::tracer::identity::has_sender;
+use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::procfs::{field, file_name};
 use crate::workbench::tracer::signals::Receiver;
 
 impl Node {
@@ -15,23 +21,41 @@ impl Node {
         Action::Try { call: call.with_args(&[set, info, 0]), deadline, timed_out: failure(libc::EAGAIN) }
     }
 
-    /// `kill`, `rt_sigqueueinfo`, `tgkill` and `rt_tgsigqueueinfo`.
+    pub(super) fn finish_sigtimedwait(&self, tid: Pid, call: &Call, result: i64) -> Action {
+        let [_set, info, ..] = call.args();
+        if result > 0 && info != 0 {
+            self.show_sender(tid, info);
+        }
+        Action::Return(result)
+    }
+
+    /// `kill`, `rt_sigqueueinfo` and `tkill`.
     pub(super) fn kill(&self, call: &Call) -> Action {
-        let [process, ..] = call.args();
-        Action::Observe(call.with_args(&[to_arg(self.real_pid(process).as_raw())]))
+        let [receiver, ..] = call.args();
+        Action::Observe(call.with_args(&[self.real_arg(receiver)]))
+    }
+
+    /// `tgkill` and `rt_tgsigqueueinfo`.
+    pub(super) fn tgkill(&self, call: &Call) -> Action {
+        let [process, thread, ..] = call.args();
+        Action::Observe(call.with_args(&[self.real_arg(process), self.real_arg(thread)]))
     }
 
     /// Wakes the receiver of a signal that a call has sent.
-    pub(super) fn finish_kill(&mut self, call: &Call, result: i64) -> Action {
+    pub(super) fn finish_kill(&mut self, tid: Pid, call: &Call, result: i64) -> Action {
+        let real = |id| Pid::from_raw(self.real_id(int(id)));
         let (receiver, signal) = match (call.number(), call.args()) {
             (libc::SYS_tkill, [thread, signal, ..])
             | (libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo, [_, thread, signal, ..]) => {
-                (Receiver::Thread(self.real_pid(thread)), signal)
+                (Receiver::Thread(real(thread)), signal)
             }
             (libc::SYS_kill | libc::SYS_rt_sigqueueinfo, [process, signal, ..]) if int(process) > 0 => {
-                (Receiver::Process(self.real_pid(process)), signal)
+                (Receiver::Process(real(process)), signal)
             }
-            // The call names a group or a descriptor.
+            (libc::SYS_pidfd_send_signal, [pidfd, signal, _info, flags, ..]) if int(flags) == 0 => {
+                (self.pidfd_receiver(tid, int(pidfd)), signal)
+            }
+            // The call may name a group.
             (_, [_, signal, ..]) => (Receiver::Any, signal),
         };
         if result != 0 || int(signal) == 0 {
@@ -57,8 +81,28 @@ impl Node {
         Action::Make
     }
 
-    /// Replaces the id that the node sees for its first process by the real id.
-    fn real_pid(&self, process: u64) -> Pid {
-        if process == self.virtual_pid() { self.main } else { Pid::from_raw(int(process)) }
+    /// Whether a call of `read` takes signals from a `signalfd`.
+    pub(super) fn reads_signals(&self, tid: Pid, call: &Call) -> bool {
+        let [fd, ..] = call.args();
+        self.descriptors.has_signalfd && file_name(tid, int(fd)).as_os_str() == "anon_inode:[signalfd]"
+    }
+
+    pub(super) fn finish_read_signals(&self, tid: Pid, call: &Call, result: i64) -> Action {
+        use libc::signalfd_siginfo as Info;
+
+        let [_fd, buffer, ..] = call.args();
+        for info in (buffer..buffer + result.max(0).cast_unsigned()).step_by(size_of::<Info>()) {
+            let read = |offset: usize| memory::read_u32(tid, info + offset as u64).cast_signed();
+            if has_sender(read(offset_of!(Info, ssi_signo)), read(offset_of!(Info, ssi_code))) {
+                self.show_id(tid, info + offset_of!(Info, ssi_pid) as u64);
+            }
+        }
+        Action::Return(result)
+    }
+
+    fn pidfd_receiver(&self, tid: Pid, pidfd: i32) -> Receiver {
+        let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{pidfd}")).unwrap_or_default();
+        let receiver = field(&info, "Pid:").and_then(|id| self.find(Pid::from_raw(id.parse().ok()?)));
+        receiver.map_or(Receiver::Any, |index| Receiver::Process(self.threads[index].process))
     }
 }

@@ -1,0 +1,88 @@
+//! A second seccomp filter, which stops the calls that look up a path.
+//!
+//! A program makes hundreds of these calls at its start, but a path can contain a virtual id only after a node has
+//! got one. So a process receives the filter at its first stop after that.
+
+use std::io;
+use std::sync::LazyLock;
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use super::arch::Call;
+use super::filter::filter_for;
+use super::inject::run_call;
+use super::memory;
+use super::node::Node;
+use super::syscalls::{path, process};
+
+/// Bytes of a `struct sock_fprog`.
+const HEADER_BYTES: u64 = 16;
+
+static FILTER: LazyLock<Vec<[u8; 8]>> = LazyLock::new(|| filter_for(path::lookups()));
+
+/// The processes of a node that have the filter.
+#[derive(Default)]
+pub(super) struct Lookups(Vec<Pid>);
+
+impl Lookups {
+    pub(super) fn inherit(&mut self, parent: Pid, child: Pid) {
+        if self.0.contains(&parent) {
+            self.0.push(child);
+        }
+    }
+
+    pub(super) fn remove(&mut self, process: Pid) {
+        self.0.retain(|&other| other != process);
+    }
+
+    /// Returns whether the process is new.
+    fn insert(&mut self, process: Pid) -> bool {
+        let is_new = !self.0.contains(&process);
+        if is_new {
+            self.0.push(process);
+        }
+        is_new
+    }
+}
+
+impl Node {
+    /// Gives the filter to a thread at the entry of a call, if it needs it. Returns whether it has made calls for this.
+    pub(super) fn trace_lookups(&mut self, index: usize) -> bool {
+        let thread = &mut self.threads[index];
+        let call = thread.call();
+        if process::returns_own_id(&call) {
+            self.ids.publish();
+        }
+        // Runtimes ask for the id of each thread, but do not pass it to other processes.
+        let may_know_id = self.ids.is_published() || call.number() == libc::SYS_gettid;
+        if !may_know_id || !self.lookups.insert(thread.process) {
+            return false;
+        }
+        install(thread.tid, &call, |args| thread.inject(libc::SYS_seccomp, args));
+        true
+    }
+
+    /// Gives the filter to a thread at the exit of a call that has started a process. This changes its registers.
+    pub(super) fn trace_lookups_of_parent(&mut self, index: usize, exit: Call) {
+        let thread = &self.threads[index];
+        self.ids.publish();
+        if self.lookups.insert(thread.process) {
+            install(thread.tid, &exit, |args| run_call(thread.tid, exit, libc::SYS_seccomp, args));
+        }
+    }
+}
+
+/// Installs the filter in all threads of a process. If that fails, the process finds no virtual id in `/proc`.
+fn install(tid: Pid, registers: &Call, seccomp: impl FnOnce(&[u64]) -> io::Result<i64>) {
+    // The stack may have no room for the filter, so the filter borrows the part that is in use.
+    let header = registers.stack();
+    let instructions = header + HEADER_BYTES;
+    let mut saved = vec![0; HEADER_BYTES as usize + FILTER.as_flattened().len()];
+    let length = memory::read(tid, header, &mut saved);
+
+    memory::write_words(tid, header, [FILTER.len() as u64, instructions]);
+    memory::write(tid, instructions, FILTER.as_flattened());
+    let _ = seccomp(&[libc::SECCOMP_SET_MODE_FILTER.into(), libc::SECCOMP_FILTER_FLAG_TSYNC, header]);
+    memory::write(tid, header, &saved[..length]);
+}
