@@ -94,6 +94,11 @@ impl Ids {
         self.0.borrow().is_published
     }
 
+    /// Whether a real id has been that of a node's process or thread.
+    pub(super) fn is_traced(&self, real: Pid) -> bool {
+        self.0.borrow().visible.contains_key(&real)
+    }
+
     pub(super) fn owner(&self, id: i32) -> Option<Owner> {
         let table = self.0.borrow();
         if id >= FIRST {

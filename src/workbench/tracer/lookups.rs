@@ -54,8 +54,9 @@ impl Node {
         if process::returns_own_id(&call) {
             self.ids.publish();
         }
-        // Runtimes ask for the id of each thread, but do not pass it to other processes.
-        let may_know_id = self.ids.is_published() || call.number() == libc::SYS_gettid;
+        // Runtimes ask for the id of each thread, and keep it to themselves. Python does so before most imports.
+        let is_loading = thread.tid == thread.process && !self.effort.has_started;
+        let may_know_id = self.ids.is_published() || (call.number() == libc::SYS_gettid && !is_loading);
         if !may_know_id || !self.lookups.insert(thread.process) {
             return false;
         }

@@ -138,6 +138,15 @@ def test_folders_in_proc():
     assert not os.path.exists(f"/proc/{child}")
 
 
+def test_ids_in_files_of_proc():
+    with open("/proc/self/stat") as stat:
+        process, _name, _state, *others = stat.read().split()
+    assert [int(id) for id in [process, *others[:3]]] == [os.getpid(), os.getppid(), os.getpgrp(), os.getsid(0)]
+    with open("/proc/self/status") as status:
+        fields = dict(line.split(":", 1) for line in status)
+    assert [int(fields[name]) for name in ["Tgid", "Pid", "PPid"]] == [os.getpid(), os.getpid(), os.getppid()]
+
+
 def test_folder_of_a_child_in_proc():
     assert os.path.isdir(f"/proc/{os.posix_spawnp('sleep', ['sleep', '1'], {})}")
 
