@@ -21,6 +21,22 @@ pub(super) const SYS_POLL: i64 = libc::SYS_poll;
 pub(super) const SYS_SELECT: i64 = libc::SYS_select;
 pub(super) const SYS_SIGNALFD: i64 = libc::SYS_signalfd;
 pub(super) const SYS_TIME: i64 = libc::SYS_time;
+pub(super) const SYS_ACCESS: i64 = libc::SYS_access;
+pub(super) const SYS_CREAT: i64 = libc::SYS_creat;
+pub(super) const SYS_DUP2: i64 = libc::SYS_dup2;
+pub(super) const SYS_GETPGRP: i64 = libc::SYS_getpgrp;
+pub(super) const SYS_LINK: i64 = libc::SYS_link;
+pub(super) const SYS_LSTAT: i64 = libc::SYS_lstat;
+pub(super) const SYS_MKDIR: i64 = libc::SYS_mkdir;
+pub(super) const SYS_OPEN: i64 = libc::SYS_open;
+pub(super) const SYS_READLINK: i64 = libc::SYS_readlink;
+pub(super) const SYS_RENAME: i64 = libc::SYS_rename;
+pub(super) const SYS_RMDIR: i64 = libc::SYS_rmdir;
+pub(super) const SYS_STAT: i64 = libc::SYS_stat;
+pub(super) const SYS_SYMLINK: i64 = libc::SYS_symlink;
+pub(super) const SYS_UNLINK: i64 = libc::SYS_unlink;
+pub(super) const SYS_UTIME: i64 = libc::SYS_utime;
+pub(super) const SYS_UTIMES: i64 = libc::SYS_utimes;
 
 /// Calls that the kernel has since 6.7.
 pub(super) const SYS_FUTEX_WAKE: i64 = 454;

@@ -49,6 +49,8 @@ pub(super) enum File {
     Random,
     /// The file in `/proc` that has another UUID at each read.
     Uuid,
+    /// The file `stat` or `status` of a process or thread in `/proc`.
+    Status,
     /// A regular file.
     Regular,
     /// Another file that never blocks, or a descriptor that is not open.
@@ -111,6 +113,9 @@ impl Descriptors {
             // The files of `/proc` are empty. Some kernels report an `eventfd` as an empty file, too.
             FileType::RegularFile => match file_name(tid, fd) {
                 name if name.as_os_str() == "/proc/sys/kernel/random/uuid" => File::Uuid,
+                name if name.starts_with("/proc") && (name.ends_with("stat") || name.ends_with("status")) => {
+                    File::Status
+                }
                 name if name.has_root() => File::Regular,
                 _ => File::Stream { is_nonblocking: is_nonblocking() },
             },

@@ -43,10 +43,7 @@ impl Node {
             Stop::Call => self.handle_call(index),
             Stop::CallEdge => self.handle_call_edge(index),
             Stop::Child { is_vfork } => self.handle_child(index, is_vfork),
-            Stop::VforkDone => {
-                self.handle_vfork_done(index);
-                Ok(())
-            }
+            Stop::VforkDone => self.handle_vfork_done(index),
             Stop::Exec => {
                 // The other threads of the process are gone. The remaining thread has the id of the first thread.
                 self.threads.retain(|thread| thread.process != tid || thread.tid == tid);
@@ -66,6 +63,7 @@ impl Node {
         let child = new_child(tid)?;
         let args = CloneArgs::read(tid)?;
         self.await_first_stop(child)?;
+        self.ids.add(child);
 
         let mut thread = if args.has(libc::CLONE_THREAD) {
             Thread::new(child, process, parent)
@@ -73,6 +71,7 @@ impl Node {
             if let Some(&page) = self.pages.iter().find(|page| page.process == process) {
                 self.pages.push(page.inherited(child));
             }
+            self.lookups.inherit(process, child);
             Thread::new(child, child, process)
         };
         if args.has(libc::CLONE_CHILD_CLEARTID) {
@@ -84,16 +83,19 @@ impl Node {
 
         if is_vfork {
             self.threads[index].state = State::Vfork(child);
+        } else if !args.has(libc::CLONE_THREAD) {
+            self.show_child(index)?;
         }
         Ok(ptrace::cont(tid, None)?)
     }
 
-    fn handle_vfork_done(&mut self, index: usize) {
+    fn handle_vfork_done(&mut self, index: usize) -> io::Result<()> {
         let process = self.threads[index].process;
         if let Some(page) = self.pages.iter_mut().find(|page| page.process == process) {
             page.invalidate();
         }
         self.make_ready(index, Resume::Continue);
+        self.show_child(index)
     }
 
     /// Waits until a new thread stops, unless it has already stopped.
@@ -170,6 +172,7 @@ impl Node {
     fn handle_process_end(&mut self, process: Pid, parent: Pid, status: ExitStatus) {
         self.pages.retain(|page| page.process != process);
         self.timers.remove(process, |_| true);
+        self.lookups.remove(process);
         if process == self.main {
             self.status = Some(status);
         }

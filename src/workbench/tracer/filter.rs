@@ -9,6 +9,8 @@ use seccompiler::{
 };
 
 use super::arch::{self, TARGET};
+use super::condition::Condition;
+use super::syscalls::{file, path, process};
 
 /// Maximum bytes that one write puts into a pipe completely or not at all.
 const PIPE_BUF: u64 = 4096;
@@ -88,6 +90,12 @@ pub(super) fn filter() -> Vec<[u8; 8]> {
     compile().expect("the rules are constant and valid").iter().map(encode).collect()
 }
 
+/// Returns the instructions of a filter that stops only these calls.
+pub(super) fn filter_for(calls: impl Iterator<Item = (i64, Condition)>) -> Vec<[u8; 8]> {
+    let rules: Result<_, _> = calls.map(|(call, condition)| Ok((call, condition.rules()?))).collect();
+    rules.and_then(assemble).expect("the rules are constant and valid").iter().map(encode).collect()
+}
+
 fn compile() -> Result<BpfProgram, BackendError> {
     const STDERR: u64 = 2;
     let is_command = |command: i32| rule(1, SeccompCmpOp::Eq, command.cast_unsigned().into());
@@ -99,9 +107,36 @@ fn compile() -> Result<BpfProgram, BackendError> {
         libc::SYS_write,
         vec![rule(0, SeccompCmpOp::Gt, STDERR)?, rule(2, SeccompCmpOp::Gt, PIPE_BUF)?],
     );
-    rules.insert(libc::SYS_fcntl, vec![is_command(libc::F_SETLKW)?, is_command(libc::F_OFD_SETLKW)?]);
+    let commands = [libc::F_SETLKW, libc::F_OFD_SETLKW, libc::F_SETOWN];
+    rules.insert(libc::SYS_fcntl, commands.into_iter().map(is_command).collect::<Result<_, _>>()?);
+    for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
+        rules.insert(call, condition.rules()?);
+    }
 
-    SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::Trace(0), TARGET)?.try_into()
+    assemble(rules)
+}
+
+/// Gives a call without rules one instruction in place of five: a long filter slows down the start of a node.
+fn assemble(rules: BTreeMap<i64, Vec<SeccompRule>>) -> Result<BpfProgram, BackendError> {
+    let instruction = |code: u32, jt, k| sock_filter { code: code as u16, jt, jf: 0, k };
+    let (always, sometimes): (BTreeMap<_, _>, _) = rules.into_iter().partition(|(_, rules)| rules.is_empty());
+    let mut program: BpfProgram =
+        SeccompFilter::new(sometimes, SeccompAction::Allow, SeccompAction::Trace(0), TARGET)?.try_into()?;
+
+    // The last instruction allows the other calls. The number of the call is at offset 0.
+    let allow = program.pop();
+    program.push(instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0));
+    for (index, &call) in always.keys().enumerate() {
+        let to_stop = u8::try_from(always.len() - index).expect("fewer than 256 calls are traced");
+        program.push(instruction(
+            libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K,
+            to_stop,
+            call.cast_unsigned() as u32,
+        ));
+    }
+    program.extend(allow);
+    program.push(instruction(libc::BPF_RET | libc::BPF_K, 0, libc::SECCOMP_RET_TRACE));
+    Ok(program)
 }
 
 /// Returns a rule that compares the lower 32 bits of the argument with this index.

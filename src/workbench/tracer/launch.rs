@@ -30,7 +30,7 @@ const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
     .union(Options::PTRACE_O_EXITKILL);
 
 /// Bytes below the shell's stack pointer that the seccomp filter may use.
-const FILTER_BYTES_MAX: u64 = 4096;
+const FILTER_BYTES_MAX: u64 = 8192;
 
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
 pub(super) fn launch(command: &Command) -> io::Result<(Child, Pid)> {

@@ -13,18 +13,24 @@ mod arch;
 mod blocked;
 mod busy;
 mod clock;
+mod condition;
 mod control;
 mod descriptors;
 mod effort;
 mod epoch;
 mod events;
 mod exec;
+mod file_times;
 mod filter;
+mod identity;
+mod ids;
 mod inject;
 mod launch;
+mod lookups;
 mod memory;
 mod monitor;
 mod node;
+mod paths;
 mod pipes;
 mod processor;
 mod procfs;
@@ -44,6 +50,7 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 
 use self::epoch::Epochs;
+use self::ids::Ids;
 pub(crate) use self::node::Node;
 use self::processor::Processor;
 use self::stop::{Stop, try_wait, wait};
@@ -65,6 +72,7 @@ pub(crate) struct Tracer {
     /// The latest time that a node has seen, in nanoseconds. As on one machine, no node sees an earlier time.
     clock: u64,
     epochs: Epochs,
+    ids: Ids,
     /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
     checked: (Instant, u64),
     ticker: Ticker,
@@ -79,6 +87,7 @@ impl Tracer {
             now: Instant::START,
             clock: 0,
             epochs: Epochs::new(seed),
+            ids: Ids::new(seed),
             checked: (Instant::START, 0),
             ticker: Ticker::start()?,
             _processor: processor,
@@ -88,7 +97,8 @@ impl Tracer {
     /// Starts a program as a node, and kills the node's earlier processes.
     pub(crate) fn start(&mut self, number: usize, command: &Command, seed: u64) -> io::Result<()> {
         self.nodes[number] = None;
-        self.nodes[number] = Some(Node::start(command, number as u64, seed, self.epochs, nanos(self.now))?);
+        self.nodes[number] =
+            Some(Node::start(command, number as u64, seed, self.epochs, self.ids.clone(), nanos(self.now))?);
         Ok(())
     }
 

@@ -13,19 +13,18 @@ use nix::unistd::Pid;
 use super::descriptors::Descriptors;
 use super::effort::Effort;
 use super::epoch::Epochs;
+use super::file_times::FileTimes;
+use super::ids::Ids;
 use super::launch::launch;
+use super::lookups::Lookups;
 use super::pipes::Pipes;
 use super::stop::{Stop, new_child, wait};
 use super::thread::{Resume, State, Thread};
 use super::timers::Timers;
 use super::vdso::ClockPage;
 
-/// Process id that a node sees for its first process: this number plus the node's number. All real ids are lower.
-const FIRST_VIRTUAL_PID: u64 = 5_000_000;
-
 /// See the [module](self).
 pub(crate) struct Node {
-    pub(super) number: u64,
     /// The node's first process.
     pub(super) main: Pid,
     pub(crate) pipes: Pipes,
@@ -57,6 +56,9 @@ pub(crate) struct Node {
     /// The processor time that the node sees: the time of its reads of a clock, in nanoseconds.
     pub(super) processor_clock: u64,
     pub(super) epochs: Epochs,
+    pub(super) ids: Ids,
+    pub(super) lookups: Lookups,
+    pub(super) file_times: FileTimes,
     pub(super) rng: Rng,
 }
 
@@ -81,13 +83,14 @@ impl Node {
         number: u64,
         seed: u64,
         epochs: Epochs,
+        ids: Ids,
         now: u64,
     ) -> io::Result<Self> {
         let (mut child, main) = launch(command)?;
         let pipes = Pipes::take(&mut child)?;
+        ids.add(main);
 
         let mut node = Self {
-            number,
             main,
             descriptors: Descriptors::new(pipes.stdin_inode()?, number),
             pipes,
@@ -108,17 +111,15 @@ impl Node {
             clock: now,
             processor_clock: 0,
             epochs,
+            ids,
+            lookups: Lookups::default(),
+            file_times: FileTimes::new(command),
             rng: Rng::with_seed(seed),
         };
 
         node.begin_program(main)?;
         node.make_ready(0, Resume::Continue);
         Ok(node)
-    }
-
-    /// The id that the node sees for its first process.
-    pub(super) const fn virtual_pid(&self) -> u64 {
-        FIRST_VIRTUAL_PID + self.number
     }
 
     /// Returns the index of a thread.

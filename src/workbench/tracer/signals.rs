@@ -3,7 +3,6 @@
 use std::io;
 
 use nix::libc;
-use nix::sys::ptrace;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
@@ -100,7 +99,7 @@ impl Node {
         }
 
         if let Ok(signal) = Signal::try_from(number) {
-            ptrace::cont(tid, signal)?;
+            self.deliver(index, signal)?;
         } else {
             thread.hold(Wait::Turn, NEVER, Resume::Continue);
             self.unsupported = Some(format!("the real-time signal {number}"));

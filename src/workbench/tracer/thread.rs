@@ -108,6 +108,8 @@ pub(super) struct Progress {
     pub(super) exit: Option<ExitStop>,
     /// Bytes that earlier attempts have sent or received.
     pub(super) transferred: u64,
+    /// Whether the call writes to a regular file.
+    pub(super) writes_file: bool,
     /// What can end the wait of a call that would block.
     pub(super) watch: Watch,
 }

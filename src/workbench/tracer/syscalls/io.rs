@@ -2,6 +2,7 @@
 
 use nix::libc;
 
+use super::status::read_status;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::descriptors::File;
@@ -27,13 +28,14 @@ impl Node {
             File::Stdin { is_nonblocking } => self.read_stdin(index, is_nonblocking),
             File::Random => self.read_random(index, call),
             File::Uuid => Action::Observe(*call),
+            File::Status if call.number() == libc::SYS_read => read_status(call),
             File::Stream { is_nonblocking: true }
                 if self.timers.find(process, TimerId::File(int(fd))).is_none() =>
             {
                 Action::Make
             }
             File::Stream { .. } => Action::block(call),
-            File::Regular | File::Other => Action::Make,
+            File::Status | File::Regular | File::Other => Action::Make,
         }
     }
 
@@ -65,9 +67,15 @@ impl Node {
             && timerfd_clock(tid, int(fd)).is_some()
         {
             memory::write_words(tid, buffer, [std::mem::take(&mut timer.expiries)]);
-        } else if self.file(index, fd) == File::Uuid {
-            let uuid = self.random_uuid();
-            memory::write(tid, buffer, &uuid.as_bytes()[..length.min(uuid.len())]);
+            return Action::Return(result);
+        }
+        match self.file(index, fd) {
+            File::Status => return self.finish_read_status(tid, call, length),
+            File::Uuid => {
+                let uuid = self.random_uuid();
+                memory::write(tid, buffer, &uuid.as_bytes()[..length.min(uuid.len())]);
+            }
+            _ => {}
         }
         Action::Return(result)
     }
@@ -77,6 +85,7 @@ impl Node {
         let [fd, ..] = call.args();
         match self.file(index, fd) {
             File::Stream { is_nonblocking: false } => self.transfer(index, call),
+            File::Regular => self.write_file(index, call),
             _ => Action::Make,
         }
     }

@@ -3,14 +3,17 @@
 //! The function for a call names the arguments as its manual page does, and returns an [`Action`]. If the arguments
 //! are invalid, it lets the kernel make the call, which returns the error.
 
+pub(super) mod file;
 mod futex;
 mod io;
 mod ipc;
+pub(super) mod path;
 mod poll;
-mod process;
+pub(super) mod process;
 mod random;
 mod signal;
 mod socket;
+mod status;
 mod time;
 mod timer;
 mod transfer;
@@ -30,11 +33,13 @@ impl Node {
     pub(super) fn handle_call(&mut self, index: usize) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
         let call = Call::read(thread.tid)?;
+        // A tick may have found the call blocked.
+        thread.progress.is_repeated |= thread.progress.untraced == Some(call.number());
         thread.begin_call(call);
         thread.progress.untraced = None;
         thread.progress.exit = None;
 
-        if self.expire_own_timerfds(index) {
+        if self.expire_own_timerfds(index) || self.trace_lookups(index) {
             return self.threads[index].rewind();
         }
         if self.threads[index].progress.is_repeated {
@@ -68,7 +73,7 @@ impl Node {
             (ExitStop::Try { timed_out }, Some(code)) => self.block(index, result, code, timed_out),
             (ExitStop::Observe, Some(code)) => {
                 thread.suspend(code)?;
-                thread.resume()
+                thread.repeat()
             }
             (_, None) => self.complete(index, result),
         }
@@ -109,11 +114,13 @@ impl Node {
         self.perform(index, action)
     }
 
+    #[allow(clippy::match_same_arms, reason = "the calls are grouped by topic")]
     fn decide(&mut self, index: usize, call: &Call) -> Action {
         let tid = self.threads[index].tid;
         match call.number() {
             libc::SYS_futex => self.futex(index, call),
 
+            libc::SYS_read if self.reads_signals(tid, call) => Action::block(call),
             libc::SYS_read | libc::SYS_readv => self.read(index, call),
             libc::SYS_write | libc::SYS_writev => self.write(index, call),
             libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_sendto | libc::SYS_sendmsg => {
@@ -147,15 +154,30 @@ impl Node {
 
             libc::SYS_sched_yield => Action::Yield(0),
             libc::SYS_sched_getaffinity => process::sched_getaffinity(tid, call),
-            libc::SYS_getpid => self.getpid(index),
             libc::SYS_exit => Action::Exit { is_process: false },
-            libc::SYS_exit_group => Action::Exit { is_process: true },
+            libc::SYS_exit_group => self.release_outputs(tid, Action::Exit { is_process: true }),
+
+            libc::SYS_getpid => self.getpid(index),
+            libc::SYS_gettid => self.gettid(tid),
+            libc::SYS_getppid | arch::SYS_GETPGRP | libc::SYS_setsid | libc::SYS_getsockopt => {
+                Action::Observe(*call)
+            }
+            libc::SYS_getpgid | libc::SYS_getsid => self.getpgid(call),
+            libc::SYS_setpgid => self.setpgid(call),
+            libc::SYS_wait4 => self.wait4(call),
+            libc::SYS_waitid => self.waitid(call),
+            libc::SYS_clock_getres => self.clock_getres(call),
+            libc::SYS_ioctl => self.ioctl(tid, call),
+            libc::SYS_fcntl if process::sets_owner(call) => self.set_owner(call),
+
+            arch::SYS_OPEN | libc::SYS_openat => self.open(index, call),
+            arch::SYS_READLINK | libc::SYS_readlinkat => self.readlink(index, call),
+            arch::SYS_DUP2 | libc::SYS_dup3 => self.release_outputs(tid, Action::Make),
 
             libc::SYS_rt_sigtimedwait => self.sigtimedwait(tid, call),
-            libc::SYS_kill | libc::SYS_rt_sigqueueinfo | libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => {
-                self.kill(call)
-            }
-            libc::SYS_tkill | libc::SYS_pidfd_send_signal => Action::Observe(*call),
+            libc::SYS_kill | libc::SYS_rt_sigqueueinfo | libc::SYS_tkill => self.kill(call),
+            libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => self.tgkill(call),
+            libc::SYS_pidfd_send_signal => Action::Observe(*call),
             arch::SYS_SIGNALFD | libc::SYS_signalfd4 => self.signalfd(),
 
             libc::SYS_semtimedop => self.semtimedop(tid, call),
@@ -166,19 +188,24 @@ impl Node {
             | libc::SYS_futex_waitv
             | arch::SYS_FUTEX_WAKE
             | arch::SYS_FUTEX_WAIT => Action::error(libc::ENOSYS),
+
+            _ if path::is_lookup(call) => self.look_up(tid, call),
+            _ if file::is_change(call) => self.change_file(index, call),
+            _ if process::has_id_argument(call) => self.with_id_argument(call),
             // The other calls can block, and have no timeout.
             _ => Action::block(call),
         }
     }
 
     fn decide_on_result(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let tid = self.threads[index].tid;
         match call.number() {
+            libc::SYS_read if self.reads_signals(tid, call) => self.finish_read_signals(tid, call, result),
             libc::SYS_read => self.finish_read(index, call, result),
-            libc::SYS_write
-            | libc::SYS_writev
-            | libc::SYS_sendto
-            | libc::SYS_sendmsg
-            | libc::SYS_recvfrom => self.finish_transfer(index, call, result),
+            libc::SYS_write | libc::SYS_writev => self.finish_write(index, call, result),
+            libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom => {
+                self.finish_transfer(index, call, result)
+            }
             arch::SYS_SELECT | libc::SYS_pselect6 => self.finish_select(index, call, result),
             libc::SYS_timerfd_create => self.finish_timerfd_create(index, result),
             libc::SYS_timerfd_settime => self.finish_timerfd_settime(index, call, result),
@@ -188,7 +215,19 @@ impl Node {
             | libc::SYS_tkill
             | libc::SYS_tgkill
             | libc::SYS_rt_tgsigqueueinfo
-            | libc::SYS_pidfd_send_signal => self.finish_kill(call, result),
+            | libc::SYS_pidfd_send_signal => self.finish_kill(tid, call, result),
+            libc::SYS_rt_sigtimedwait => self.finish_sigtimedwait(tid, call, result),
+            libc::SYS_getppid
+            | arch::SYS_GETPGRP
+            | libc::SYS_getpgid
+            | libc::SYS_getsid
+            | libc::SYS_setsid
+            | libc::SYS_wait4 => Action::Return(self.visible_result(result)),
+            libc::SYS_waitid => self.finish_waitid(tid, call, result),
+            libc::SYS_ioctl => self.finish_ioctl(tid, call, result),
+            libc::SYS_getsockopt => self.finish_getsockopt(tid, call, result),
+            arch::SYS_OPEN | libc::SYS_openat => self.finish_open(tid, call, result),
+            _ if file::is_change(call) => self.finish_change_file(tid, call, result),
             _ => Action::Return(result),
         }
     }
