@@ -25,9 +25,6 @@ const CARRIER: Signal = Signal::SIGSTKFLT;
 /// Bytes of the kernel's mask of signals.
 const MASK_BYTES: u64 = 8;
 
-/// Offset of `si_pid` in a `siginfo_t`.
-const SENDER_OFFSET: u64 = 16;
-
 impl Node {
     /// Handles a thread that is about to receive a real-time signal.
     pub(super) fn handle_realtime_signal(&mut self, index: usize, number: i32) -> io::Result<()> {
@@ -48,9 +45,7 @@ impl Node {
         let delivery = Delivery { tid, call, interrupted: Call::read(tid)? };
         let info = delivery.deliver(number, signals.blocked)?;
         // The handlers of .NET and glibc compare the sender with the result of `getpid`.
-        if memory::read_u32(tid, info + SENDER_OFFSET) == self.main.as_raw().cast_unsigned() {
-            memory::write(tid, info + SENDER_OFFSET, &(self.virtual_pid() as u32).to_ne_bytes());
-        }
+        self.show_sender(tid, info);
         Ok(ptrace::cont(tid, None)?)
     }
 }

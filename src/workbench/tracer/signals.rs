@@ -3,7 +3,6 @@
 use std::io;
 
 use nix::libc;
-use nix::sys::ptrace;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
@@ -115,7 +114,7 @@ impl Node {
         }
 
         match Signal::try_from(number) {
-            Ok(signal) => Ok(ptrace::cont(tid, signal)?),
+            Ok(signal) => self.deliver(index, signal),
             Err(_) => self.handle_realtime_signal(index, number),
         }
     }
