@@ -68,6 +68,7 @@ impl Thread {
             call.leave(self.tid)?;
             self.position = Position::Exit;
         }
+        self.progress.restart_code = Some(code);
         call.with_result(code).write(self.tid)
     }
 

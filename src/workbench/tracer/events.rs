@@ -8,7 +8,7 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use super::arch::{Call, to_arg};
+use super::arch::{CLONE_CHILD_TID, Call, to_arg};
 use super::memory;
 use super::node::{Node, ignore_killed};
 use super::procfs::state_letter;
@@ -197,8 +197,8 @@ impl CloneArgs {
         let call = Call::read(tid)?;
         Ok(match call.number() {
             libc::SYS_clone => {
-                let [flags, _stack, _parent_tid, child_tid, ..] = call.args();
-                Self { flags, child_tid }
+                let args @ [flags, ..] = call.args();
+                Self { flags, child_tid: args[CLONE_CHILD_TID] }
             }
             libc::SYS_clone3 => {
                 let [args, ..] = call.args();

@@ -91,7 +91,8 @@ const TRACED: &[i64] = &[
 
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
 pub(super) fn filter() -> Vec<[u8; 8]> {
-    compile().expect("the rules are constant and valid").iter().map(encode).collect()
+    let rules = compile().expect("the rules are constant and valid");
+    arch::FILTER_PREFIX.iter().chain(&rules).map(encode).collect()
 }
 
 /// Returns the instructions of a filter that stops only these calls.

@@ -12,6 +12,7 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use super::arch::{Call, to_arg};
+use super::control::{EINTR, ERESTARTNOHAND, ERESTARTSYS};
 use super::inject::run_call;
 use super::memory;
 use super::node::Node;
@@ -42,7 +43,9 @@ impl Node {
             return Ok(());
         };
 
-        let delivery = Delivery { tid, call, interrupted: Call::read(tid)? };
+        let thread = &self.threads[index];
+        let suspended = thread.call.zip(thread.progress.restart_code);
+        let delivery = Delivery { tid, call, suspended, interrupted: Call::read(tid)? };
         let info = delivery.deliver(number, signals.blocked)?;
         // The handlers of .NET and glibc compare the sender with the result of `getpid`.
         self.show_sender(tid, info);
@@ -70,6 +73,8 @@ struct Delivery {
     tid: Pid,
     /// Any call of the thread's process. Its instruction makes the calls of the tracer.
     call: Call,
+    /// The thread's latest call and its restart code, if it was suspended.
+    suspended: Option<(Call, i64)>,
     /// The registers to which the handler returns.
     interrupted: Call,
 }
@@ -89,7 +94,7 @@ impl Delivery {
             SignalAction { flags: action.flags | to_arg(libc::SA_SIGINFO), ..action },
         )?;
 
-        let entry = self.enter_handler(info)?;
+        let entry = self.enter_handler(info, action)?;
         let [_signal, info, context, ..] = entry.args();
         memory::write(self.tid, info, &number.to_ne_bytes());
         let saved_mask = context + offset_of!(libc::ucontext_t, uc_sigmask) as u64;
@@ -122,17 +127,29 @@ impl Delivery {
     }
 
     /// Delivers the carrier to a thread at the exit of a call. Returns the registers at the start of the handler.
-    fn enter_handler(&self, mut info: libc::siginfo_t) -> io::Result<Call> {
+    fn enter_handler(&self, mut info: libc::siginfo_t, action: SignalAction) -> io::Result<Call> {
         ptrace::cont(self.tid, CARRIER)?;
         self.await_signal()?;
 
         info.si_signo = CARRIER as i32;
         ptrace::setsiginfo(self.tid, &info)?;
-        self.interrupted.write(self.tid)?;
+        self.after_handler(action).write(self.tid)?;
         // A step into a handler ends before its first instruction.
         ptrace::step(self.tid, CARRIER)?;
         self.await_signal()?;
         Call::read(self.tid)
+    }
+
+    /// Returns the registers with which the thread continues after the handler.
+    ///
+    /// On ARM64, the kernel rewinds a call before it reports a signal. The tracer's calls erase its restart code.
+    fn after_handler(&self, action: SignalAction) -> Call {
+        let rewound = self.suspended.filter(|(call, _)| self.interrupted.is_about_to_repeat(call));
+        match rewound {
+            Some((call, ERESTARTNOHAND)) => call.returned(EINTR),
+            Some((call, ERESTARTSYS)) if !action.has(libc::SA_RESTART) => call.returned(EINTR),
+            _ => self.interrupted,
+        }
     }
 
     fn await_signal(&self) -> io::Result<i32> {

@@ -109,6 +109,8 @@ pub(super) struct Progress {
     pub(super) untraced: Option<i64>,
     /// Why the thread stops at the exit of the call.
     pub(super) exit: Option<ExitStop>,
+    /// The code with which the call was last [suspended](Thread::suspend).
+    pub(super) restart_code: Option<i64>,
     /// Bytes that earlier attempts have sent or received.
     pub(super) transferred: u64,
     /// Whether the call writes to a regular file.

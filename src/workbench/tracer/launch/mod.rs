@@ -18,11 +18,11 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use rustix::fs::{Access, access};
 
-use super::arch::{Call, to_arg};
+use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
 use super::filter::filter;
 use super::inject::run_call;
 use super::memory;
-use super::stop::{Stop, wait};
+use super::stop::{Stop, run_to_edge, wait};
 
 /// The folders in which the C library looks for a program if `PATH` is not set.
 const DEFAULT_PATH: &str =
@@ -101,10 +101,16 @@ fn set_up(tid: Pid) -> io::Result<()> {
     ptrace::seize(tid, TRACE_OPTIONS)?;
     ptrace::interrupt(tid)?;
     let entry = run_to_read(tid)?;
+    // ARM64 cannot skip a call without the filter, but a read of no bytes returns at once.
+    let [fd, buffer, ..] = entry.args();
+    entry.with_args(&[fd, buffer, 0]).write(tid)?;
+    run_to_edge(tid)?;
 
     // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
     let _ = run_call(tid, entry, libc::SYS_personality, &[to_arg(libc::ADDR_NO_RANDOMIZE)]);
-    run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
+    if !EXEC_RESETS_CLOCK_TRAP {
+        run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
+    }
     run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
     install_filter(tid, entry)?;
 

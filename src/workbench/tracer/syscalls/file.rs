@@ -54,7 +54,7 @@ const CHANGES: &[(i64, &[Target])] = &[
     (arch::SYS_SYMLINK, &[Target::Path(1)]),
     (libc::SYS_symlinkat, &[Target::PathAt(1)]),
     (arch::SYS_RENAME, &[Target::Path(0), Target::Path(1)]),
-    (libc::SYS_renameat, &[Target::PathAt(0), Target::PathAt(2)]),
+    (arch::SYS_RENAMEAT, &[Target::PathAt(0), Target::PathAt(2)]),
     (libc::SYS_renameat2, &[Target::PathAt(0), Target::PathAt(2)]),
 ];
 
