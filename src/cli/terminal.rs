@@ -18,6 +18,9 @@ pub(super) const INVALID_ARGUMENTS: u8 = 254;
 /// Exit status if there is no verdict, for instance because the test could not finish.
 pub(super) const NO_VERDICT: u8 = 255;
 
+/// The label of a line of progress on stderr.
+pub(super) const PROGRESS: &str = "progress";
+
 pub(super) const fn verdict_status(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
@@ -58,6 +61,10 @@ pub(super) fn print_error(text: &dyn Display) {
 
 pub(super) fn print_note(text: &dyn Display) {
     write_stderr(Style::new().bold(), "note", text);
+}
+
+pub(super) fn print_progress(text: &dyn Display) {
+    write_stderr(Style::new(), PROGRESS, text);
 }
 
 fn write_stderr(style: Style, label: &str, text: &dyn Display) {

@@ -26,6 +26,8 @@ mod released_commands;
 mod resources;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod scenarios;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod silence;
 mod trace;
 mod typed_nodes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

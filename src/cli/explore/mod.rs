@@ -9,11 +9,14 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant as Clock;
 
+use indicatif::{ProgressBar, ProgressStyle};
+
 pub(super) use self::args::ExploreArgs;
 use self::args::{print_line, print_text, swarm};
 use self::search::{Found, Search};
 use self::tested::Tested;
 use super::own_node::OwnNode;
+use super::progress::with_progress_lines;
 use super::terminal::{invalid, verdict_status};
 use super::text::Text;
 use crate::reactor;
@@ -36,7 +39,10 @@ pub(super) fn run(args: &ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
     }
 
     let own = own.for_test(args.load.workload.name(), &swarm.fixed);
-    let tested = Tested { args, own, is_virtual, stopped: Mutex::default() };
+    let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
+    let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
+    let tested =
+        Tested { args, own, is_virtual, stopped: Mutex::default(), starts: Mutex::default(), progress };
     let verdict = match Search::new(&tested, swarm).run()? {
         Found::Nothing(verdict) => verdict,
         Found::Difference(text) => {
@@ -79,7 +85,9 @@ fn reduce(tested: &Tested<'_>, failure: FoundFailure, summary: Option<Text>) -> 
 
     let started = Clock::now();
     let has_time = || started.elapsed() < args.shrink.into();
-    let Shrunk { mut plan, tries, is_minimal } = tested.reduce(plan, &signature, has_time);
+    tested.progress.set_message(format!("seed {seed} fails; reducing its test"));
+    let Shrunk { mut plan, tries, is_minimal } =
+        with_progress_lines(&tested.progress, || tested.reduce(plan, &signature, has_time));
     let took = started.elapsed().as_secs_f64();
     let after = size(&plan);
     tested.check_stopped()?;

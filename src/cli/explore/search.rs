@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration as RealDuration, Instant as Clock};
 
-use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 
 use super::args::print_line;
 use super::tested::Tested;
+use crate::cli::progress::with_progress_lines;
 use crate::cli::terminal::print;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
@@ -40,7 +40,6 @@ pub(super) struct Search<'a> {
     next: AtomicU64,
     has_found: AtomicBool,
     counts: Mutex<Counts>,
-    progress: ProgressBar,
 }
 
 #[derive(Default)]
@@ -48,6 +47,8 @@ struct Counts {
     seeds: usize,
     /// The seeds whose verdict is unknown.
     unknown: BTreeSet<u64>,
+    /// The lowest of these seeds that has a reason, and this reason. Only tests of `--bin` have one.
+    first_unknown: Option<(u64, String)>,
     messages: u64,
     simulated: RealDuration,
     faults: BTreeMap<&'static str, usize>,
@@ -65,7 +66,6 @@ struct Sometimes {
 
 impl<'a> Search<'a> {
     pub(super) fn new(tested: &'a Tested<'a>, swarm: Swarm) -> Self {
-        let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
         Self {
             tested,
             swarm,
@@ -73,7 +73,6 @@ impl<'a> Search<'a> {
             next: AtomicU64::new(0),
             has_found: AtomicBool::new(false),
             counts: Mutex::default(),
-            progress: ProgressBar::new_spinner().with_style(style),
         }
     }
 
@@ -84,16 +83,18 @@ impl<'a> Search<'a> {
             Some(jobs) => usize::from(jobs),
             None => thread::available_parallelism().map_or(1, usize::from),
         };
-        thread::scope(|scope| {
-            for _ in 0..jobs {
-                scope.spawn(|| {
-                    while let Some(seed) = self.next_seed() {
-                        self.run_seed(seed);
-                    }
-                });
-            }
+        with_progress_lines(&self.tested.progress, || {
+            thread::scope(|scope| {
+                for _ in 0..jobs {
+                    scope.spawn(|| {
+                        while let Some(seed) = self.next_seed() {
+                            self.run_seed(seed);
+                        }
+                    });
+                }
+            })
         });
-        self.progress.finish_and_clear();
+        self.tested.progress.finish_and_clear();
         self.tested.check_stopped()?;
 
         let mut counts = self.counts.lock().expect("no thread panicked");
@@ -146,7 +147,16 @@ impl<'a> Search<'a> {
         } else {
             None
         };
+        if args.bin.is_some() && results.verdict == Verdict::Unknown {
+            self.note_unknown(seed, &results);
+        }
         self.record(tried, found);
+    }
+
+    fn note_unknown(&self, seed: u64, results: &Results) {
+        let mut counts = self.counts.lock().expect("no thread panicked");
+        let new = results.explain().into_iter().next().map(|reason| (seed, reason));
+        counts.first_unknown = counts.first_unknown.take().into_iter().chain(new).min();
     }
 
     /// Writes the report of a failed test. Returns its summary, or the error that prevented the report.
@@ -161,12 +171,15 @@ impl<'a> Search<'a> {
             self.has_found.store(true, Ordering::Relaxed);
             counts.found.get_or_insert(found);
         }
-        self.progress.set_message(counts.line(self.started.elapsed()));
+        self.tested.progress.set_message(counts.line(self.started.elapsed()));
     }
 
     fn print_counts(&self, counts: &Counts) -> io::Result<()> {
         let args = self.tested.args;
         print_line(args, &counts.line(self.started.elapsed()))?;
+        if let Some((seed, reason)) = &counts.first_unknown {
+            print_line(args, &format!("  seed {seed} is unknown: {reason}"))?;
+        }
         for (text, Sometimes { checked, occurred }) in &counts.sometimes {
             let line = match occurred {
                 0 => format!("  NEVER: {text} (checked in {checked} seeds)"),

@@ -4,16 +4,20 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::{fs, io, thread};
 
+use indicatif::ProgressBar;
+
 use super::args::ExploreArgs;
 use crate::cli::outcome::{create_folder, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
+use crate::cli::slow_start::{Starts, Stopwatch};
+use crate::cli::terminal::print_note;
 use crate::cli::text::Text;
 use crate::time::Duration;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::{Shrunk, shrink};
 use crate::workbench::explore::{explained, run_plan, signature};
-use crate::workbench::processes::{self, Program};
+use crate::workbench::processes::{self, Ending, Program};
 use crate::workbench::report::Report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
@@ -29,6 +33,9 @@ pub(super) struct Tested<'a> {
     pub(super) is_virtual: bool,
     /// Why the search stopped early: a signal, or a program that cannot be started.
     pub(super) stopped: Mutex<Option<io::Error>>,
+    pub(super) starts: Mutex<Starts>,
+    /// The progress of the search.
+    pub(super) progress: ProgressBar,
 }
 
 /// Maximum recovery phase while a test in real time is reduced. The test for the report has the full phase.
@@ -62,7 +69,7 @@ impl Tested<'_> {
         };
 
         let ending = if self.is_virtual {
-            traced::run(world, &program, |_, _| {})
+            self.run_traced(&program, world)
         } else {
             processes::run(world, &program, |_, _| {})
         };
@@ -72,6 +79,15 @@ impl Tested<'_> {
             Some(reason) => Err(io::Error::other(reason)),
             None => Ok(()),
         }
+    }
+
+    fn run_traced(&self, program: &Program, world: &mut World) -> io::Result<Ending> {
+        let mut stopwatch = Stopwatch::start();
+        let ending = traced::run(world, program, |world, _| stopwatch.update(world));
+        if let Some(hint) = self.starts.lock().expect("no thread panicked").add(&stopwatch, program) {
+            self.progress.suspend(|| print_note(&hint));
+        }
+        ending
     }
 
     /// Stops the search with this error, unless an earlier error has stopped it.

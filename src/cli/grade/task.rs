@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::args::GradeArgs;
 use super::stop::Stop;
 use crate::cli::options;
+use crate::cli::terminal::PROGRESS;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
@@ -67,7 +68,8 @@ fn run_test(args: &GradeArgs, task: &Task, stop: &Stop) -> Result<Value, String>
 
     serde_json::from_slice(&output.stdout).map_err(|_| {
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let first_line = stderr.lines().map(str::trim).find(|line| !line.is_empty());
+        let first_line =
+            stderr.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(PROGRESS));
         first_line.unwrap_or("no output").to_owned()
     })
 }

@@ -5,6 +5,7 @@ mod nodes;
 mod progress;
 mod runner;
 
+use std::cell::RefCell;
 use std::ffi::OsStr;
 use std::io;
 use std::process::ExitCode;
@@ -30,6 +31,7 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
         args: &args,
         own: OwnNode { other: args.nodes.own(), ..own },
         interrupts: Interrupts::new()?,
+        starts: RefCell::default(),
     };
     let unused = unused_options().join(", ");
     if !unused.is_empty() {

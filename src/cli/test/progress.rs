@@ -2,6 +2,7 @@
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
+use crate::cli::progress::with_progress_lines;
 use crate::time::{Duration, Instant};
 use crate::workbench::world::World;
 
@@ -19,7 +20,12 @@ impl Progress {
         let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is well formed");
         let bar =
             ProgressBar::new(time_limit.as_millis()).with_style(style).with_finish(ProgressFinish::AndClear);
-        Self { bar, is_recovering: false }
+        Self { bar: bar.with_message("starting the nodes"), is_recovering: false }
+    }
+
+    /// Runs a test. Prints the progress as lines if the bar is not drawn.
+    pub(super) fn with_lines<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        with_progress_lines(&self.bar.clone(), || run(self))
     }
 
     pub(super) fn update(&mut self, world: &World, now: Instant) {

@@ -1,5 +1,6 @@
 //! Runs tests, writes their reports and prints their results.
 
+use std::cell::RefCell;
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
@@ -11,7 +12,10 @@ use crate::cli::interrupt::{Guard, Interrupts};
 use crate::cli::outcome::{create_folder, link, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
-use crate::cli::terminal::{NO_VERDICT, invalid, print, print_error, print_styled, verdict_status};
+use crate::cli::slow_start::{Starts, Stopwatch};
+use crate::cli::terminal::{
+    NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
+};
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::processes::{self, Ending, Program, interrupted};
@@ -26,6 +30,7 @@ pub(super) struct Runner<'a> {
     pub(super) args: &'a TestArgs,
     pub(super) own: OwnNode<'a>,
     pub(super) interrupts: Interrupts,
+    pub(super) starts: RefCell<Starts>,
 }
 
 impl Runner<'_> {
@@ -98,7 +103,7 @@ impl Runner<'_> {
             print_styled(&footer(&report, &page))?;
         }
 
-        let is_complete = ending.cut_short.is_none() && !has_crashed(&world, &ending);
+        let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
     }
 
@@ -133,7 +138,19 @@ impl Runner<'_> {
         let program = self.program(own, world, folder)?;
         let mut progress = Progress::new(world.settings().time_limit);
         if self.args.sim {
-            traced::run(world, &program, |world, now| progress.update(world, now))
+            let mut stopwatch = Stopwatch::start();
+            let ending = progress.with_lines(|progress| {
+                traced::run(world, &program, |world, now| {
+                    stopwatch.update(world);
+                    progress.update(world, now);
+                })
+            });
+            drop(progress);
+
+            if let Some(hint) = self.starts.borrow_mut().add(&stopwatch, &program) {
+                print_note(&hint);
+            }
+            ending
         } else {
             self.interrupts
                 .suspend(|| processes::run(world, &program, |world, now| progress.update(world, now)))
@@ -191,10 +208,11 @@ fn is_idle(world: &World, results: &Results) -> bool {
 }
 
 /// Whether a node has exited, or has failed before its response to `init`.
-fn has_crashed(world: &World, ending: &Ending) -> bool {
-    let has_failed_at_start = world
-        .failure()
-        .is_some_and(|failure| failure.verdict == Verdict::Invalid && world.awaits_init(failure.node));
+fn has_crashed(report: &Report<'_>, ending: &Ending) -> bool {
+    let has_failed_at_start =
+        report.results.failure.as_ref().is_some_and(|failure| {
+            failure.verdict == Verdict::Invalid && report.world.awaits_init(failure.node)
+        });
     ending.has_exited || has_failed_at_start
 }
 

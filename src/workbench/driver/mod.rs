@@ -1,5 +1,7 @@
 //! Drivers of a world: processes in real time or in virtual time, and nodes of this crate in virtual time.
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod flood;
 pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;

@@ -10,25 +10,26 @@ use std::sync::LazyLock;
 use std::{env, fs, io, thread};
 
 use super::LINE_MAX;
+use super::flood::{Flood, TurnEnd};
 use super::init_hint::Written;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
 use super::stderr::Stderr;
 use crate::assertions::WORKBENCH;
-use crate::time::{Duration, Instant};
-use crate::wire::lines::LineBuffer;
+use crate::time::Instant;
+use crate::wire::lines::{LineBuffer, NextLine};
+use crate::workbench::checker::Verdict;
 use crate::workbench::environment::nemesis::ProcessCommand;
+use crate::workbench::history::Names;
 use crate::workbench::tracer::Tracer;
+use crate::workbench::verdict::lacks_responses;
+use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
+use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 
 /// A note for the reports of tests in virtual time.
 pub const NOTE: &str = "in virtual time: computing takes no time, so only the network causes latency";
-
-/// Minimum virtual time for each message of a node, after the first [`FREE_MESSAGES`] messages. Without it, time would
-/// not advance if the nodes never wait.
-const TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
-const FREE_MESSAGES: u32 = 1_000;
 
 /// Checks whether this system can run programs in virtual time. The first call runs a small program.
 ///
@@ -96,7 +97,7 @@ pub fn run(
         tracer: Tracer::new(nodes.end, world.settings().seed)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
-        messages: 0,
+        flood: Flood::default(),
     };
     for node in nodes.clone() {
         test.outputs.insert(node, Output::new(program, node)?);
@@ -104,6 +105,7 @@ pub fn run(
     }
 
     let result = test.drive(world, &mut each_turn);
+    let result = result.and_then(|()| test.examine_silence(world));
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
 
@@ -118,8 +120,7 @@ struct Test<'a> {
     tracer: Tracer,
     outputs: BTreeMap<usize, Output>,
     now: Instant,
-    /// Messages of the nodes so far.
-    messages: u32,
+    flood: Flood,
 }
 
 /// What a node wrote.
@@ -141,8 +142,8 @@ impl Output {
         })
     }
 
-    /// Passes the complete lines of a node's stdout to the world. Returns their number.
-    fn handle_stdout(&mut self, mut bytes: &[u8], world: &mut World, node: usize, now: Instant) -> u32 {
+    /// Passes the complete lines of a node's stdout to `on_line`. Returns their number.
+    fn handle_stdout(&mut self, mut bytes: &[u8], mut on_line: impl FnMut(NextLine<'_>)) -> usize {
         self.written.count(bytes);
 
         let mut line_count = 0;
@@ -155,11 +156,16 @@ impl Output {
 
             for line in self.lines.lines() {
                 line_count += 1;
-                world.handle_line(now, node, line);
+                on_line(line);
             }
         }
         line_count
     }
+}
+
+/// Whether a wait that ends in real time has lasted until the end of the test.
+fn is_excused(world: &World) -> bool {
+    world.waits().real_time.as_ref().is_some_and(|wait| wait.until >= world.now())
 }
 
 impl Test<'_> {
@@ -204,8 +210,15 @@ impl Test<'_> {
                 continue;
             }
 
-            let earliest = Instant::START + TIME_PER_MESSAGE * self.messages.saturating_sub(FREE_MESSAGES);
-            self.now = self.now.max(due).max(earliest);
+            let next = self.flood.next_time(world, self.now, due);
+            if next > self.now
+                && let Some((node, call)) = self.tracer.find_awaited_peer()
+            {
+                world.waits_mut().real_time =
+                    Some(RealTimeWait { node, cause: RealTimeCause::Peer(call), until: next });
+            }
+
+            self.now = next;
             self.tracer.advance(self.now);
             world.handle_timeout(self.now);
             each_turn(world, self.now);
@@ -227,6 +240,9 @@ impl Test<'_> {
             for node in world.settings().node_numbers() {
                 if self.take_turn(world, node)? {
                     busy = Some(node);
+                }
+                if world.failure().is_some_and(|failure| failure.verdict == Verdict::Unknown) {
+                    return Ok(None);
                 }
             }
             if busy.is_none() || world.is_over() {
@@ -254,8 +270,15 @@ impl Test<'_> {
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         let output = self.outputs.get_mut(&number).expect("each node has one");
         output.stderr.handle_output(&node.pipes.err, world)?;
-        let line_count = output.handle_stdout(&node.pipes.out, world, number, self.now);
-        self.messages = self.messages.saturating_add(line_count);
+        let line_count = output.handle_stdout(&node.pipes.out, |line| {
+            if let NextLine::Line(line) = &line {
+                self.flood.count(number, line.bytes());
+            }
+            world.handle_line(self.now, number, line);
+        });
+        let end = if node.is_preempted() { TurnEnd::Preempted } else { TurnEnd::Waiting };
+        self.flood.end_turn(world, number, line_count, end);
+
         let is_busy = fed > 0 || !node.pipes.out.is_empty();
         node.pipes.out.clear();
         node.pipes.err.clear();
@@ -272,6 +295,33 @@ impl Test<'_> {
         Ok(is_busy)
     }
 
+    /// If responses are missing, notes what the unresponsive nodes wait for, and whether a wait ends in real time.
+    fn examine_silence(&mut self, world: &mut World) -> io::Result<()> {
+        if !lacks_responses(world) {
+            return Ok(());
+        }
+        self.flood.fail_for_any_loop(world);
+
+        // The last step of time may have ended waits.
+        for number in world.settings().node_numbers() {
+            self.tracer.settle(number)?;
+        }
+        let unresponsive: Vec<_> = world.silent_nodes().iter().copied().chain(stuck_node(world)).collect();
+        for number in unresponsive {
+            if let Some(node) = &self.tracer.nodes[number] {
+                world.waits_mut().threads.insert(number, node.describe_threads(&Names::default()));
+            }
+        }
+
+        if !is_excused(world)
+            && let Some((node, call)) = self.tracer.find_ending_wait()?
+        {
+            world.waits_mut().real_time =
+                Some(RealTimeWait { node, cause: RealTimeCause::Ended(call), until: self.now });
+        }
+        Ok(())
+    }
+
     /// Describes the node that has failed, if there is one.
     fn ending(&mut self, world: &mut World) -> Ending {
         let Some(number) = world.failure().map(|failure| failure.node) else { return Ending::default() };
@@ -286,7 +336,7 @@ impl Test<'_> {
         let hint = output.written.hint(world, number, self.now - output.started, unread);
         Ending {
             cut_short: None,
-            hints: hint.into_iter().collect(),
+            hints: hint.into_iter().filter(|_| !is_excused(world)).collect(),
             last_words: output.stderr.last_lines(),
             has_exited: node.is_none_or(|node| node.status.is_some()),
         }

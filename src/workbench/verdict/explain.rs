@@ -18,6 +18,9 @@ impl Results {
             return sentences;
         }
 
+        // The excuse is the reason for the verdict, unless there are wrong results.
+        let is_excused = self.verdict == Verdict::Unknown;
+        sentences.extend(self.excuse.clone().filter(|_| is_excused));
         self.explain_unresponsive(&mut sentences);
         self.explain_unsupported(&mut sentences);
         self.explain_unread(&mut sentences);
@@ -26,6 +29,7 @@ impl Results {
             sentences.extend(self.stats.explain());
         }
 
+        sentences.extend(self.excuse.clone().filter(|_| !is_excused));
         sentences.extend(self.notes.iter().cloned());
         self.explain_limit(&mut sentences);
         self.explain_unexpected_messages(&mut sentences);
@@ -88,9 +92,10 @@ impl Results {
     fn explain_unresponsive(&self, sentences: &mut Vec<String>) {
         for &SilentNode { node, since, asked: requests } in &self.silent {
             let remark = self.maelstrom_remark("it counts missing responses and goes on");
+            let threads = self.threads.get(&node).map(|threads| format!("; {threads}")).unwrap_or_default();
             sentences.push(format!(
                 "n{node} stopped responding: it answered none of {} since {}, and no fault affected the last \
-                 requests{remark}",
+                 requests{threads}{remark}",
                 counted(requests, "request"),
                 Seconds(since)
             ));

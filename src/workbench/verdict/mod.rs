@@ -2,6 +2,7 @@
 
 mod evidence;
 mod explain;
+pub(crate) mod silence;
 #[doc(hidden)]
 pub mod why;
 
@@ -75,6 +76,10 @@ pub struct Results {
     pub polling: BTreeMap<usize, Instant>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
+    /// For each unresponsive node in virtual time, what its threads do.
+    threads: BTreeMap<usize, String>,
+    /// Why virtual time can be the cause of missing responses.
+    excuse: Option<String>,
 }
 
 /// A node that stopped responding, and did not respond at the end of the test either.
@@ -250,6 +255,19 @@ fn count_operations(
     stats::check(&operations, settings.availability)
 }
 
+/// Whether missing responses keep a test that has ended from being valid.
+pub(crate) fn lacks_responses(world: &World) -> bool {
+    if world.failure().is_some() {
+        return silence::stuck_node(world).is_some();
+    }
+    if !world.history().iter().any(silence::has_timed_out) {
+        return false;
+    }
+
+    let stats = count_operations(world.history(), world.workload(), world.settings(), Some(world.faults()));
+    stats.verdict != Verdict::Valid || !world.silent_nodes().is_empty() || !unread_nodes(world).is_empty()
+}
+
 /// Time after the start, and after a fault, when operations can fail on a correct node, because it elects a leader or waits
 /// for a timeout. A high latency extends it.
 const RECOVERY: Duration = Duration::from_secs(5);
@@ -356,13 +374,53 @@ impl Results {
             polling: world.polling().clone(),
             names,
             is_test: !world.is_recorded(),
+            threads: world.waits().threads.clone(),
+            excuse: None,
         };
 
+        results.excuse_failure(world);
+        results.excuse_silence(world);
         results.verdict = results.overall_verdict();
         if results.verdict == Verdict::Invalid && results.failure.is_none() {
             results.why = results.find_causes(world);
         }
         results
+    }
+
+    /// Adds the waits of a stuck node to its failure. The failure is unknown if virtual time can be its cause.
+    fn excuse_failure(&mut self, world: &World) {
+        let (Some(node), Some(failure)) = (silence::stuck_node(world), &mut self.failure) else { return };
+        if let Some(excuse) = silence::excuse(world, silence::stuck_since(world)) {
+            failure.verdict = Verdict::Unknown;
+            failure.reason = format!("{}, but {excuse}", failure.reason);
+        } else if let Some(threads) = self.threads.get(&node) {
+            failure.reason = format!("{}; {threads}", failure.reason);
+        }
+    }
+
+    /// Makes the verdict at least unknown, and blames no node for missing responses, if virtual time can be their cause.
+    fn excuse_silence(&mut self, world: &World) {
+        let mut excuse = None;
+        self.silent.retain(|silent| {
+            let found = silence::excuse(world, silent.since);
+            found.map(|found| excuse = Some(found)).is_none()
+        });
+
+        let lacks_successes = self.stats.verdict != Verdict::Valid || !self.unread.is_empty();
+        if lacks_successes
+            && self.silent.is_empty()
+            && self.unsupported.is_empty()
+            && let Some(first) = world.history().iter().find(|invocation| invocation.answer().is_none())
+            && let Some(found) = silence::excuse(world, first.interval.invoked)
+        {
+            self.stats.verdict = self.stats.verdict.min(Verdict::Unknown);
+            excuse = Some(found);
+        }
+
+        if excuse.is_some() {
+            self.verdict = self.verdict.max(Verdict::Unknown);
+        }
+        self.excuse = excuse;
     }
 
     /// Combines the verdict on the history with the other checks.

@@ -6,12 +6,14 @@
 mod clients;
 #[doc(hidden)]
 pub mod plan;
+pub(crate) mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use self::clients::{Clients, Cluster};
 use self::plan::{Plan, PlannedOperation};
+use self::waits::Waits;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
@@ -38,6 +40,7 @@ pub struct World {
     polling: BTreeMap<usize, Instant>,
     /// Nodes that waited for a processor during much of the test.
     starved: BTreeSet<usize>,
+    waits: Waits,
     is_recorded: bool,
 }
 
@@ -70,6 +73,7 @@ impl World {
             sometimes: BTreeMap::new(),
             polling: BTreeMap::new(),
             starved: BTreeSet::new(),
+            waits: Waits::default(),
             is_recorded: false,
         })
     }
@@ -194,6 +198,21 @@ impl World {
             failure.verdict = failure.kind.verdict();
             failure.reason = format!("{limit}, so the node may be correct");
         }
+    }
+
+    /// Ends the test as unknown because a node has reached a limit. This reason replaces a timeout that ended the test.
+    pub(crate) fn end_at_limit(&mut self, node: usize, reason: String) {
+        self.cluster.failure.take_if(|failure| matches!(failure.kind, FailureKind::Timeout(_)));
+        self.cluster.fail(node, FailureKind::Limit, reason, None);
+    }
+
+    /// What the tracer has seen of the waits of nodes.
+    pub(crate) const fn waits(&self) -> &Waits {
+        &self.waits
+    }
+
+    pub(crate) const fn waits_mut(&mut self) -> &mut Waits {
+        &mut self.waits
     }
 
     /// Ends the test because an assertion of a node failed. `broken` has its text, a semicolon and the state.

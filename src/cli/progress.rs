@@ -1,0 +1,31 @@
+//! Progress as lines, if stderr is not a terminal.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use indicatif::ProgressBar;
+
+use super::terminal::print_progress;
+
+/// Time before the first line, and between two lines.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs `work`. If the bar is hidden, prints its message at intervals meanwhile.
+pub(super) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnce() -> T) -> T {
+    if !bar.is_hidden() {
+        return work();
+    }
+
+    let started = Instant::now();
+    thread::scope(|scope| {
+        // The end of `work` drops the sender, also in a panic.
+        let (_sender, receiver) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while receiver.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                print_progress(&format_args!("after {} s: {}", started.elapsed().as_secs(), bar.message()));
+            }
+        });
+        work()
+    })
+}

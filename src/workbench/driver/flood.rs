@@ -1,0 +1,211 @@
+//! Nodes that send without end in virtual time.
+//!
+//! Computing takes no time, so such nodes would stop the clock. Each message takes a minimum time for this reason. A test
+//! ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
+//!
+//! - A *storm*: one instant has far more messages than its operations can cause.
+//! - An *exchange*: nodes have not waited for long, and their messages go on while the clock is held. Messages that
+//!   timers or clients cause end then, however many they are.
+//! - A *loop*: a node writes in turn after turn, and never waits.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use crate::json::text::excerpt;
+use crate::time::{Duration, Instant};
+use crate::workbench::environment::journal::BodyHeader;
+use crate::workbench::text::format::thousands;
+use crate::workbench::world::World;
+
+/// Minimum virtual time for each message of a node, after the first [`FREE_MESSAGES`] messages.
+const TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
+const FREE_MESSAGES: usize = 1_000;
+
+/// Steps at one instant after which messages cannot use the time that earlier instants have left.
+const FREE_STEPS: usize = 1_000;
+
+/// Maximum messages at one instant, in addition to those of recent operations. Also the maximum of a loop.
+const MESSAGES_MAX: usize = 50_000;
+
+/// Number of instants for which an operation counts as recent, and the least number of messages that it may cause.
+const RECENT_INSTANTS: usize = 4;
+const MESSAGES_PER_OPERATION: usize = 100;
+
+/// Messages without a wait of all nodes after which the clock is held.
+const HOLD_AFTER: usize = 20_000;
+
+/// Maximum steps while the clock is held.
+const HELD_STEPS_MAX: usize = 10_000;
+
+/// Operations after which a held clock continues. Clients without a rate never wait.
+const HELD_OPERATIONS_MAX: usize = 500;
+
+/// Minimum messages in each turn of a loop, and its minimum number of turns.
+const LOOP_MESSAGES_MIN: usize = 100;
+const LOOP_TURNS_MIN: usize = 3;
+
+/// Messages of an instant or a loop from which types are sampled, and the distance of the samples. It is a prime, so that
+/// types that alternate are all seen.
+const SAMPLE_AFTER: usize = 5_000;
+const SAMPLE_EVERY: usize = 17;
+
+/// Maximum pairs of a node and a type in a sample.
+const SAMPLE_MAX: usize = 1_000;
+
+/// See the [module](self).
+#[derive(Default)]
+pub(super) struct Flood {
+    /// Messages that have taken time.
+    charged: usize,
+    /// Messages since all nodes last waited for a later time.
+    restless: usize,
+    /// Messages and steps at this instant.
+    messages: usize,
+    steps: usize,
+    /// The number of operations at the beginning of each recent instant, the oldest first.
+    operations: [usize; RECENT_INSTANTS],
+    hold: Option<Hold>,
+    loops: BTreeMap<usize, Loop>,
+    /// The number of sampled messages for each node and type.
+    sample: BTreeMap<(usize, String), usize>,
+}
+
+/// The counts when the clock was stopped.
+#[derive(Clone, Copy)]
+struct Hold {
+    steps: usize,
+    operations: usize,
+}
+
+/// Consecutive turns in which a node wrote much and did not wait.
+#[derive(Default)]
+struct Loop {
+    turns: usize,
+    messages: usize,
+}
+
+/// How the turn of a node ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TurnEnd {
+    Waiting,
+    /// The tracer stopped a thread that does not wait.
+    Preempted,
+}
+
+impl Flood {
+    /// Counts a line that a node wrote.
+    pub(super) fn count(&mut self, node: usize, line: &[u8]) {
+        #[derive(Deserialize)]
+        struct Message {
+            body: BodyHeader,
+        }
+
+        self.charged += 1;
+        self.restless += 1;
+        self.messages += 1;
+
+        if self.charged.is_multiple_of(SAMPLE_EVERY)
+            && self.is_suspicious()
+            && self.sample.len() < SAMPLE_MAX
+            && let Ok(Message { body }) = serde_json::from_slice(line)
+        {
+            *self.sample.entry((node, excerpt(&body.kind).to_string())).or_default() += 1;
+        }
+    }
+
+    fn is_suspicious(&self) -> bool {
+        self.messages > SAMPLE_AFTER || self.loops.values().any(|turns| turns.messages > SAMPLE_AFTER)
+    }
+
+    /// Notes the end of a turn with this number of messages. Ends the test if the nodes send without end.
+    pub(super) fn end_turn(&mut self, world: &mut World, node: usize, messages: usize, end: TurnEnd) {
+        if end == TurnEnd::Preempted && messages >= LOOP_MESSAGES_MIN {
+            let turns = self.loops.entry(node).or_default();
+            turns.turns += 1;
+            turns.messages += messages;
+            if turns.turns >= LOOP_TURNS_MIN && turns.messages > MESSAGES_MAX {
+                return self.fail_for_loop(world, node);
+            }
+        } else if end == TurnEnd::Waiting || messages > 0 {
+            self.loops.remove(&node);
+        }
+
+        let is_endless = self.hold.is_some_and(|hold| self.steps - hold.steps > HELD_STEPS_MAX);
+        if is_endless || self.messages > self.messages_max(world) {
+            let (node, kind) = self.most_frequent(|_| true).unwrap_or((node, String::new()));
+            let reason = format!(
+                "nodes send without end: {} messages at one instant{kind}. Does each such message cause another one?",
+                thousands(self.messages)
+            );
+            world.end_at_limit(node, reason);
+        }
+    }
+
+    /// In a correct broadcast, each node can send a value to each other node, which responds.
+    fn messages_max(&self, world: &World) -> usize {
+        let per_operation = (2 * world.settings().nodes.pow(2)).max(MESSAGES_PER_OPERATION);
+        MESSAGES_MAX + per_operation * (world.history().len() - self.operations[0])
+    }
+
+    /// Ends the test because of a node that is in a loop, if there is one. The loop is the cause of missing responses.
+    pub(super) fn fail_for_any_loop(&self, world: &mut World) {
+        if let Some((&node, _)) = self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER) {
+            self.fail_for_loop(world, node);
+        }
+    }
+
+    fn fail_for_loop(&self, world: &mut World, node: usize) {
+        let (_, kind) = self.most_frequent(|sender| sender == node).unwrap_or_default();
+        let messages = thousands(self.loops[&node].messages);
+        world.end_at_limit(node, format!("it sends without end: {messages} messages without a wait{kind}"));
+    }
+
+    /// Returns the main sender in the sample, and a clause that names the type of its messages.
+    fn most_frequent(&self, is_sender: impl Fn(usize) -> bool) -> Option<(usize, String)> {
+        let counts = self.sample.iter().filter(|((node, _), _)| is_sender(*node));
+        let ((node, kind), _) = counts.max_by_key(|(_, count)| **count)?;
+        Some((*node, format!(", most often of type {kind:?}")))
+    }
+
+    /// Returns the time of the next step. The next event is `due`.
+    pub(super) fn next_time(&mut self, world: &World, now: Instant, due: Instant) -> Instant {
+        let operations = world.history().len();
+        self.steps += 1;
+        if self.steps == FREE_STEPS {
+            let elapsed = now.as_micros() / TIME_PER_MESSAGE.as_micros();
+            self.charged = self.charged.max(FREE_MESSAGES + usize::try_from(elapsed).unwrap_or(0));
+        }
+
+        // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
+        if self.restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some()) {
+            let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
+            if due <= now && operations - hold.operations < HELD_OPERATIONS_MAX {
+                return now;
+            }
+            self.restless = 0;
+        }
+        self.hold = None;
+
+        let charged = self.charged.saturating_sub(FREE_MESSAGES) as u64;
+        let earliest = now.max(Instant::from_micros(TIME_PER_MESSAGE.as_micros().saturating_mul(charged)));
+        if due > earliest {
+            self.restless = 0;
+        }
+        let next = earliest.max(due);
+        if next > now {
+            self.begin_instant(operations);
+        }
+        next
+    }
+
+    fn begin_instant(&mut self, operations: usize) {
+        self.messages = 0;
+        self.steps = 0;
+        self.operations.rotate_left(1);
+        self.operations[RECENT_INSTANTS - 1] = operations;
+        if !self.is_suspicious() {
+            self.sample.clear();
+        }
+    }
+}

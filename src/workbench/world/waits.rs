@@ -1,0 +1,33 @@
+//! What the tracer has seen of the waits of nodes in virtual time.
+
+use std::collections::BTreeMap;
+
+use crate::time::Instant;
+
+/// See the [module](self).
+#[derive(Debug, Default)]
+pub(crate) struct Waits {
+    /// For each unresponsive node, what its threads do at the end of the test.
+    pub(crate) threads: BTreeMap<usize, String>,
+    /// The latest wait that depends on real time.
+    pub(crate) real_time: Option<RealTimeWait>,
+}
+
+/// A wait that ends in real time. Virtual time passes meanwhile, so the timeouts of all nodes and clients can expire.
+#[derive(Debug)]
+pub(crate) struct RealTimeWait {
+    pub(crate) node: usize,
+    pub(crate) cause: RealTimeCause,
+    /// The latest time at which the node was seen to wait.
+    pub(crate) until: Instant,
+}
+
+/// The sign that a wait ends in real time. Each text names what the thread waits for, and the call.
+#[derive(Debug)]
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only the tracer finds these waits"))]
+pub(crate) enum RealTimeCause {
+    /// The peer of a socket is no process of the test.
+    Peer(String),
+    /// The call succeeded after the test, although no virtual time had passed.
+    Ended(String),
+}

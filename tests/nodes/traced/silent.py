@@ -1,0 +1,117 @@
+"""Echo nodes that do not respond in virtual time, or that send very much. The first argument names the behaviour."""
+
+import fcntl
+import json
+import select
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+PRINTING = threading.Lock()
+me = {}
+
+
+def send(dest, **body):
+    with PRINTING:
+        print(json.dumps({"src": me["node_id"], "dest": dest, "body": body}), flush=True)
+
+
+def connect(address):
+    kind, _, place = address.partition(":")
+    if kind == "unix":
+        client = socket.socket(socket.AF_UNIX)
+        client.connect("\0" + place)
+    else:
+        client = socket.socket(type=socket.SOCK_DGRAM if kind == "udp" else socket.SOCK_STREAM)
+        client.connect(("127.0.0.1", int(place)))
+    client.send(b"?")
+    return client
+
+
+def deadlock():
+    lock = threading.Lock()
+    with lock, lock:
+        pass
+
+
+def on_echo_ask(address):
+    connect(address).recv(1)
+
+
+on_init_ask_first = on_echo_ask
+
+
+def on_echo_ask_with_epoll(address):
+    with connect(address) as client, select.epoll() as epoll:
+        epoll.register(client, select.EPOLLIN)
+        epoll.poll()
+
+
+def on_echo_ask_and_give_up(address):
+    with connect(address) as client:
+        select.select([client], [], [], 6)
+
+
+def on_echo_log_and_deadlock(address):
+    with connect(address):
+        threading.Thread(target=time.sleep, args=[1000]).start()
+        deadlock()
+
+
+def on_echo_ask_itself():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        on_echo_ask(f"tcp:{server.getsockname()[1]}")
+
+
+def on_init_wait_for_child():
+    subprocess.run(["sleep", "1000"], check=False)
+
+
+def on_init_lock(path):
+    with open(path) as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+
+
+def on_init_write_forever():
+    line = json.dumps({"src": me["node_id"], "dest": "n1", "body": {"type": "spam"}}) + "\n"
+    while True:
+        sys.stdout.write(line * 100)
+
+
+def on_echo_ping(_copies):
+    if not me.get("has_pinged"):
+        me["has_pinged"] = True
+        on_ping_ping(1)
+
+
+def on_ping_ping(copies):
+    for _ in range(int(copies)):
+        send("n1" if me["node_id"] == "n0" else "n0", type="ping")
+
+
+def on_init_chat():
+    def gossip():
+        while True:
+            time.sleep(0.001)
+            for _ in range(50):
+                send("n0", type="gossip")
+
+    threading.Thread(target=gossip, daemon=True).start()
+
+
+for line in sys.stdin:
+    message = json.loads(line)
+    request = message["body"]
+    if request["type"] == "init":
+        me.update(request)
+    if handler := globals().get(f"on_{request['type']}_{sys.argv[1]}"):
+        handler(*sys.argv[2:])
+    if "msg_id" in request:
+        echo = {"echo": request["echo"]} if "echo" in request else {}
+        if sys.argv[1] == "wrong" and echo:
+            if me.get("has_responded"):
+                on_echo_ask(sys.argv[2])
+            me["has_responded"], echo = True, {"echo": "wrong"}
+        send(message["src"], type=request["type"] + "_ok", in_reply_to=request["msg_id"], **echo)

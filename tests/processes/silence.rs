@@ -1,0 +1,129 @@
+//! Nodes that do not respond in virtual time, or that send without end: who is blamed, and what the report says.
+
+use std::fs::{self, File};
+use std::net::{TcpListener, UdpSocket};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixListener};
+
+use crate::support::{folder, interpreter, messenger, run};
+use crate::workbench::{outcome, test};
+
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/silent.py");
+
+const INVALID: i32 = 1;
+const UNKNOWN: i32 = 2;
+const NO_VERDICT: i32 = 255;
+
+/// Tests a behaviour of the node. The summary, the page and `results.json` must have all `texts`.
+#[track_caller]
+fn assert_report(options: &str, behaviour: &[&str], expected: i32, texts: &[&str]) {
+    let Some(python) = interpreter() else { return };
+    let folder = folder(&format!("silence-{}", behaviour.concat().replace(['/', ':'], "")));
+    let options = format!("-w echo --sim --seed 1 --node-count 2 --time-limit 5 {options} --bin");
+    let args: Vec<&str> = options.split_whitespace().chain([python, "--", NODE]).collect();
+
+    let (status, stdout) = outcome(&test(&folder, &[&args, behaviour].concat()));
+    assert_eq!(status, Some(expected), "{stdout}");
+    let [page, json] = ["index.html", "results.json"]
+        .map(|file| fs::read_to_string(folder.join("latest").join(file)).unwrap());
+    for text in texts {
+        assert!(stdout.contains(text) && page.contains(text) && json.contains(text), "{text}: {stdout}");
+    }
+}
+
+/// Returns a server that never responds, and its address for the node.
+fn server() -> (TcpListener, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("tcp:{}", listener.local_addr().unwrap().port());
+    (listener, address)
+}
+
+#[test]
+fn a_wait_for_a_server_outside_the_test_is_unknown() {
+    let (listener, address) = server();
+    let peer = listener.local_addr().unwrap();
+    for (behaviour, call) in [
+        ("ask", "recvfrom"),
+        ("ask_first", "recvfrom"),
+        ("ask_with_epoll", "epoll_wait"),
+        ("ask_and_give_up", "select"),
+    ] {
+        let text = format!("waited for {peer} ({call}), a program outside the test");
+        assert_report("", &[behaviour, &address], UNKNOWN, &[&text]);
+    }
+}
+
+#[test]
+fn udp_and_unix_sockets_can_leave_the_test() {
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let address = format!("udp:{}", socket.local_addr().unwrap().port());
+    assert_report("", &["ask", &address], UNKNOWN, &["a program outside the test"]);
+
+    let name = format!("messenger-silence-{}", std::process::id());
+    let _listener = UnixListener::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+    assert_report("", &["ask", &format!("unix:{name}")], UNKNOWN, &[&format!("@{name} (recvfrom)")]);
+}
+
+#[test]
+fn wrong_results_are_invalid_in_spite_of_a_server() {
+    let (_listener, address) = server();
+    assert_report("", &["wrong", &address], INVALID, &["a program outside the test"]);
+}
+
+#[test]
+fn an_idle_connection_does_not_excuse_a_deadlock() {
+    let (_listener, address) = server();
+    let texts = ["1 thread waits for a lock or condition (futex), 1 thread sleeps until 100"];
+    assert_report("", &["log_and_deadlock", &address], INVALID, &texts);
+}
+
+#[test]
+fn a_connection_within_the_test_is_no_excuse() {
+    assert_report("", &["ask_itself"], INVALID, &["1 thread waits for a socket (recvfrom)"]);
+}
+
+#[test]
+fn a_missing_response_to_init_names_the_calls() {
+    let texts = ["within 10 seconds; 1 thread waits for a child process (wait4), 1 thread sleeps"];
+    assert_report("", &["wait_for_child"], NO_VERDICT, &texts);
+}
+
+#[test]
+fn a_file_lock_that_stays_is_no_excuse() {
+    let path = folder("silence-held-lock").join("lock");
+    let file = File::create(&path).unwrap();
+    file.lock().unwrap();
+    assert_report("", &["lock", path.to_str().unwrap()], NO_VERDICT, &["waits for a file lock (flock)"]);
+}
+
+#[test]
+fn explore_gives_the_reason_of_an_unknown_seed() {
+    let Some(python) = interpreter() else { return };
+    let (_listener, address) = server();
+    let store = folder("silence-explore");
+    let mut command = messenger(&["explore", "-w", "echo", "--seeds", "1", "--node-count", "1", "--store"]);
+    command.arg(store).args(["--bin", python, "--", NODE, "ask_first", &address]);
+
+    let (status, stdout) = outcome(&run(command, b""));
+    assert!(status == Some(UNKNOWN) && stdout.contains("a program outside the test"), "{stdout}");
+}
+
+#[test]
+fn an_endless_exchange_is_unknown() {
+    assert_report("", &["ping", "1"], UNKNOWN, &["nodes send without end", "ping"]);
+}
+
+#[test]
+fn a_growing_storm_is_unknown() {
+    assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["nodes send without end", "ping"]);
+}
+
+#[test]
+fn a_loop_that_writes_is_unknown() {
+    assert_report("", &["write_forever"], UNKNOWN, &["without end", "spam"]);
+}
+
+#[test]
+fn much_gossip_gets_its_verdict() {
+    assert_report("", &["chat"], 0, &[]);
+}
