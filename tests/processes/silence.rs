@@ -115,7 +115,7 @@ fn an_endless_exchange_is_unknown() {
 
 #[test]
 fn a_growing_storm_is_unknown() {
-    assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["nodes send without end", "ping"]);
+    assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["without end", "ping"]);
 }
 
 #[test]

@@ -22,6 +22,9 @@ use crate::workbench::world::World;
 const TIME_PER_MESSAGE: Duration = Duration::from_micros(100);
 const FREE_MESSAGES: usize = 1_000;
 
+/// The latency of a network without delay. Steps of this length count as one instant.
+const LATENCY_MIN: Duration = Duration::from_micros(1);
+
 /// Steps at one instant after which messages cannot use the time that earlier instants have left.
 const FREE_STEPS: usize = 1_000;
 
@@ -180,8 +183,8 @@ impl Flood {
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         if self.restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some()) {
             let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
-            if due <= now && operations - hold.operations < HELD_OPERATIONS_MAX {
-                return now;
+            if due <= now + LATENCY_MIN && operations - hold.operations < HELD_OPERATIONS_MAX {
+                return now.max(due);
             }
             self.restless = 0;
         }
@@ -189,11 +192,11 @@ impl Flood {
 
         let charged = self.charged.saturating_sub(FREE_MESSAGES) as u64;
         let earliest = now.max(Instant::from_micros(TIME_PER_MESSAGE.as_micros().saturating_mul(charged)));
-        if due > earliest {
+        if due > earliest + LATENCY_MIN {
             self.restless = 0;
         }
         let next = earliest.max(due);
-        if next > now {
+        if next > now + LATENCY_MIN {
             self.begin_instant(operations);
         }
         next
