@@ -2,6 +2,8 @@
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod environment;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod flood;
 pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;

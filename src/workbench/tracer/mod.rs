@@ -11,10 +11,12 @@
 
 mod action;
 mod arch;
+mod awaited;
 mod blocked;
 mod busy;
 mod clock;
 mod condition;
+mod connections;
 mod control;
 mod descriptors;
 mod effort;
@@ -35,6 +37,7 @@ mod lookups;
 mod memory;
 mod monitor;
 mod node;
+mod outside;
 mod paths;
 mod pipes;
 mod processor;

@@ -10,6 +10,7 @@ use nix::sys::ptrace;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::connections::Connections;
 use super::descriptors::Descriptors;
 use super::effort::Effort;
 use super::epoch::Epochs;
@@ -29,6 +30,7 @@ pub(crate) struct Node {
     pub(super) main: Pid,
     pub(crate) pipes: Pipes,
     pub(super) descriptors: Descriptors,
+    pub(super) connections: Connections,
     /// The exit status of the node's first process.
     pub(crate) status: Option<ExitStatus>,
     /// A feature that the node used, but the tracer does not support.
@@ -95,6 +97,7 @@ impl Node {
         let mut node = Self {
             main,
             descriptors: Descriptors::new(pipes.stdin_inode()?, number),
+            connections: Connections::default(),
             pipes,
             status: None,
             unsupported: None,

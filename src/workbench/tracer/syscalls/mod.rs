@@ -49,6 +49,7 @@ impl Node {
 
         self.note_change();
         self.count_sleeps(index, &call);
+        self.connections.note_call(self.threads[index].tid, &call);
         let deadline = match self.effort.count_call() {
             Some(delay) => Some(self.clock + delay),
             None if poll::is_poll(&call) => self.spin(index),
@@ -253,6 +254,7 @@ impl Node {
         events.map_or(Watch::Anything, |events| self.descriptors.watch(thread.process, &events))
     }
 
+    #[allow(clippy::large_types_passed_by_value, reason = "the action is consumed")]
     fn perform(&mut self, index: usize, action: Action) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
         let kept_deadline = thread.progress.is_repeated.then_some(thread.deadline);
