@@ -4,6 +4,7 @@ mod args;
 mod bench;
 mod check;
 mod explore;
+mod faults;
 mod grade;
 mod help;
 mod input;

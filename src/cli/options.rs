@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command};
 
+use super::faults::{Driver, NEMESES, Nemesis};
 use super::terminal::invalid;
 use crate::args::{millis, seconds};
 use crate::nodes::own::OtherNode;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
-use crate::workbench::environment::fault::{Fault, PlannedFault};
+use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, TxnOptions};
 use crate::workbench::workload::{self, Workload};
@@ -31,7 +32,7 @@ pub(super) struct LoadArgs {
     pub(super) rate: Option<f64>,
     /// Duration of a test in seconds, without final reads
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub(super) time_limit: Duration,
+    pub(super) time_limit: Option<Duration>,
     /// Mean latency of messages between nodes, in milliseconds
     #[arg(long, value_name = "MILLIS", value_parser = millis)]
     pub(super) latency: Option<Duration>,
@@ -41,10 +42,10 @@ pub(super) struct LoadArgs {
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
-    pub(super) nemesis: Option<Vec<Fault>>,
+    pub(super) nemesis: Option<Vec<Nemesis>>,
     /// Mean time until a fault begins, and until it ends, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    nemesis_interval: Duration,
+    pub(super) nemesis_interval: Option<Duration>,
     /// Fault to inject at a given time: 'partition n1|n2,n3 at 3s for 5s'. Repeatable
     #[arg(long, value_name = "FAULT")]
     pub(super) fault: Vec<PlannedFault>,
@@ -62,20 +63,24 @@ impl LoadArgs {
     }
 
     /// Returns the settings. The caller sets the numbers of nodes and clients.
-    pub(super) fn settings(&self, is_virtual: bool) -> io::Result<Settings> {
-        if is_virtual && self.has_maximum_rate() {
+    pub(super) fn settings(&self, driver: Driver) -> io::Result<Settings> {
+        if driver != Driver::RealTime && self.has_maximum_rate() {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
 
+        let default = Settings::default();
         Ok(Settings {
             rate: self.rate.filter(|rate| rate.is_finite()),
-            time_limit: self.time_limit,
+            time_limit: self.time_limit.unwrap_or(default.time_limit),
             latency: Latency { mean: self.latency.unwrap_or_default(), spread: self.latency_dist },
-            faults: self.nemesis.clone().unwrap_or_default(),
-            fault_interval: self.nemesis_interval.max(Duration::from_millis(1)),
+            faults: driver.kinds(self.nemesis.as_deref().unwrap_or_default()),
+            fault_interval: self
+                .nemesis_interval
+                .unwrap_or(default.fault_interval)
+                .max(Duration::from_millis(1)),
             planned_faults: self.fault.clone(),
             transactions: TxnOptions { models: self.consistency_models.clone(), ..TxnOptions::default() },
-            ..Settings::default()
+            ..default
         })
     }
 }
@@ -134,15 +139,8 @@ fn distributions() -> OneOf<Distribution> {
     OneOf(all.map(|distribution| (distribution.name().into(), distribution)).into())
 }
 
-fn nemeses() -> OneOf<Fault> {
-    let all = [
-        (Fault::Partition, "Drop all messages between some nodes"),
-        (Fault::Kill, "Kill nodes, and start them again with their data folders"),
-        (Fault::Pause, "Stop nodes, and let them continue"),
-        (Fault::Loss, "Drop some messages between nodes"),
-        (Fault::Duplicate, "Deliver some messages between nodes twice"),
-    ];
-    OneOf(all.map(|(fault, about)| (PossibleValue::new(fault.name()).help(about), fault)).into())
+fn nemeses() -> OneOf<Nemesis> {
+    OneOf(NEMESES.map(|(nemesis, about)| (PossibleValue::new(nemesis.name()).help(about), nemesis)).into())
 }
 
 /// Parses `--bin`.

@@ -7,20 +7,20 @@ use std::path::PathBuf;
 use clap::{ArgAction, Args, value_parser};
 
 use crate::args::seconds;
+use crate::cli::faults::Driver;
 use crate::cli::options::{LoadArgs, count, nodes, program_parser};
 use crate::cli::terminal::{ignore_broken_pipe, invalid, print_styled};
 use crate::cli::text::Text;
 use crate::nodes::own::{self, OtherNode};
 use crate::time::Duration;
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{Drawn, Swarm};
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true,
-    mut_arg("time_limit", |arg| arg.required(false).default_value("5")),
-    mut_arg("nemesis", |arg| arg.action(ArgAction::Append)),
-    mut_arg("nemesis_interval", |arg| arg.required(false).default_value("1")))]
+    mut_arg("nemesis", |arg| arg.action(ArgAction::Append)))]
 pub(crate) struct ExploreArgs {
     /// Node to test: a file, or a program on PATH [default: messenger's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
@@ -87,10 +87,35 @@ latency of up to 100 ms, and some of the faults partition, pause, loss and dupli
 
 Exit status: 0 no seed failed, 1 a seed failed, 2 all seeds are unknown, 254 invalid arguments, 255 the search ended early.";
 
+/// The faults that every correct node can handle, also without a data folder.
+const DEFAULT_FAULTS: [Fault; 7] = [
+    Fault::Partition,
+    Fault::Pause,
+    Fault::Loss,
+    Fault::Duplicate,
+    Fault::Slow,
+    Fault::Reorder,
+    Fault::Stall,
+];
+
+/// The time limit of tests in real time, which are too slow for longer ones.
+const REAL_TIME_LIMIT: Duration = Duration::from_secs(5);
+
 /// Returns the settings that all seeds share, and marks the settings that each seed draws.
 pub(super) fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
     let load = &args.load;
-    let mut fixed = load.settings(is_virtual)?;
+    let driver = Driver::new(is_virtual, args.bin.is_some());
+    let mut fixed = load.settings(driver)?;
+    driver.check(&fixed)?;
+    fixed.search.requires_progress = is_virtual;
+    fixed.search.kills_between_writes = driver == Driver::Traced;
+    if load.nemesis.is_none() && load.fault.is_empty() {
+        fixed.faults = DEFAULT_FAULTS.into_iter().filter(|&fault| driver.can_inject(fault)).collect();
+    }
+    if load.time_limit.is_none() && !is_virtual {
+        fixed.time_limit = REAL_TIME_LIMIT;
+    }
+
     // The search needs no journal for this program's own nodes: a failed test runs again for its report.
     fixed.journal_size = if args.bin.is_none() { 0 } else { Settings::default().journal_size };
     if let Some(count) = args.node_count {
@@ -105,13 +130,15 @@ pub(super) fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
         fixed.workers = concurrency.clients(fixed.nodes);
     }
 
-    let has_faults = load.nemesis.is_some() || !load.fault.is_empty();
     let drawn = Drawn {
         nodes: args.node_count.is_none(),
         workers: load.concurrency.is_none(),
         rate: load.rate.is_none(),
         latency: load.latency.is_none(),
-        faults: if has_faults { &[] } else { Drawn::ALL.faults },
+        faults: &[],
+        subset_of_faults: true,
+        pace: load.nemesis_interval.is_none(),
+        time_limit: load.time_limit.is_none() && is_virtual && load.fault.is_empty(),
     };
 
     let swarm = Swarm { workload: load.workload, fixed, drawn };

@@ -8,6 +8,7 @@ use clap::builder::PossibleValue;
 use clap::{Args, Command, Id, value_parser};
 
 use super::nodes::NodesArgs;
+use crate::cli::faults::Driver;
 use crate::cli::input::read_text;
 use crate::cli::options::{LoadArgs, OneOf, count, count_to, program_parser};
 use crate::cli::terminal::invalid;
@@ -120,6 +121,14 @@ Faults for --fault:
   reorder [LINKS] TIME at TIME for TIME      delay each message by a random time up to this one
   kill NODES at TIME for TIME                kill nodes, and start them again with their data folders
   pause NODES at TIME for TIME               stop nodes, and let them continue
+  service RATE [TIME] at TIME for TIME       drop this fraction of the responses of services, or delay them
+  With --sim:
+  power-loss NODES at TIME for TIME          kill nodes, and lose or tear data that was not synced
+  strict-power-loss NODES at TIME for TIME   also undo new names, renames and removals whose folder was not synced
+  kill NODE after N writes at TIME for TIME  kill a node between two calls that change files; also for power losses
+  disk-error RATE NODES at TIME for TIME     fail this fraction of the writes and syncs in the data folder
+  clock NODES SKEW at TIME for TIME          move the date by -1.5s or +200ms, or let all clocks drift by +1%
+  stall NODES TIME at TIME for TIME          hold threads at a tenth of their system calls, each up to this time
   NODES is n1 or n1,n2. LINKS is n1,n2|n3 (both ways), n1->n2 (one way), or several of these; without LINKS the fault
   applies to all links between nodes. TIME is 3s, 0.5s or 200ms, from the first operation; without `for` a fault
   lasts until the time limit.
@@ -155,7 +164,7 @@ impl TestArgs {
             max_writes_per_key: workload.max_writes_per_key,
             seed,
             logging: self.logging(),
-            ..load.settings(self.sim)?
+            ..load.settings(self.driver())?
         };
         settings.transactions.zipf_writes = workload.zipf_writes;
 
@@ -167,6 +176,10 @@ impl TestArgs {
 
         check_fault_nodes(&settings)?;
         Ok(settings)
+    }
+
+    pub(super) const fn driver(&self) -> Driver {
+        Driver::new(self.sim, self.bin.is_some())
     }
 
     const fn logging(&self) -> Logging {

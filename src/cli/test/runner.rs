@@ -54,6 +54,7 @@ impl Runner<'_> {
         let args = self.args;
         let started = Instant::now();
         let workload = plan.workload;
+        args.driver().check(&plan.settings)?;
         let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
         self.check_nodes(workload.name())?;
 

@@ -15,6 +15,8 @@ pub(super) enum Event<E> {
     Arrival(usize),
     /// A node has not responded to `init` in time.
     InitTimeout(usize),
+    /// A node that has exited after a disk error restarts.
+    Restart(usize),
     /// An event of the owner.
     Owner(E),
     /// An event of the owner, after all other events of the instant.

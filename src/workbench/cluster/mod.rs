@@ -21,7 +21,7 @@ use self::frame::NodeNames;
 use self::packets::Packets;
 pub(crate) use self::response::{Response, ToClient};
 use crate::json::parser::Parser;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
 use crate::wire::out::OutBuffer;
 use crate::wire::reader::Reader;
@@ -177,6 +177,7 @@ impl<E> Cluster<E> {
                 Event::Fault(source) => self.toggle_fault(source),
                 Event::Arrival(packet) => self.arrive(packet),
                 Event::InitTimeout(node) => self.handle_init_timeout(node),
+                Event::Restart(node) => self.restart(node),
                 Event::Owner(event) | Event::OwnerLast(event) => on_event(self, event),
             }
         }
@@ -195,6 +196,26 @@ impl<E> Cluster<E> {
         self.are_faults_enabled = false;
         let commands = self.nemesis.heal(self.now, &mut self.network);
         self.apply(commands);
+    }
+
+    /// Notes that a node has crashed between two writes. It restarts at the end of that fault.
+    pub(crate) fn note_crash(&mut self, node: usize) {
+        self.nemesis.note_crash(node, self.now);
+        self.note_killed(node);
+    }
+
+    /// Notes that a node has exited after a disk error, as a correct node may do. It restarts soon.
+    pub(crate) fn note_exit(&mut self, node: usize) {
+        const RESTART_DELAY: Duration = Duration::from_millis(100);
+
+        self.note_crash(node);
+        if !self.nemesis.is_targeted(node) {
+            self.agenda.insert(self.now + RESTART_DELAY, Event::Restart(node));
+        }
+    }
+
+    fn restart(&mut self, node: usize) {
+        self.apply(vec![ProcessCommand::Start(node)]);
     }
 
     /// Ends the test because of a node, unless the test has ended.
@@ -270,6 +291,7 @@ impl<E> Cluster<E> {
                 }
                 ProcessCommand::Pause(node) => self.nodes[node].is_paused = true,
                 ProcessCommand::Resume(node) => self.nodes[node].is_paused = false,
+                ProcessCommand::LosePower(..) | ProcessCommand::Update(_) => {}
             }
         }
     }

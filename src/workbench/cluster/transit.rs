@@ -36,6 +36,12 @@ impl<E> Cluster<E> {
 
     /// The newest active partition or loss of a link, as an index into the faults.
     fn fault_between(&self, sender: Address, receiver: Address) -> Option<usize> {
+        if let Address::Service(_) = sender {
+            let drops =
+                |window: &Window| window.to.is_none() && matches!(window.action, Action::Service(_, None));
+            return self.nemesis.windows.iter().rposition(drops);
+        }
+
         let sender = sender.node()?;
         let receiver = receiver.node()?;
         self.nemesis.windows.iter().rposition(|window| match &window.action {
@@ -48,9 +54,7 @@ impl<E> Cluster<E> {
 
     /// The last kill of a node, as an index into the faults.
     pub(super) fn last_kill(&self, node: usize) -> Option<usize> {
-        let kills_node =
-            |window: &Window| matches!(&window.action, Action::Kill(nodes) if nodes.contains(&node));
-        self.nemesis.windows.iter().rposition(kills_node)
+        self.nemesis.windows.iter().rposition(|window| window.fault.kills() && window.nodes.contains(&node))
     }
 
     /// Delivers a message. A receiver that restarted in the meantime also gets the message, even a reply to a request from

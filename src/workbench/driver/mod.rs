@@ -7,6 +7,8 @@ mod flood;
 pub(crate) mod hosts;
 #[cfg(unix)]
 mod init_hint;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod injection;
 #[cfg(unix)]
 mod load;
 #[cfg(unix)]

@@ -187,6 +187,8 @@ impl<'a> Processes<'a> {
             }
             ProcessCommand::Pause(node) => self.signal(node, Signal::STOP),
             ProcessCommand::Resume(node) => self.signal(node, Signal::CONT),
+            // These faults need virtual time.
+            ProcessCommand::LosePower(..) | ProcessCommand::Update(_) => {}
         }
         Ok(())
     }

@@ -27,15 +27,18 @@ pub struct Program {
 }
 
 impl Program {
-    /// Creates the data folder of a node, and the command that starts the node.
-    pub(crate) fn command(&self, node: usize) -> io::Result<Command> {
+    /// Creates the data folder of a node. The path is absolute, because the node may change its working directory.
+    pub(super) fn data_folder(&self, node: usize) -> io::Result<PathBuf> {
         let data = self.data.join(format!("n{node}"));
         std::fs::create_dir_all(&data).map_err(|error| {
             io::Error::new(error.kind(), format!("data folder {}: {error}", data.display()))
         })?;
-        // The node may change its working directory.
-        let data = std::path::absolute(&data)?;
+        std::path::absolute(&data)
+    }
 
+    /// Creates the data folder of a node, and the command that starts the node.
+    pub(crate) fn command(&self, node: usize) -> io::Result<Command> {
+        let data = self.data_folder(node)?;
         let mut command = Command::new(&self.path);
         command.args(self.args.iter().map(|arg| with_data_folder(arg, &data)));
         command.env("MESSENGER_DATA", &data);

@@ -83,6 +83,8 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
                 ProcessCommand::Start(node) => start_node(world, &mut hosts, make_node, node, now),
                 ProcessCommand::Pause(node) => hosts.pause(node),
                 ProcessCommand::Resume(node) => hosts.resume(node),
+                // The disk of a simulated node loses its unsynced records at each kill.
+                ProcessCommand::LosePower(..) | ProcessCommand::Update(_) => {}
             }
         }
 

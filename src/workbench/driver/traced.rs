@@ -11,6 +11,7 @@ use super::LINE_MAX;
 use super::environment::{Environment, HARDWARE_RANDOM_NOTE};
 use super::flood::{Flood, TurnEnd};
 use super::init_hint::Written;
+use super::injection::{self, Injector};
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
@@ -91,13 +92,15 @@ pub fn run(
         seed: world.settings().seed,
         tracer: Tracer::new(nodes.end, world.settings().seed)?,
         environment: Environment::new(program),
+        injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
         flood: Flood::default(),
     };
+    test.tracer.scope = injection::scope(world.settings());
     for node in nodes.clone() {
         test.outputs.insert(node, Output::new(program, node)?);
-        test.start(node)?;
+        test.start(node, world)?;
     }
 
     let result = test.drive(world, &mut each_turn);
@@ -118,6 +121,7 @@ struct Test<'a> {
     seed: u64,
     tracer: Tracer,
     environment: Environment,
+    injector: Injector,
     outputs: BTreeMap<usize, Output>,
     now: Instant,
     flood: Flood,
@@ -169,11 +173,15 @@ fn is_excused(world: &World) -> bool {
 }
 
 impl Test<'_> {
-    fn start(&mut self, node: usize) -> io::Result<()> {
+    fn start(&mut self, node: usize, world: &World) -> io::Result<()> {
         let command = self.environment.command(node)?;
         if let Err(error) = self.tracer.start(node, &command, node_seed(self.seed, node, self.now)) {
             // Start the program without a tracer to get the system's error for this program.
             return Err(self.program.spawn(node).err().unwrap_or(error));
+        }
+
+        if let Some(started) = &mut self.tracer.nodes[node] {
+            self.injector.attach(started, node, world);
         }
 
         let output = self.outputs.get_mut(&node).expect("each node has one");
@@ -187,12 +195,7 @@ impl Test<'_> {
     fn drive(&mut self, world: &mut World, each_turn: &mut dyn FnMut(&World, Instant)) -> io::Result<()> {
         while !world.is_over() {
             for command in world.take_commands() {
-                match command {
-                    ProcessCommand::Kill(node) => self.tracer.nodes[node] = None,
-                    ProcessCommand::Start(node) => self.start(node)?,
-                    ProcessCommand::Pause(node) => self.set_paused(node, true),
-                    ProcessCommand::Resume(node) => self.set_paused(node, false),
-                }
+                self.apply(command, world)?;
             }
 
             if let Some(node) = self.settle(world)? {
@@ -223,6 +226,26 @@ impl Test<'_> {
             each_turn(world, self.now);
         }
         Ok(())
+    }
+
+    fn apply(&mut self, command: ProcessCommand, world: &mut World) -> io::Result<()> {
+        match command {
+            ProcessCommand::Kill(node) => self.kill(node),
+            ProcessCommand::Start(node) => self.start(node, world)?,
+            ProcessCommand::Pause(node) => self.set_paused(node, true),
+            ProcessCommand::Resume(node) => self.set_paused(node, false),
+            ProcessCommand::LosePower(node, loss) => self.injector.lose_power(node, loss, world),
+            ProcessCommand::Update(number) => {
+                if let Some(node) = &mut self.tracer.nodes[number] {
+                    injection::update(node, number, world);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn kill(&mut self, number: usize) {
+        self.injector.kill(self.tracer.nodes[number].take(), number);
     }
 
     fn set_paused(&mut self, number: usize, is_paused: bool) {
@@ -288,7 +311,14 @@ impl Test<'_> {
             );
             return Err(io::Error::other(text));
         }
-        if node.status.is_some() || node.pipes.is_closed {
+        let has_exited = node.status.is_some() || node.pipes.is_closed;
+        if node.faults.has_crashed {
+            world.note_crash(number);
+            self.kill(number);
+        } else if has_exited && node.faults.has_failed_call {
+            world.note_exit(number);
+            self.kill(number);
+        } else if has_exited {
             world.fail(number, describe_exit(node.status), None);
         }
         Ok(is_busy)

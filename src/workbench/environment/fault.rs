@@ -34,12 +34,46 @@ pub enum Fault {
     Slow,
     /// Messages between nodes overtake each other.
     Reorder,
+    /// Some nodes are killed and restarted; their files lose data that was not synced.
+    PowerLoss,
+    /// A power loss that also undoes new names, renames and removals, if their folder was not synced.
+    StrictPowerLoss,
+    /// Some writes and syncs in the data folder fail.
+    DiskError,
+    /// The clocks of some nodes jump or drift.
+    Clock,
+    /// Threads are held at some system calls.
+    Stall,
+    /// Some responses of services are dropped or late.
+    Service,
 }
 
 impl Fault {
-    /// All kinds.
+    /// The kinds that affect messages between nodes, and whole nodes.
     pub const ALL: [Self; 7] =
         [Self::Partition, Self::Kill, Self::Pause, Self::Loss, Self::Duplicate, Self::Slow, Self::Reorder];
+
+    /// Every kind.
+    pub const EVERY: &[Self] = &[
+        Self::Partition,
+        Self::Kill,
+        Self::Pause,
+        Self::Loss,
+        Self::Duplicate,
+        Self::Slow,
+        Self::Reorder,
+        Self::PowerLoss,
+        Self::StrictPowerLoss,
+        Self::DiskError,
+        Self::Clock,
+        Self::Stall,
+        Self::Service,
+    ];
+
+    /// Whether the fault ends the process of a node.
+    pub(crate) const fn kills(self) -> bool {
+        matches!(self, Self::Kill | Self::PowerLoss | Self::StrictPowerLoss)
+    }
 
     /// The fault's name on the command line and in reports.
     pub const fn name(self) -> &'static str {
@@ -51,6 +85,12 @@ impl Fault {
             Self::Duplicate => "duplicate",
             Self::Slow => "slow",
             Self::Reorder => "reorder",
+            Self::PowerLoss => "power-loss",
+            Self::StrictPowerLoss => "strict-power-loss",
+            Self::DiskError => "disk-error",
+            Self::Clock => "clock",
+            Self::Stall => "stall",
+            Self::Service => "service",
         }
     }
 }
@@ -73,9 +113,73 @@ pub enum Action {
     Slow(Duration, Links),
     /// These links have a random additional latency, uniform from 0 to this time.
     Reorder(Duration, Links),
+    /// A power loss, or a kill between two writes.
+    Crash(Crash),
+    /// This fraction of the writes and syncs of these nodes fails, from 0 to 1.
+    DiskError(f64, Vec<usize>),
+    /// The clocks of these nodes are wrong.
+    Clock(Skew, Vec<usize>),
+    /// The threads of these nodes are held at some system calls, each time for at most this time.
+    Stall(Duration, Vec<usize>),
+    /// This fraction of the responses of services is delayed by this time. Without a time, they are dropped.
+    Service(f64, Option<Duration>),
+}
+
+/// Nodes are killed, and restart at the end of the fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Crash {
+    /// The nodes.
+    pub nodes: Vec<usize>,
+    /// What the nodes lose.
+    pub loss: Loss,
+    /// The only node first makes this number of calls that change files, and is killed at its next one, or else at the
+    /// end of the fault. With `None`, the nodes are killed at once.
+    pub after_writes: Option<u32>,
+}
+
+/// What a node loses in a crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Loss {
+    /// Only its memory.
+    Memory,
+    /// Also bytes of files that were not synced.
+    Data,
+    /// Also changes of folders that were not synced.
+    DataAndNames,
+}
+
+/// The error of a clock.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Skew {
+    /// The date jumps at the start of the fault, and back at its end. Monotonic clocks do not jump.
+    Offset {
+        /// The jump in microseconds.
+        micros: i64,
+    },
+    /// All clocks run faster or slower.
+    Drift {
+        /// The difference of the rates, from -50 to 50.
+        percent: f64,
+    },
 }
 
 impl Action {
+    /// Returns the action of a crash. A plain kill has a variant of its own.
+    pub(crate) fn crash(crash: Crash) -> Self {
+        match crash {
+            Crash { nodes, loss: Loss::Memory, after_writes: None } => Self::Kill(nodes),
+            crash => Self::Crash(crash),
+        }
+    }
+
+    /// Whether the fault is a crash that waits for writes.
+    pub(crate) const fn is_armed(&self) -> bool {
+        matches!(self, Self::Crash(Crash { after_writes: Some(_), .. }))
+    }
+
     /// The kind of the fault.
     pub const fn fault(&self) -> Fault {
         match self {
@@ -86,26 +190,79 @@ impl Action {
             Self::Duplicate(..) => Fault::Duplicate,
             Self::Slow(..) => Fault::Slow,
             Self::Reorder(..) => Fault::Reorder,
+            Self::Crash(Crash { loss: Loss::Memory, .. }) => Fault::Kill,
+            Self::Crash(Crash { loss: Loss::Data, .. }) => Fault::PowerLoss,
+            Self::Crash(Crash { loss: Loss::DataAndNames, .. }) => Fault::StrictPowerLoss,
+            Self::DiskError(..) => Fault::DiskError,
+            Self::Clock(..) => Fault::Clock,
+            Self::Stall(..) => Fault::Stall,
+            Self::Service(..) => Fault::Service,
         }
     }
 
     /// The nodes that the fault kills or pauses.
     pub fn nodes(&self) -> &[usize] {
         match self {
-            Self::Kill(nodes) | Self::Pause(nodes) => nodes,
+            Self::Kill(nodes) | Self::Pause(nodes) | Self::Crash(Crash { nodes, .. }) => nodes,
             _ => &[],
+        }
+    }
+
+    /// The nodes that the fault affects in any way, unless it affects messages.
+    pub(crate) fn affected_nodes(&self) -> &[usize] {
+        match self {
+            Self::DiskError(_, nodes) | Self::Clock(_, nodes) | Self::Stall(_, nodes) => nodes,
+            _ => self.nodes(),
+        }
+    }
+
+    pub(crate) const fn affected_nodes_mut(&mut self) -> Option<&mut Vec<usize>> {
+        match self {
+            Self::Kill(nodes)
+            | Self::Pause(nodes)
+            | Self::Crash(Crash { nodes, .. })
+            | Self::DiskError(_, nodes)
+            | Self::Clock(_, nodes)
+            | Self::Stall(_, nodes) => Some(nodes),
+            _ => None,
+        }
+    }
+
+    /// The text of the fault without its name.
+    pub(crate) fn target(&self) -> String {
+        match self {
+            Self::Partition(links) => links.to_string().trim_start().to_owned(),
+            Self::Kill(nodes) | Self::Pause(nodes) | Self::Crash(Crash { nodes, after_writes: None, .. }) => {
+                node_list(nodes, ",")
+            }
+            Self::Crash(Crash { nodes, after_writes: Some(count), .. }) => {
+                format!(
+                    "{} after {count} {}",
+                    node_list(nodes, ","),
+                    if *count == 1 { "write" } else { "writes" }
+                )
+            }
+            Self::Loss(rate, links) | Self::Duplicate(rate, links) => format!("{rate}{links}"),
+            Self::Slow(delay, links) | Self::Reorder(delay, links) => {
+                format!("{links} {}", Time(*delay)).trim_start().to_owned()
+            }
+            Self::DiskError(rate, nodes) => format!("{rate} {}", node_list(nodes, ",")),
+            Self::Clock(skew, nodes) => format!("{} {skew}", node_list(nodes, ",")),
+            Self::Stall(delay, nodes) => format!("{} {}", node_list(nodes, ","), Time(*delay)),
+            Self::Service(rate, None) => rate.to_string(),
+            Self::Service(rate, Some(delay)) => format!("{rate} {}", Time(*delay)),
         }
     }
 
     /// The links that the fault changes.
     pub const fn links(&self) -> Option<&Links> {
         match self {
-            Self::Kill(_) | Self::Pause(_) => None,
             Self::Partition(links)
             | Self::Loss(_, links)
             | Self::Duplicate(_, links)
             | Self::Slow(_, links)
             | Self::Reorder(_, links) => Some(links),
+            _ => None,
         }
     }
 }
@@ -217,7 +374,7 @@ impl PlannedFault {
         let cuts = self.action.links().and_then(Links::cuts).unwrap_or_default();
         let linked =
             cuts.iter().flat_map(Cut::sides).flat_map(|(senders, receivers)| senders.iter().chain(receivers));
-        self.action.nodes().iter().chain(linked).copied().find(|node| !nodes.contains(node))
+        self.action.affected_nodes().iter().chain(linked).copied().find(|node| !nodes.contains(node))
     }
 }
 
@@ -302,14 +459,16 @@ impl<'a> Words<'a> {
     }
 
     fn action(&mut self) -> Result<Action, FaultError> {
-        let kind =
-            self.take("a fault: partition, kill, pause, loss, duplicate, slow or reorder", parse_kind)?;
+        let names: Vec<_> = Fault::EVERY.iter().map(|fault| fault.name()).collect();
+        let kind = self.take(&format!("a fault: {}", names.join(", ")), parse_kind)?;
         Ok(match kind {
             Fault::Partition => match self.links()? {
                 Links::All => return Err(self.expected("links such as n0|n1,n2 or n0->n1")),
                 links @ Links::Some(_) => Action::Partition(links),
             },
-            Fault::Kill => Action::Kill(self.nodes()?),
+            Fault::Kill => self.crash(Loss::Memory)?,
+            Fault::PowerLoss => self.crash(Loss::Data)?,
+            Fault::StrictPowerLoss => self.crash(Loss::DataAndNames)?,
             Fault::Pause => Action::Pause(self.nodes()?),
             Fault::Loss => Action::Loss(self.rate()?, self.links()?),
             Fault::Duplicate => Action::Duplicate(self.rate()?, self.links()?),
@@ -321,12 +480,55 @@ impl<'a> Words<'a> {
                 let links = self.links()?;
                 Action::Reorder(self.time()?, links)
             }
+            Fault::DiskError => Action::DiskError(self.rate()?, self.nodes()?),
+            Fault::Clock => {
+                let nodes = self.nodes()?;
+                let what = "an offset such as -1.5s or +200ms, or a drift from -50% to +50%";
+                Action::Clock(self.take(what, parse_skew)?, nodes)
+            }
+            Fault::Stall => {
+                let nodes = self.nodes()?;
+                Action::Stall(self.time()?, nodes)
+            }
+            Fault::Service => {
+                let rate = self.rate()?;
+                let is_late = self.peek().is_some_and(|word| word != "at");
+                Action::Service(rate, if is_late { Some(self.time()?) } else { None })
+            }
         })
+    }
+
+    /// Parses `n0,n1` or `n0 after 2 writes`.
+    fn crash(&mut self, loss: Loss) -> Result<Action, FaultError> {
+        let nodes = self.nodes()?;
+        let mut after_writes = None;
+        if self.peek() == Some("after") {
+            self.take("\"at\", because only a single node can wait for writes", |_| {
+                (nodes.len() == 1).then_some(())
+            })?;
+            after_writes = Some(self.take("a number of writes", |word| word.parse().ok())?);
+            self.take("\"writes\"", |word| matches!(word, "write" | "writes").then_some(()))?;
+        }
+        Ok(Action::crash(Crash { nodes, loss, after_writes }))
     }
 }
 
 fn parse_kind(word: &str) -> Option<Fault> {
-    Fault::ALL.into_iter().find(|fault| fault.name() == word)
+    Fault::EVERY.iter().copied().find(|fault| fault.name() == word)
+}
+
+fn parse_skew(word: &str) -> Option<Skew> {
+    const DRIFT_MAX: f64 = 50.0;
+
+    if let Some(number) = word.strip_suffix('%') {
+        let percent: f64 = number.parse().ok()?;
+        return (percent.abs() <= DRIFT_MAX).then_some(Skew::Drift { percent });
+    }
+    let (sign, time) = match word.strip_prefix('-') {
+        Some(time) => (-1, time),
+        None => (1, word.strip_prefix('+').unwrap_or(word)),
+    };
+    Some(Skew::Offset { micros: sign * parse_time(time)?.as_micros().cast_signed() })
 }
 
 fn parse_rate(word: &str) -> Option<f64> {
@@ -391,12 +593,18 @@ impl fmt::Display for PlannedFault {
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.fault().name())?;
-        match self {
-            Self::Partition(links) => write!(f, "{links}"),
-            Self::Kill(nodes) | Self::Pause(nodes) => write!(f, " {}", node_list(nodes, ",")),
-            Self::Loss(rate, links) | Self::Duplicate(rate, links) => write!(f, " {rate}{links}"),
-            Self::Slow(delay, links) | Self::Reorder(delay, links) => write!(f, "{links} {}", Time(*delay)),
+        write!(f, "{} {}", self.fault().name(), self.target())
+    }
+}
+
+impl fmt::Display for Skew {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Offset { micros } => {
+                let sign = if micros < 0 { '-' } else { '+' };
+                write!(f, "{sign}{}", Time(Duration::from_micros(micros.unsigned_abs())))
+            }
+            Self::Drift { percent } => write!(f, "{percent:+}%"),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The environment of the nodes: network, faults, services, disks, the journal, and their settings.
 
 pub(crate) mod disk;
+pub(crate) mod draw;
 pub mod fault;
 pub mod journal;
 pub mod limits;

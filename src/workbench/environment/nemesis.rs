@@ -7,15 +7,13 @@ use std::ops::Range;
 
 use fastrand::Rng;
 
+use super::draw::{Draw, Injection, Pace};
 pub use super::fault::Fault;
-use super::fault::{Action, Links, PlannedFault, Time, node_list};
+use super::fault::{Action, Crash, Loss, PlannedFault, Time, node_list};
 use super::network::{Network, mix};
 use super::partition::Shape;
-use super::settings::Settings;
+use super::settings::{SearchOptions, Settings};
 use crate::time::{Duration, Instant};
-
-/// The fraction of messages that a random [`Fault::Loss`] or [`Fault::Duplicate`] affects.
-const RATE: f64 = 0.2;
 
 /// A fault that began.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,10 +27,16 @@ pub struct Window {
     pub target: String,
     /// The nodes that the fault paused or killed.
     pub nodes: Vec<usize>,
-    /// When the fault began.
+    /// When the fault began. For a crash between writes, this is the time of the crash.
     pub from: Instant,
     /// When the fault ended; `None` while it is active.
     pub to: Option<Instant>,
+    /// The time of the fault in a plan.
+    pub(crate) planned_at: Instant,
+    /// Whether the fault is a crash that still waits for writes.
+    pub(crate) is_armed: bool,
+    /// What the files of the nodes lost, as sentences.
+    pub(crate) losses: Vec<String>,
 }
 
 /// A command for the process of a node.
@@ -47,6 +51,10 @@ pub enum ProcessCommand {
     Pause(usize),
     /// Resume the node.
     Resume(usize),
+    /// The files of the killed node lose what was not synced.
+    LosePower(usize, Loss),
+    /// A fault of the node's disk, clocks or threads has begun or ended.
+    Update(usize),
 }
 
 /// Begins and ends faults.
@@ -54,7 +62,12 @@ pub enum ProcessCommand {
 pub struct Nemesis {
     nodes: Range<usize>,
     shapes: &'static [Shape],
+    options: SearchOptions,
     interval: Duration,
+    /// The messages of each node until the latest random fault.
+    sent: Vec<u64>,
+    /// The node that sent most messages before that fault.
+    busiest: usize,
     /// Maximum time before the first random fault of each kind, and maximum duration of that fault.
     first_max: Duration,
     sources: Vec<Source>,
@@ -75,18 +88,15 @@ struct Source {
     open: Option<usize>,
     /// How often [`next_delay`](Nemesis::next_delay) was called. Call 1 is for the start of the first fault, call 2 for its end.
     delays: u32,
+    pace: Option<Pace>,
     rng: Rng,
 }
 
 impl Source {
-    fn random(fault: Fault, seed: u64) -> Self {
-        Self {
-            fault,
-            planned: None,
-            open: None,
-            delays: 0,
-            rng: Rng::with_seed(mix(seed ^ mix(fault as u64))),
-        }
+    fn random(fault: Fault, settings: &Settings) -> Self {
+        let mut rng = Rng::with_seed(mix(settings.seed ^ mix(fault as u64)));
+        let pace = settings.search.varies_pace.then(|| Pace::draw(fault, settings.time_limit, &mut rng));
+        Self { fault, planned: None, open: None, delays: 0, pace, rng }
     }
 
     /// A planned fault draws no random numbers.
@@ -96,16 +106,10 @@ impl Source {
             planned: Some(planned),
             open: None,
             delays: 0,
+            pace: None,
             rng: Rng::with_seed(0),
         }
     }
-}
-
-/// A fault that is about to begin.
-struct Injection {
-    action: Action,
-    /// The target of the fault, for reports.
-    target: String,
 }
 
 impl Nemesis {
@@ -114,12 +118,12 @@ impl Nemesis {
     /// A random fault of each kind begins or ends about every `fault_interval`. The first fault of each kind ends
     /// within two thirds of the time limit. Planned faults after the time limit are skipped.
     pub fn new(settings: &Settings) -> Self {
-        let Settings { seed, time_limit, fault_interval: interval, .. } = *settings;
+        let Settings { time_limit, fault_interval: interval, .. } = *settings;
 
         let mut kinds = settings.faults.clone();
         kinds.sort_unstable();
         kinds.dedup();
-        let mut sources: Vec<_> = kinds.into_iter().map(|fault| Source::random(fault, seed)).collect();
+        let mut sources: Vec<_> = kinds.into_iter().map(|fault| Source::random(fault, settings)).collect();
 
         let mut skipped = Vec::new();
         for fault in &settings.planned_faults {
@@ -134,7 +138,10 @@ impl Nemesis {
         Self {
             nodes: settings.node_numbers(),
             shapes: if settings.has_all_partitions { Shape::ALL } else { Shape::MAELSTROM },
+            options: settings.search,
             interval,
+            sent: vec![0; settings.node_numbers().end],
+            busiest: settings.first_node,
             first_max: (interval + interval).min(Duration::from_micros(time_limit.as_micros() / 3)),
             sources,
             windows: Vec::new(),
@@ -150,13 +157,22 @@ impl Nemesis {
     /// Time until the next [`toggle`](Self::toggle) of a source; `None` if the source has no further fault. For random
     /// faults after the first one, the time is uniform from 0 to twice the interval, as in Maelstrom.
     pub fn next_delay(&mut self, source: usize) -> Option<Duration> {
-        let Source { planned, delays, rng, .. } = &mut self.sources[source];
+        let Source { fault, planned, open, delays, pace, rng, .. } = &mut self.sources[source];
         *delays += 1;
-        if let Some(fault) = planned {
+        if let Some(planned) = planned {
             return match delays {
-                1 => Some(fault.at),
-                2 => fault.lasts,
+                1 => Some(planned.at),
+                2 => planned.lasts,
                 _ => None,
+            };
+        }
+
+        if let Some(pace) = pace {
+            return match *open {
+                Some(window) => Some(pace.length(&self.windows[window].action, rng)),
+                // A single node has no partitions.
+                None if *fault == Fault::Partition && self.nodes.len() == 1 => None,
+                None => Some(pace.pause(rng)),
             };
         }
 
@@ -183,20 +199,61 @@ impl Nemesis {
             return self.end(source, now, network);
         }
 
+        if self.options.varies_faults {
+            self.find_busiest(network);
+        }
         let free = self.nodes.clone().filter(|&node| free(node) && !self.is_targeted(node)).collect();
         let Some(Injection { action, target }) = self.next_injection(source, free) else { return Vec::new() };
         network.begin(&action);
 
-        let fault = action.fault();
-        let nodes = action.nodes().to_vec();
-        let commands = begin_commands(fault, &nodes);
+        let commands = begin_commands(&action);
         self.sources[source].open = Some(self.windows.len());
-        self.windows.push(Window { fault, action, target, nodes, from: now, to: None });
+        self.windows.push(Window {
+            fault: action.fault(),
+            target,
+            nodes: action.nodes().to_vec(),
+            from: now,
+            to: None,
+            planned_at: now,
+            is_armed: action.is_armed(),
+            losses: Vec::new(),
+            action,
+        });
         commands
     }
 
+    /// Notes that a node has crashed between two writes.
+    pub(crate) fn note_crash(&mut self, node: usize, now: Instant) {
+        let armed = self.windows.iter_mut().rfind(|window| window.is_armed && window.nodes.contains(&node));
+        if let Some(window) = armed {
+            window.is_armed = false;
+            window.from = now;
+        }
+    }
+
+    /// Adds what a node's files have lost to its latest crash.
+    pub(crate) fn note_losses(&mut self, node: usize, losses: Vec<String>) {
+        let crash =
+            self.windows.iter_mut().rfind(|window| window.fault.kills() && window.nodes.contains(&node));
+        if let Some(window) = crash {
+            window.losses.extend(losses.into_iter().map(|loss| format!("on n{node}, {loss}")));
+        }
+    }
+
+    /// Finds the node that has sent most since the previous search, if enough messages were sent to show that.
+    fn find_busiest(&mut self, network: &Network) {
+        const MESSAGES_MIN: u64 = 4;
+
+        let sent: Vec<u64> = (0..self.nodes.end).map(|node| network.sent_by(node)).collect();
+        let new = self.nodes.clone().map(|node| (sent[node] - self.sent[node], node));
+        if let Some((MESSAGES_MIN.., node)) = new.max() {
+            self.busiest = node;
+            self.sent = sent;
+        }
+    }
+
     /// Whether an active fault has killed or paused this node.
-    fn is_targeted(&self, node: usize) -> bool {
+    pub(crate) fn is_targeted(&self, node: usize) -> bool {
         self.windows.iter().any(|window| window.to.is_none() && window.nodes.contains(&node))
     }
 
@@ -204,7 +261,8 @@ impl Nemesis {
     fn next_injection(&mut self, source: usize, free: Vec<usize>) -> Option<Injection> {
         let Source { fault, planned, rng, delays, .. } = &mut self.sources[source];
         let Some(planned) = planned else {
-            return draw(*fault, self.nodes.clone(), self.shapes, free, rng);
+            let Self { shapes, options, busiest, .. } = *self;
+            return Draw { nodes: self.nodes.clone(), free, shapes, options, busiest, rng }.fault(*fault);
         };
 
         let busy: Vec<_> =
@@ -234,101 +292,55 @@ impl Nemesis {
         let window = &mut self.windows[window];
         window.to = Some(now);
         network.end(&window.action);
-        end_commands(window.fault, &window.nodes)
+        if std::mem::take(&mut window.is_armed) {
+            window.from = now;
+        }
+        end_commands(&window.action)
     }
 }
 
 /// The commands that begin a fault of nodes. The network applies the other faults.
-fn begin_commands(fault: Fault, nodes: &[usize]) -> Vec<ProcessCommand> {
-    match fault {
-        Fault::Kill => nodes.iter().copied().map(ProcessCommand::Kill).collect(),
-        Fault::Pause => nodes.iter().copied().map(ProcessCommand::Pause).collect(),
-        _ => Vec::new(),
-    }
+fn begin_commands(action: &Action) -> Vec<ProcessCommand> {
+    let command = match action {
+        Action::Kill(_) | Action::Crash(Crash { after_writes: None, .. }) => ProcessCommand::Kill,
+        Action::Pause(_) => ProcessCommand::Pause,
+        _ => ProcessCommand::Update,
+    };
+    action.affected_nodes().iter().copied().map(command).collect()
 }
 
 /// The commands that end a fault of nodes.
-fn end_commands(fault: Fault, nodes: &[usize]) -> Vec<ProcessCommand> {
-    match fault {
-        Fault::Kill => nodes.iter().copied().map(ProcessCommand::Start).collect(),
-        Fault::Pause => nodes.iter().copied().map(ProcessCommand::Resume).collect(),
-        _ => Vec::new(),
-    }
-}
-
-/// Draws a random fault of one kind; `None` if no node is free, or if the nodes are too few for a partition.
-fn draw(
-    fault: Fault,
-    nodes: Range<usize>,
-    shapes: &[Shape],
-    mut free: Vec<usize>,
-    rng: &mut Rng,
-) -> Option<Injection> {
-    // With 100 ms, most messages that are sent together arrive in another order.
-    const DELAY: Duration = Duration::from_millis(100);
-
-    match fault {
-        Fault::Partition => draw_partition(nodes, shapes, rng),
-        Fault::Loss => Some(on_some_messages(Action::Loss(RATE, Links::All))),
-        Fault::Duplicate => Some(on_some_messages(Action::Duplicate(RATE, Links::All))),
-        Fault::Slow => Some(on_all_messages(Action::Slow(DELAY, Links::All))),
-        Fault::Reorder => Some(on_all_messages(Action::Reorder(DELAY, Links::All))),
-        Fault::Kill | Fault::Pause => {
-            rng.shuffle(&mut free);
-            free.truncate(draw_count(nodes.len(), rng));
-            if free.is_empty() {
-                return None;
+fn end_commands(action: &Action) -> Vec<ProcessCommand> {
+    let mut commands = Vec::new();
+    for &node in action.affected_nodes() {
+        match *action {
+            Action::Kill(_) => commands.push(ProcessCommand::Start(node)),
+            Action::Pause(_) => commands.push(ProcessCommand::Resume(node)),
+            Action::Crash(Crash { loss, after_writes, .. }) => {
+                if after_writes.is_some() {
+                    commands.push(ProcessCommand::Kill(node));
+                }
+                if loss != Loss::Memory {
+                    commands.push(ProcessCommand::LosePower(node, loss));
+                }
+                commands.push(ProcessCommand::Start(node));
             }
-
-            free.sort_unstable();
-            let target = node_list(&free, " ");
-            let action = if fault == Fault::Kill { Action::Kill(free) } else { Action::Pause(free) };
-            Some(Injection { action, target })
+            _ => commands.push(ProcessCommand::Update(node)),
         }
     }
-}
-
-fn on_some_messages(action: Action) -> Injection {
-    Injection { action, target: format!("{} % of messages", RATE * 100.0) }
-}
-
-fn on_all_messages(action: Action) -> Injection {
-    Injection { action, target: "all messages".to_owned() }
-}
-
-fn draw_partition(nodes: Range<usize>, shapes: &[Shape], rng: &mut Rng) -> Option<Injection> {
-    let mut order: Vec<usize> = nodes.collect();
-    rng.shuffle(&mut order);
-
-    let shapes: Vec<_> = shapes.iter().filter(|shape| order.len() >= shape.nodes_min()).collect();
-    let (cuts, target) = rng.choice(shapes)?.cut(&order);
-    Some(Injection { action: Action::Partition(Links::Some(cuts)), target })
-}
-
-/// Draws a number of nodes as Jepsen does: any number, one, less than a third, a minority, a majority or all.
-fn draw_count(nodes: usize, rng: &mut Rng) -> usize {
-    let any = rng.usize(1..=nodes);
-    let counts = [any, 1, (nodes - 1) / 3, (nodes - 1) / 2, nodes / 2 + 1, nodes];
-    let counts: Vec<usize> = counts.into_iter().filter(|count| *count > 0).collect();
-    rng.choice(counts).unwrap_or(1).min(nodes)
+    commands
 }
 
 /// A planned fault without the nodes that are not free; `None` if no node is left.
 fn without_busy(action: &Action, free: &[usize]) -> Option<Injection> {
     let mut action = action.clone();
-    if let Action::Kill(nodes) | Action::Pause(nodes) = &mut action {
+    if let Action::Kill(nodes) | Action::Pause(nodes) | Action::Crash(Crash { nodes, .. }) = &mut action {
         nodes.retain(|node| free.contains(node));
         if nodes.is_empty() {
             return None;
         }
     }
-
-    // The text of a fault is its name, then its target.
-    let text = action.to_string();
-    match text.split_once(' ') {
-        Some((_, target)) => Some(Injection { action, target: target.to_owned() }),
-        None => Some(on_all_messages(action)),
-    }
+    Some(action.into())
 }
 
 /// `tests/clusters/injected_faults.rs` has tests of whole clusters with faults.

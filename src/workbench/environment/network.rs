@@ -174,17 +174,41 @@ impl Network {
         }
     }
 
-    /// Sends a message and returns when its copies arrive. Faults apply only to messages between nodes.
+    /// Sends a message and returns when its copies arrive. Faults apply to messages between nodes, and to the responses
+    /// of services.
     pub fn send(&mut self, src: Address, dest: Address) -> Delivery {
         let link = self.link_index(src, dest);
         let decisions = Decisions::new(self.seed, src, dest, self.sent[link]);
         self.sent[link] += 1;
 
         let mut copies = smallvec![self.latency.quantile(decisions.uniform(Decision::Latency))];
-        if let (Address::Node(sender), Address::Node(receiver)) = (src, dest) {
-            self.disturb(sender, receiver, decisions, &mut copies);
+        match (src, dest) {
+            (Address::Node(sender), Address::Node(receiver)) => {
+                self.disturb(sender, receiver, decisions, &mut copies)
+            }
+            (Address::Service(_), _) => self.disturb_response(decisions, &mut copies),
+            _ => {}
         }
         Delivery { copies, fate: decisions }
+    }
+
+    /// Number of messages that a node has sent to nodes and services.
+    pub(super) fn sent_by(&self, node: usize) -> u64 {
+        let endpoints = endpoints(self.nodes);
+        self.sent[node * endpoints..][..endpoints].iter().sum()
+    }
+
+    /// Drops or delays the response of a service according to the active faults.
+    fn disturb_response(&self, decisions: Decisions, copies: &mut SmallVec<[Duration; 2]>) {
+        for action in &self.disturbances {
+            match *action {
+                Action::Service(rate, None) if decisions.uniform(Decision::Loss) < rate => copies.clear(),
+                Action::Service(rate, Some(delay)) if decisions.uniform(Decision::Delay) < rate => {
+                    copies.iter_mut().for_each(|latency| *latency += delay);
+                }
+                _ => {}
+            }
+        }
     }
 
     /// The index of a link in `sent`.
@@ -258,7 +282,7 @@ impl Network {
     pub fn begin(&mut self, action: &Action) {
         match action {
             Action::Partition(links) => self.cut(links, |cuts| *cuts += 1),
-            Action::Kill(_) | Action::Pause(_) => {}
+            action if !action.affected_nodes().is_empty() => {}
             disturbance => self.disturbances.push(disturbance.clone()),
         }
     }

@@ -40,6 +40,8 @@ pub struct Settings {
     /// Mean time until a fault of `faults` begins, and until it ends: at most [`TIME_MAX`](Self::TIME_MAX), and at
     /// least a millisecond unless `faults` is empty.
     pub fault_interval: Duration,
+    /// How a test of a search differs from a test of Maelstrom.
+    pub search: SearchOptions,
     /// Faults with fixed times and targets.
     pub planned_faults: Vec<PlannedFault>,
     /// Time for the nodes to recover, without faults, before the final operations. The test extends it if the mean latency
@@ -83,6 +85,7 @@ impl Default for Settings {
             faults: Vec::new(),
             has_all_partitions: false,
             fault_interval: Duration::from_secs(10),
+            search: SearchOptions::default(),
             planned_faults: Vec::new(),
             recovery: Duration::from_secs(10),
             topology: Topology::Grid,
@@ -117,6 +120,21 @@ impl Default for TxnOptions {
     }
 }
 
+/// How a test of a search differs from a test of Maelstrom. By default, it does not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
+#[non_exhaustive]
+pub struct SearchOptions {
+    /// Random faults vary in strength, and half of them aim at the node that sends most. Clients avoid dead nodes.
+    pub varies_faults: bool,
+    /// Each kind of random fault has its own lengths and pauses, in place of `fault_interval`.
+    pub varies_pace: bool,
+    /// Half of the random kills fall between two writes. This needs a program in virtual time.
+    pub kills_between_writes: bool,
+    /// Each node has to serve requests again after the faults.
+    pub requires_progress: bool,
+}
+
 /// What the tested object holds before the first operation. Checks of recorded histories need it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -143,6 +161,12 @@ pub struct InvalidSetting {
 }
 
 impl Settings {
+    /// Whether the test can have a fault of a kind that matches.
+    pub(crate) fn has_fault(&self, matches: impl Fn(Fault) -> bool) -> bool {
+        let planned = self.planned_faults.iter().map(|planned| planned.action.fault());
+        self.faults.iter().copied().chain(planned).any(matches)
+    }
+
     /// Maximum nodes of a test.
     pub const NODES_MAX: usize = 1_000;
 

@@ -15,6 +15,7 @@ use self::shrink::without_node;
 use self::signature::Signature;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
+use crate::workbench::environment::draw::one_of;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
@@ -43,26 +44,35 @@ pub struct Swarm {
 #[allow(clippy::struct_excessive_bools, reason = "each setting is drawn or not")]
 #[non_exhaustive]
 pub struct Drawn {
-    /// Number of nodes: 1 to 5.
+    /// Number of nodes: 1 to 5, most often 3.
     pub nodes: bool,
-    /// Number of clients for each node: 1 to 3.
+    /// Number of clients for each node: 1 to 6.
     pub workers: bool,
-    /// Operations per second: 1 to 100.
+    /// Operations per second: 3 to 150. If the time limit is drawn, too, a test has 40 to 600 operations.
     pub rate: bool,
     /// Mean latency, 0 to 100 ms, and its distribution.
     pub latency: bool,
-    /// Kinds of faults. Each kind occurs in half of the tests, with a random interval.
+    /// Kinds of faults, of which each test has some. If this list is empty, the kinds are those of the fixed settings.
     pub faults: &'static [Fault],
+    /// Whether each test has only some of the kinds of faults in the fixed settings.
+    pub subset_of_faults: bool,
+    /// The lengths of faults, and the pauses between them.
+    pub pace: bool,
+    /// Time limit: 1 to 24 seconds.
+    pub time_limit: bool,
 }
 
 impl Drawn {
-    /// All settings, and all faults that a correct node without a disk can handle.
+    /// All settings except the time limit, and all faults that a correct node without a disk can handle.
     pub const ALL: Self = Self {
         nodes: true,
         workers: true,
         rate: true,
         latency: true,
         faults: &[Fault::Partition, Fault::Pause, Fault::Loss, Fault::Duplicate],
+        subset_of_faults: false,
+        pace: true,
+        time_limit: false,
     };
 }
 
@@ -73,32 +83,55 @@ impl Swarm {
         let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
 
         if self.drawn.nodes {
-            settings.nodes = rng_for(1).usize(1..=5);
+            settings.nodes = one_of(&mut rng_for(1), &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
         }
         if self.drawn.workers {
-            settings.workers = settings.nodes * rng_for(2).usize(1..=3);
+            settings.workers = settings.nodes * one_of(&mut rng_for(2), &[1, 2, 3, 6]);
+        }
+        if self.drawn.time_limit {
+            settings.time_limit = Duration::from_secs(one_of(&mut rng_for(6), &[1, 2, 4, 6, 6, 12, 12, 24]));
         }
         if self.drawn.rate {
-            // A rate from 1 to 10 is as likely as a rate from 10 to 100.
-            settings.rate = Some(10f64.powf(2.0 * rng_for(3).f64()));
+            // Each doubling of the rate is equally likely.
+            let exponent = rng_for(3).f64();
+            settings.rate = Some(if self.drawn.time_limit {
+                40.0 * 15f64.powf(exponent) / settings.time_limit.as_secs_f64()
+            } else {
+                3.0 * 50f64.powf(exponent)
+            });
         }
         if self.drawn.latency {
             let mut rng = rng_for(4);
-            let means = [0, 1, 10, 30, 100];
-            let spreads = [Distribution::Constant, Distribution::Uniform, Distribution::Exponential];
             settings.latency = Latency {
-                mean: Duration::from_millis(means[rng.usize(0..means.len())]),
-                spread: spreads[rng.usize(0..spreads.len())],
+                mean: Duration::from_millis(one_of(&mut rng, &[0, 1, 10, 10, 30, 30, 100])),
+                spread: one_of(
+                    &mut rng,
+                    &[Distribution::Constant, Distribution::Uniform, Distribution::Exponential],
+                ),
             };
         }
-        if !self.drawn.faults.is_empty() {
-            let mut rng = rng_for(5);
-            settings.faults = self.drawn.faults.iter().copied().filter(|_| rng.bool()).collect();
-            settings.fault_interval = Duration::from_millis(rng.u64(300..3_000));
-        }
 
+        let kinds = if self.drawn.subset_of_faults { &self.fixed.faults } else { self.drawn.faults };
+        if !kinds.is_empty() {
+            settings.faults = some_kinds(kinds, &mut rng_for(5));
+            settings.search.varies_faults = true;
+            settings.search.varies_pace = self.drawn.pace;
+        }
         settings
     }
+}
+
+/// Draws at least one of these kinds. A fault can hide the effect of another, so most tests lack most kinds.
+fn some_kinds(kinds: &[Fault], rng: &mut Rng) -> Vec<Fault> {
+    // The kinds of crashes count as one.
+    let (crashes, mut kinds): (Vec<_>, Vec<_>) = kinds.iter().partition(|kind| kind.kills());
+    kinds.extend(rng.choice(crashes));
+
+    let chance = one_of(rng, &[0.3, 0.5]);
+    // Most bugs of protocols need a partition or a crash.
+    let weight = |kind: Fault| if kind == Fault::Partition || kind.kills() { 1.5 } else { 1.0 };
+    let some: Vec<Fault> = kinds.iter().copied().filter(|&kind| rng.f64() < chance * weight(kind)).collect();
+    if some.is_empty() { vec![one_of(rng, &kinds)] } else { some }
 }
 
 /// The result of the test of a seed.

@@ -138,8 +138,8 @@ impl Shrinker<'_> {
         loop {
             let tried_cuts =
                 self.shrink_list(pieces, |plan| cuts(&mut plan.settings.planned_faults[fault].action));
-            let tried_nodes =
-                self.shrink_list(pieces, |plan| nodes(&mut plan.settings.planned_faults[fault].action));
+            let tried_nodes = self
+                .shrink_list(pieces, |plan| plan.settings.planned_faults[fault].action.affected_nodes_mut());
             if !tried_cuts && !tried_nodes {
                 return;
             }
@@ -213,14 +213,6 @@ fn cuts(action: &mut Action) -> Option<&mut Vec<Cut>> {
         | Action::Duplicate(_, Links::Some(cuts))
         | Action::Slow(_, Links::Some(cuts))
         | Action::Reorder(_, Links::Some(cuts)) => Some(cuts),
-        _ => None,
-    }
-}
-
-/// The nodes of a fault that kills or pauses nodes.
-const fn nodes(action: &mut Action) -> Option<&mut Vec<usize>> {
-    match action {
-        Action::Kill(nodes) | Action::Pause(nodes) => Some(nodes),
         _ => None,
     }
 }
@@ -322,7 +314,7 @@ fn renumber_node(node: usize, removed: usize) -> Option<usize> {
 
 /// Removes a node from a fault. Returns whether the fault still affects a node or a link.
 fn remove_from_action(action: &mut Action, node: usize) -> bool {
-    if let Some(nodes) = nodes(action) {
+    if let Some(nodes) = action.affected_nodes_mut() {
         return remove_from_group(nodes, node);
     }
     let Some(cuts) = cuts(action) else { return true };

@@ -12,6 +12,8 @@ pub(super) enum Signature<'a> {
     /// A node ended the test or violated the protocol.
     Failure(&'a FailureKind),
     Unresponsive,
+    /// A node served no request after the faults.
+    Stuck,
     /// Each operation of this kind failed with error 10.
     Unsupported(&'a str),
     /// No final operation of this kind succeeded on a node.
@@ -42,6 +44,9 @@ impl<'a> Signature<'a> {
         }
         if !results.silent.is_empty() {
             return Some(Self::Unresponsive);
+        }
+        if !results.stuck.is_empty() {
+            return Some(Self::Stuck);
         }
         if let Some(f) = results.unsupported.first() {
             return Some(Self::Unsupported(f));
@@ -78,6 +83,7 @@ impl fmt::Display for Signature<'_> {
         match self {
             Self::Failure(kind) => write_failure(kind, f),
             Self::Unresponsive => f.write_str("unresponsive node"),
+            Self::Stuck => f.write_str("no recovery"),
             Self::Unsupported(operation) => write!(f, "{operation} is not supported"),
             Self::Unread(operation) => write!(f, "no final {operation} succeeded on a node"),
             Self::Isolated => f.write_str("no messages between nodes"),

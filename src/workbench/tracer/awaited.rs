@@ -70,6 +70,7 @@ impl Node {
             State::Held(Wait::Turn) if thread.call.is_some() => return Some(busy("loop")),
             State::Held(Wait::Turn) | State::Running | State::Ready(_) => return Some(busy("compute")),
             State::Stopped => ("wait", "for SIGCONT".to_owned()),
+            State::Held(Wait::Stall) => ("wait", "for the end of a stall".to_owned()),
             State::Held(Wait::Sleep) => ("sleep", String::new()),
             State::Held(Wait::Futex(_)) => ("wait", "for a lock or condition".to_owned()),
             State::Held(Wait::Stdin) => ("wait", "for stdin".to_owned()),

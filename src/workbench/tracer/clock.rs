@@ -99,6 +99,7 @@ impl Node {
         if self.effort.is_busy() && !self.is_paused {
             self.processor_clock += now.saturating_sub(self.clock);
         }
+        self.drift_clock(now);
         self.now = now;
         self.clock = self.clock.max(now);
         self.effort.begin_instant(now);

@@ -46,6 +46,8 @@ const TRACED: &[i64] = &[
     libc::SYS_connect,
     libc::SYS_listen,
     libc::SYS_flock,
+    libc::SYS_fsync,
+    libc::SYS_fdatasync,
     libc::SYS_semop,
     libc::SYS_semtimedop,
     libc::SYS_msgsnd,
@@ -89,9 +91,21 @@ const TRACED: &[i64] = &[
     arch::SYS_FUTEX_WAIT,
 ];
 
+/// Calls that only faults need to see.
+const TRACED_FOR_FAULTS: &[i64] = &[libc::SYS_write, libc::SYS_msync, libc::SYS_sync, libc::SYS_syncfs];
+
+/// The calls that a filter stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Those that virtual time needs.
+    Time,
+    /// Also short writes to stdout and stderr, and all kinds of syncs.
+    Faults,
+}
+
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
-pub(super) fn filter() -> Vec<[u8; 8]> {
-    let rules = compile().expect("the rules are constant and valid");
+pub(super) fn filter(scope: Scope) -> Vec<[u8; 8]> {
+    let rules = compile(scope).expect("the rules are constant and valid");
     arch::FILTER_PREFIX.iter().chain(&rules).map(encode).collect()
 }
 
@@ -101,7 +115,7 @@ pub(super) fn filter_for(calls: impl Iterator<Item = (i64, Condition)>) -> Vec<[
     rules.and_then(assemble).expect("the rules are constant and valid").iter().map(encode).collect()
 }
 
-fn compile() -> Result<BpfProgram, BackendError> {
+fn compile(scope: Scope) -> Result<BpfProgram, BackendError> {
     const STDERR: u64 = 2;
     let is_command = |command: i32| rule(1, SeccompCmpOp::Eq, command.cast_unsigned().into());
 
@@ -116,6 +130,9 @@ fn compile() -> Result<BpfProgram, BackendError> {
     rules.insert(libc::SYS_fcntl, commands.into_iter().map(is_command).collect::<Result<_, _>>()?);
     for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
         rules.insert(call, condition.rules()?);
+    }
+    if scope == Scope::Faults {
+        rules.extend(TRACED_FOR_FAULTS.iter().map(|&call| (call, Vec::new())));
     }
 
     assemble(rules)

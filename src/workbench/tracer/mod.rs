@@ -19,10 +19,12 @@ mod condition;
 mod connections;
 mod control;
 mod descriptors;
+mod disk;
 mod effort;
 mod epoch;
 mod events;
 mod exec;
+mod faults;
 mod fifo;
 mod file_times;
 mod filter;
@@ -45,6 +47,7 @@ mod procfs;
 mod realtime;
 mod schedule;
 mod signals;
+mod skew;
 mod stack;
 mod stop;
 mod syscalls;
@@ -60,6 +63,8 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 
 use self::epoch::Epochs;
+pub(crate) use self::faults::Faults;
+pub(crate) use self::filter::Scope;
 use self::ids::Ids;
 pub(crate) use self::launch::stub::sleeper;
 pub(crate) use self::node::Node;
@@ -84,6 +89,8 @@ pub(crate) struct Tracer {
     clock: u64,
     epochs: Epochs,
     ids: Ids,
+    /// The calls that the filters of new nodes stop.
+    pub(crate) scope: Scope,
     /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
     checked: (Instant, u64),
     ticker: Ticker,
@@ -99,6 +106,7 @@ impl Tracer {
             clock: 0,
             epochs: Epochs::new(seed),
             ids: Ids::new(seed),
+            scope: Scope::Time,
             checked: (Instant::START, 0),
             ticker: Ticker::start()?,
             _processor: processor,
@@ -108,8 +116,15 @@ impl Tracer {
     /// Starts a program as a node, and kills the node's earlier processes.
     pub(crate) fn start(&mut self, number: usize, command: &Command, seed: u64) -> io::Result<()> {
         self.nodes[number] = None;
-        self.nodes[number] =
-            Some(Node::start(command, number as u64, seed, self.epochs, self.ids.clone(), nanos(self.now))?);
+        self.nodes[number] = Some(Node::start(
+            command,
+            number as u64,
+            seed,
+            self.epochs,
+            self.ids.clone(),
+            self.scope,
+            nanos(self.now),
+        )?);
         Ok(())
     }
 
@@ -134,7 +149,8 @@ impl Tracer {
             }
         }
 
-        if let Some(node) = &self.nodes[number] {
+        if let Some(node) = &mut self.nodes[number] {
+            node.finish_synced_write();
             self.clock = node.clock;
         }
         Ok(())

@@ -14,7 +14,9 @@ use super::connections::Connections;
 use super::descriptors::Descriptors;
 use super::effort::Effort;
 use super::epoch::Epochs;
+use super::faults::Faults;
 use super::file_times::FileTimes;
+use super::filter::Scope;
 use super::ids::Ids;
 use super::launch::launch;
 use super::lookups::Lookups;
@@ -64,6 +66,7 @@ pub(crate) struct Node {
     pub(super) lookups: Lookups,
     pub(super) file_times: FileTimes,
     pub(super) rng: Rng,
+    pub(crate) faults: Faults,
 }
 
 /// What the tracer has seen of the scheduler of a Go program.
@@ -88,9 +91,10 @@ impl Node {
         seed: u64,
         epochs: Epochs,
         ids: Ids,
+        scope: Scope,
         now: u64,
     ) -> io::Result<Self> {
-        let (mut child, main) = launch(command)?;
+        let (mut child, main) = launch(command, scope)?;
         let pipes = Pipes::take(&mut child)?;
         ids.add(main);
 
@@ -121,6 +125,7 @@ impl Node {
             lookups: Lookups::default(),
             file_times: FileTimes::new(command),
             rng: Rng::with_seed(seed),
+            faults: Faults::default(),
         };
 
         node.begin_program(main)?;

@@ -43,12 +43,16 @@ pub(super) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 /// Whether an open file is non-blocking.
 pub(super) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
+    open_flags(tid, fd) & libc::O_NONBLOCK != 0
+}
+
+/// The flags of an open file, such as `O_APPEND`.
+pub(super) fn open_flags(tid: Pid, fd: i32) -> i32 {
     // The flags are in the second line, so one short read is enough.
     let mut info = [0; 64];
     let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
     let info = String::from_utf8_lossy(&info[..length.unwrap_or(0)]);
-    let flags = field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok());
-    flags.is_some_and(|flags| flags & libc::O_NONBLOCK != 0)
+    field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok()).unwrap_or(0)
 }
 
 /// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.
@@ -67,17 +71,27 @@ pub(super) struct Location {
 
 /// Returns the location of an address, if it is in shared memory.
 pub(super) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
+    shared_mapping(process, addr).map(|(location, _)| location)
+}
+
+/// Returns the file that writes to an address change.
+pub(super) fn mapped_file(process: Pid, addr: u64) -> Option<PathBuf> {
+    shared_mapping(process, addr).map(|(_, path)| path)
+}
+
+fn shared_mapping(process: Pid, addr: u64) -> Option<(Location, PathBuf)> {
     let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
 
     let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
     for line in String::from_utf8_lossy(&maps).lines() {
-        let fields: Vec<&str> = line.split(' ').take(5).collect();
-        let [range, permissions, offset, device, inode] = fields[..] else { continue };
+        let fields: Vec<&str> = line.splitn(6, ' ').collect();
+        let [range, permissions, offset, device, inode, path] = fields[..] else { continue };
         let (start, end) = range.split_once('-')?;
         let start = number(start)?;
         if permissions.ends_with('s') && (start..number(end)?).contains(&addr) {
             let offset = number(offset)? + addr - start;
-            return Some(Location { device: device.to_owned(), inode: inode.to_owned(), offset });
+            let location = Location { device: device.to_owned(), inode: inode.to_owned(), offset };
+            return Some((location, path.trim_start().into()));
         }
     }
     None

@@ -48,7 +48,7 @@ impl Node {
         for index in 0..self.threads.len() {
             let thread = &mut self.threads[index];
             if thread.signal != PendingSignal::Unchecked
-                || matches!(thread.state, State::Stopped | State::Zombie)
+                || matches!(thread.state, State::Stopped | State::Zombie | State::Held(Wait::Stall))
             {
                 continue;
             }

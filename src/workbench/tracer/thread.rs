@@ -84,6 +84,8 @@ pub(super) enum Wait {
     /// The thread spins or is busy. It waits for a later time or for input.
     Turn,
     Stdin,
+    /// A fault holds the thread. Only the deadline ends this wait.
+    Stall,
     /// The call would block in the kernel. It was last checked after this number of [changes](super::blocked).
     Kernel {
         checked: u64,

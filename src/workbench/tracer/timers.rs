@@ -86,6 +86,10 @@ impl Timers {
         !self.expired_files.is_empty()
     }
 
+    pub(super) fn deadlines(&mut self) -> impl Iterator<Item = &mut u64> {
+        self.timers.iter_mut().map(|timer| &mut timer.due)
+    }
+
     pub(super) fn next_due(&self) -> u64 {
         self.timers.iter().map(Timer::next_expiry).min().unwrap_or(NEVER)
     }

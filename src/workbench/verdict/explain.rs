@@ -14,6 +14,7 @@ impl Results {
         self.explain_protocol_errors(&mut sentences);
         if self.failure.is_some() {
             self.explain_swapped(&mut sentences);
+            sentences.extend_from_slice(&self.losses);
             // The test is incomplete, so the results of the checkers are not reliable.
             return sentences;
         }
@@ -22,9 +23,11 @@ impl Results {
         let is_excused = self.verdict == Verdict::Unknown;
         sentences.extend(self.excuse.clone().filter(|_| is_excused));
         self.explain_unresponsive(&mut sentences);
+        sentences.extend_from_slice(&self.stuck);
         self.explain_unsupported(&mut sentences);
         self.explain_unread(&mut sentences);
         self.explain_finding(&mut sentences);
+        sentences.extend_from_slice(&self.losses);
         if self.is_test {
             sentences.extend(self.stats.explain());
         }

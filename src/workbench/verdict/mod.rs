@@ -2,6 +2,7 @@
 
 mod evidence;
 mod explain;
+mod faults;
 mod order;
 pub(crate) mod silence;
 #[doc(hidden)]
@@ -75,6 +76,10 @@ pub struct Results {
     pub cut_short: Option<(String, Instant)>,
     /// Nodes that polled without waiting in virtual time, and when each node was first seen to do this.
     pub polling: BTreeMap<usize, Instant>,
+    /// Nodes that served no request after the faults, as sentences.
+    pub(crate) stuck: Vec<String>,
+    /// What files lost in the power losses of an invalid test, as sentences.
+    losses: Vec<String>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// For each unresponsive node in virtual time, what its threads do.
@@ -372,6 +377,8 @@ impl Results {
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),
             cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
+            stuck: faults::stuck_nodes(world),
+            losses: Vec::new(),
             names,
             is_test: !world.is_recorded(),
             threads: world.waits().threads.clone(),
@@ -381,6 +388,11 @@ impl Results {
         results.excuse_failure(world);
         results.excuse_silence(world);
         results.verdict = results.overall_verdict();
+        if results.verdict == Verdict::Invalid {
+            results.losses = faults::losses(world);
+        } else {
+            results.notes.extend(faults::missing_recovery(world));
+        }
         if results.verdict == Verdict::Invalid && results.failure.is_none() {
             results.why = results.find_causes(world);
         }
@@ -425,7 +437,7 @@ impl Results {
 
     /// Combines the verdict on the history with the other checks.
     fn overall_verdict(&self) -> Verdict {
-        if !self.silent.is_empty() || !self.breaches.is_empty() {
+        if !self.silent.is_empty() || !self.stuck.is_empty() || !self.breaches.is_empty() {
             return Verdict::Invalid;
         }
         if let Some(failure) = &self.failure {

@@ -11,6 +11,7 @@ pub(crate) mod waits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+pub(crate) use self::clients::is_served;
 use self::clients::{Clients, Cluster};
 use self::plan::{Plan, PlannedOperation};
 use self::waits::Waits;
@@ -117,6 +118,26 @@ impl World {
     /// Takes the commands for the processes of nodes.
     pub fn take_commands(&mut self) -> Vec<ProcessCommand> {
         std::mem::take(&mut self.cluster.commands)
+    }
+
+    /// Notes that a node has crashed between two writes, as a fault requires.
+    pub(crate) fn note_crash(&mut self, node: usize) {
+        self.cluster.note_crash(node);
+    }
+
+    /// Notes that a node has exited after a disk error. It restarts soon.
+    pub(crate) fn note_exit(&mut self, node: usize) {
+        self.cluster.note_exit(node);
+    }
+
+    /// Notes what a node's files have lost in a power loss.
+    pub(crate) fn note_losses(&mut self, node: usize, losses: Vec<String>) {
+        self.cluster.nemesis.note_losses(node, losses);
+    }
+
+    /// The last probe of each node that responded after the faults, but served no request.
+    pub(crate) fn refusals(&self) -> &[usize] {
+        &self.clients.progress.refusals
     }
 
     /// Handles a line that a node wrote.
@@ -362,9 +383,9 @@ impl Plan {
         let ended = started + world.run_time();
         let fault = |window: &Window| PlannedFault {
             action: window.action.clone(),
-            at: window.from - started,
+            at: window.planned_at - started,
             // A fault that ended with the test has no duration in the plan.
-            lasts: window.to.filter(|to| *to < ended).map(|to| to - window.from),
+            lasts: window.to.filter(|to| *to < ended).map(|to| to - window.planned_at),
         };
 
         let settings = Settings {

@@ -99,7 +99,7 @@ impl Plan {
     }
 
     /// The members of the file before the faults and operations.
-    fn head(&self) -> impl IntoIterator<Item = (&'static str, Json)> {
+    fn head(&self) -> Vec<(&'static str, Json)> {
         let settings = &self.settings;
         let text = |time: Duration| Time(time).to_string();
         let models: Vec<&str> = settings.transactions.models.iter().map(|model| model.name()).collect();
@@ -109,7 +109,7 @@ impl Plan {
             Availability::AtLeast(fraction) => json!(fraction),
         };
 
-        [
+        let mut members = vec![
             ("version", json!(VERSION)),
             ("workload", json!(self.workload.name())),
             ("seed", json!(settings.seed)),
@@ -128,7 +128,15 @@ impl Plan {
             ("max_writes_per_key", json!(settings.max_writes_per_key)),
             ("zipf_writes", json!(settings.transactions.zipf_writes)),
             ("consistency_models", json!(models.join(","))),
-        ]
+        ];
+        // Released versions refuse these members, so only a plan that needs them has them.
+        if settings.recovery != Settings::default().recovery {
+            members.push(("recovery", json!(text(settings.recovery))));
+        }
+        if settings.search.requires_progress {
+            members.push(("requires_progress", json!(true)));
+        }
+        members
     }
 
     /// Parses a plan.
@@ -298,6 +306,9 @@ struct File {
     zipf_writes: Option<bool>,
     /// Names, separated by commas.
     consistency_models: Option<String>,
+    recovery: Option<String>,
+    #[serde(default)]
+    requires_progress: bool,
     #[serde(default)]
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
@@ -318,12 +329,16 @@ impl File {
             ..default
         };
         settings.transactions.zipf_writes = self.zipf_writes.unwrap_or_default();
+        settings.search.requires_progress = self.requires_progress;
 
         if let Some(json) = &self.rate {
             settings.rate = rate(json)?;
         }
         if let Some(text) = &self.time_limit {
             settings.time_limit = time("time_limit", text)?;
+        }
+        if let Some(text) = &self.recovery {
+            settings.recovery = time("recovery", text)?;
         }
         if let Some(text) = &self.latency {
             settings.latency.mean = time("latency", text)?;

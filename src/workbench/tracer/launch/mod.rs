@@ -19,7 +19,7 @@ use nix::unistd::Pid;
 use rustix::fs::{Access, access};
 
 use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
-use super::filter::filter;
+use super::filter::{Scope, filter};
 use super::inject::run_call;
 use super::memory;
 use super::stop::{Stop, run_to_edge, wait};
@@ -41,10 +41,10 @@ const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
 const FILTER_BYTES_MAX: u64 = 8192;
 
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
-pub(super) fn launch(command: &Command) -> io::Result<(Child, Pid)> {
+pub(super) fn launch(command: &Command, scope: Scope) -> io::Result<(Child, Pid)> {
     let mut child = stub_for(command)?.spawn()?;
     let tid = Pid::from_raw(child.id().cast_signed());
-    if let Err(error) = set_up(tid) {
+    if let Err(error) = set_up(tid, scope) {
         let _ = child.kill();
         let _ = child.wait();
         return Err(error);
@@ -97,7 +97,7 @@ fn find_program(program: &OsStr, folders: &OsStr) -> io::Result<PathBuf> {
 }
 
 /// Attaches to the stub, and sets the properties that the program inherits.
-fn set_up(tid: Pid) -> io::Result<()> {
+fn set_up(tid: Pid, scope: Scope) -> io::Result<()> {
     ptrace::seize(tid, TRACE_OPTIONS)?;
     ptrace::interrupt(tid)?;
     let entry = run_to_read(tid)?;
@@ -112,7 +112,7 @@ fn set_up(tid: Pid) -> io::Result<()> {
         run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
     }
     run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
-    install_filter(tid, entry)?;
+    install_filter(tid, entry, scope)?;
 
     entry.again().write(tid)
 }
@@ -135,8 +135,8 @@ fn run_to_read(tid: Pid) -> io::Result<Call> {
     }
 }
 
-fn install_filter(tid: Pid, entry: Call) -> io::Result<()> {
-    let filter = filter();
+fn install_filter(tid: Pid, entry: Call, scope: Scope) -> io::Result<()> {
+    let filter = filter(scope);
     let instructions = (entry.stack() - FILTER_BYTES_MAX) & !15;
     memory::write(tid, instructions, filter.as_flattened());
 
@@ -178,6 +178,6 @@ mod tests {
     #[test]
     fn the_filter_fits_below_the_stack_pointer() {
         const RED_ZONE: u64 = 128;
-        assert!(filter().as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+        assert!(filter(Scope::Faults).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
     }
 }

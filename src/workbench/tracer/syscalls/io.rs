@@ -93,6 +93,14 @@ impl Node {
         }
     }
 
+    /// `fsync` and `fdatasync`. The real disk need not keep the files of a test, and it is slow.
+    pub(super) fn fsync(&mut self, index: usize, call: &Call) -> Action {
+        let [fd, ..] = call.args();
+        let is_stored = std::fs::metadata(format!("/proc/{}/fd/{}", self.threads[index].tid, int(fd)))
+            .is_ok_and(|file| file.is_file() || file.is_dir());
+        if is_stored { Action::Return(0) } else { Action::Make }
+    }
+
     /// Whether a thread is in a call that may write to stdout or stderr.
     pub(in crate::workbench::tracer) fn is_writing(&self, index: usize) -> bool {
         matches!(self.threads[index].call().number(), libc::SYS_write | libc::SYS_writev)

@@ -4,6 +4,7 @@
 //! are invalid, it lets the kernel make the call, which returns the error.
 
 mod cpu;
+mod faults;
 pub(super) mod file;
 mod futex;
 mod io;
@@ -55,8 +56,9 @@ impl Node {
             None if poll::is_poll(&call) => self.spin(index),
             None => None,
         };
-        match deadline {
-            Some(deadline) => self.perform(index, Action::delay(deadline, Resume::Dispatch)),
+        let delay = deadline.map(|deadline| Action::delay(deadline, Resume::Dispatch));
+        match delay.or_else(|| self.stall_before(&call)) {
+            Some(hold) => self.perform(index, hold),
             None => self.dispatch(index),
         }
     }
@@ -104,7 +106,7 @@ impl Node {
     /// Handles the call at whose entry a thread is stopped.
     pub(super) fn dispatch(&mut self, index: usize) -> std::io::Result<()> {
         let call = self.threads[index].call();
-        let action = self.decide(index, &call);
+        let action = self.inject_disk_fault(index, &call).unwrap_or_else(|| self.decide(index, &call));
         self.perform(index, action)
     }
 
@@ -129,6 +131,7 @@ impl Node {
             libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_sendto | libc::SYS_sendmsg => {
                 self.transfer(index, call)
             }
+            libc::SYS_fsync | libc::SYS_fdatasync => self.fsync(index, call),
             libc::SYS_connect => self.connect(index, call),
             libc::SYS_listen => self.listen(index, call),
             libc::SYS_getrandom => self.getrandom(tid, call),
@@ -209,7 +212,10 @@ impl Node {
         match call.number() {
             libc::SYS_read if self.reads_signals(tid, call) => self.finish_read_signals(tid, call, result),
             libc::SYS_read => self.finish_read(index, call, result),
-            libc::SYS_write | libc::SYS_writev => self.finish_write(index, call, result),
+            libc::SYS_write | libc::SYS_writev => {
+                let action = self.finish_write(index, call, result);
+                self.stall_after(action)
+            }
             libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_recvfrom => {
                 self.finish_transfer(index, call, result)
             }
@@ -267,7 +273,9 @@ impl Node {
             }
             Action::Return(result) => thread.finish(result)?,
             Action::Yield(result) => self.make_ready(index, Resume::Return(result)),
-            Action::Hold { wait: Wait::Turn, deadline, expiry } => thread.hold(Wait::Turn, deadline, expiry),
+            Action::Hold { wait: wait @ (Wait::Turn | Wait::Stall), deadline, expiry } => {
+                thread.hold(wait, deadline, expiry);
+            }
             Action::Hold { wait, deadline, expiry } => {
                 thread.hold(wait, kept_deadline.unwrap_or(deadline), expiry);
             }

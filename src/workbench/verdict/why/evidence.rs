@@ -6,7 +6,6 @@ use super::carried::has_value;
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::question::Mark;
-use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, BodyHeader, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
@@ -177,7 +176,7 @@ impl<'a> Evidence<'a> {
     /// The kill of a node between two times, if there was one.
     pub(super) fn kill_between(&self, node: usize, from: Instant, to: Instant) -> Option<&'a Window> {
         self.world.faults().iter().find(|window| {
-            window.fault == Fault::Kill && window.nodes.contains(&node) && (from..=to).contains(&window.from)
+            window.fault.kills() && window.nodes.contains(&node) && (from..=to).contains(&window.from)
         })
     }
 

@@ -6,7 +6,6 @@ use serde::Deserialize;
 
 use crate::time::Instant;
 use crate::wire::error::ErrorCode;
-use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::workload::contract::CompletedTest;
@@ -85,7 +84,7 @@ impl<'a> Timeouts<'a> {
     /// Uses the faults, because the journal can lack the request.
     fn was_node_down(&self, Invocation { node, interval, .. }: &Invocation) -> bool {
         self.test.faults.iter().any(|window| {
-            window.fault == Fault::Kill
+            window.fault.kills()
                 && window.nodes.contains(node)
                 && window.from < interval.invoked
                 && window.to.is_none_or(|restart| interval.invoked < restart)

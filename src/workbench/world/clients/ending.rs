@@ -86,6 +86,10 @@ impl Clients {
     /// Sends probes to each node whose last request timed out. Without faults, a correct node responds.
     fn start_probing(&mut self, cluster: &mut Cluster, delay: Duration) {
         self.phase = Phase::Probing;
+        if self.settings.search.requires_progress {
+            return self.start_progress_check(cluster);
+        }
+
         let first_worker = |node: usize| self.workers.iter().position(|worker| worker.node == node);
         self.probes.start(first_worker);
         for worker in self.probes.workers() {
@@ -96,6 +100,13 @@ impl Clients {
 
     /// Sends another probe, unless the node has responded or got the maximum number of probes.
     pub(super) fn probe(&mut self, cluster: &mut Cluster, worker: usize) {
+        if self.settings.search.requires_progress {
+            if self.check_progress(cluster, worker) {
+                self.phase = Phase::Done;
+            }
+            return;
+        }
+
         let Worker { node, process, .. } = self.workers[worker];
         if !self.probes.needs_another(worker, node, cluster.nodes[node].is_slow) {
             let is_flooded = self.probes.unresponsive.contains(&node) && cluster.end_if_flooded(node);

@@ -3,6 +3,7 @@
 mod ending;
 mod operations;
 mod probes;
+mod progress;
 mod requests;
 mod schedule;
 mod script;
@@ -15,6 +16,8 @@ use fastrand::Rng;
 
 pub(crate) use self::operations::Operations;
 pub(crate) use self::probes::Probes;
+use self::progress::Progress;
+pub(crate) use self::progress::is_served;
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
 pub(crate) use self::unexpected::Unexpected;
@@ -55,6 +58,7 @@ pub(crate) struct Clients {
     pub(crate) operations: Operations,
     pub(crate) unexpected: Unexpected,
     pub(crate) probes: Probes,
+    pub(crate) progress: Progress,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,6 +186,7 @@ impl Clients {
             operations: Operations::new(Rng::with_seed(settings.seed), workload.generator(&settings)),
             unexpected: Unexpected::default(),
             probes: Probes::new(settings.node_numbers().end),
+            progress: Progress::default(),
             settings,
         }
     }

@@ -65,13 +65,21 @@ impl Probes {
                 prober.probes_left -= 1;
                 return true;
             }
-            let nodes = if is_slow { &mut self.slow } else { &mut self.unresponsive };
-            nodes.push(node);
-            nodes.sort_unstable();
+            self.note_unresponsive(node, is_slow);
         }
 
         self.probers.swap_remove(index);
         false
+    }
+
+    pub(super) fn has_timed_out(&self, node: usize) -> bool {
+        self.has_timed_out[node]
+    }
+
+    pub(super) fn note_unresponsive(&mut self, node: usize, is_slow: bool) {
+        let nodes = if is_slow { &mut self.slow } else { &mut self.unresponsive };
+        nodes.push(node);
+        nodes.sort_unstable();
     }
 
     pub(crate) const fn are_done(&self) -> bool {

@@ -30,7 +30,12 @@ impl Clients {
             Free::NoWorker => {}
             Free::NextTick => schedule_operation(cluster),
             Free::Worker(worker) => {
-                self.start_operation(cluster, worker);
+                // A client of a dead node waits for its timeout, so the restarted node would get few requests.
+                if self.settings.search.varies_faults && cluster.nodes[self.workers[worker].node].is_dead {
+                    self.schedule.release(worker, cluster.now);
+                } else {
+                    self.start_operation(cluster, worker);
+                }
                 let next_at = self.schedule.draw_next(rate, cluster.now);
                 cluster.schedule_last(next_at, ClientEvent::OperationDue);
             }
@@ -152,7 +157,7 @@ impl Clients {
                 cluster.schedule(now + TICK, ClientEvent::FinalStep(worker));
             }
             Phase::Probing => {
-                cluster.schedule(now + TICK, ClientEvent::Probe(worker));
+                cluster.schedule(now + self.probe_pause(worker, now).max(TICK), ClientEvent::Probe(worker));
             }
             Phase::Ending => self.end_phase_if_idle(cluster),
             Phase::Starting | Phase::Recovering | Phase::Done => {}

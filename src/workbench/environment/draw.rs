@@ -1,0 +1,235 @@
+//! Draws the targets, strengths and times of random faults.
+
+use std::ops::Range;
+
+use fastrand::Rng;
+
+use super::fault::{Action, Crash, Cut, Fault, Links, Loss, Skew, node_list};
+use super::partition::Shape;
+use super::settings::SearchOptions;
+use crate::time::Duration;
+
+/// The fraction of messages or calls that a fault affects, and the fractions of a varied fault.
+const RATE: f64 = 0.2;
+const RATES: [f64; 4] = [0.1, 0.3, 0.6, 1.0];
+
+/// The delay of messages in milliseconds. With 100 ms, most messages that are sent together arrive in another order.
+const DELAY: u64 = 100;
+const DELAYS: [u64; 5] = [20, 100, 400, 1_000, 3_000];
+
+/// The longest stall of a thread, in milliseconds.
+const STALLS: [u64; 4] = [5, 20, 20, 100];
+
+/// The offsets of a clock in milliseconds, and its drifts in percent. Leases assume that drift is small.
+const OFFSETS: [i64; 4] = [30, 300, 1_500, 10_000];
+const DRIFTS: [f64; 2] = [0.1, 1.0];
+
+/// Maximum calls that change files between the start of a crash and the crash.
+const WRITES_MAX: u32 = 6;
+
+/// A fault that is about to begin.
+pub(super) struct Injection {
+    pub(super) action: Action,
+    /// The target of the fault, for reports.
+    pub(super) target: String,
+}
+
+impl From<Action> for Injection {
+    fn from(action: Action) -> Self {
+        Self { target: action.target(), action }
+    }
+}
+
+/// The state of the cluster, from which a fault is drawn.
+pub(super) struct Draw<'a> {
+    pub(super) nodes: Range<usize>,
+    /// The nodes that can be killed or paused.
+    pub(super) free: Vec<usize>,
+    pub(super) shapes: &'a [Shape],
+    /// Without these options, the faults are those of Maelstrom and Jepsen.
+    pub(super) options: SearchOptions,
+    /// The node that has recently sent most messages, which is usually a leader.
+    pub(super) busiest: usize,
+    pub(super) rng: &'a mut Rng,
+}
+
+impl Draw<'_> {
+    /// Draws a fault of one kind; `None` if no node is free, or if the nodes are too few for a partition.
+    pub(super) fn fault(mut self, fault: Fault) -> Option<Injection> {
+        Some(match fault {
+            Fault::Partition => return self.partition(),
+            Fault::Kill => return self.crash(Loss::Memory),
+            Fault::PowerLoss => return self.crash(Loss::Data),
+            Fault::StrictPowerLoss => return self.crash(Loss::DataAndNames),
+            Fault::Pause => on_nodes(Action::Pause(self.free_nodes()?)),
+            Fault::Loss => on_links(Action::Loss(self.rate(), self.links())),
+            Fault::Duplicate => on_links(Action::Duplicate(self.rate(), self.links())),
+            Fault::Slow => on_links(Action::Slow(self.delay(), self.links())),
+            Fault::Reorder => on_links(Action::Reorder(self.delay(), self.links())),
+            // A node that always fails to write cannot restart.
+            Fault::DiskError => Action::DiskError(self.rate().min(0.5), self.any_nodes()).into(),
+            Fault::Clock => Action::Clock(self.skew(), self.any_nodes()).into(),
+            Fault::Stall => {
+                Action::Stall(Duration::from_millis(self.one_of(STALLS)), self.nodes.collect()).into()
+            }
+            Fault::Service => {
+                let delay = self.rng.bool().then(|| self.delay());
+                Action::Service(self.rate().min(0.5), delay).into()
+            }
+        })
+    }
+
+    fn partition(&mut self) -> Option<Injection> {
+        let mut order: Vec<usize> = self.nodes.clone().collect();
+        self.rng.shuffle(&mut order);
+        // The first node is in the minority.
+        self.aim(&mut order);
+
+        let shapes: Vec<_> = self.shapes.iter().filter(|shape| order.len() >= shape.nodes_min()).collect();
+        let (cuts, target) = self.rng.choice(shapes)?.cut(&order);
+        Some(Injection { action: Action::Partition(Links::Some(cuts)), target })
+    }
+
+    fn crash(&mut self, loss: Loss) -> Option<Injection> {
+        let mut nodes = self.free_nodes()?;
+        let is_between_writes =
+            (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
+        if !is_between_writes {
+            return Some(on_nodes(Action::crash(Crash { nodes, loss, after_writes: None })));
+        }
+
+        nodes = vec![nodes[self.rng.usize(..nodes.len())]];
+        Some(Action::crash(Crash { nodes, loss, after_writes: Some(self.rng.u32(..WRITES_MAX)) }).into())
+    }
+
+    fn free_nodes(&mut self) -> Option<Vec<usize>> {
+        let free = std::mem::take(&mut self.free);
+        Some(self.some_of(free)).filter(|nodes| !nodes.is_empty())
+    }
+
+    fn any_nodes(&mut self) -> Vec<usize> {
+        self.some_of(self.nodes.clone().collect())
+    }
+
+    fn some_of(&mut self, mut nodes: Vec<usize>) -> Vec<usize> {
+        self.rng.shuffle(&mut nodes);
+        self.aim(&mut nodes);
+        nodes.truncate(self.count());
+        nodes.sort_unstable();
+        nodes
+    }
+
+    /// Moves the busiest node to the front, for half of the varied faults.
+    fn aim(&mut self, nodes: &mut [usize]) {
+        if self.options.varies_faults
+            && self.rng.bool()
+            && let Some(index) = nodes.iter().position(|&node| node == self.busiest)
+        {
+            nodes.swap(0, index);
+        }
+    }
+
+    /// Draws a number of nodes as Jepsen does: any number, one, less than a third, a minority, a majority or all.
+    fn count(&mut self) -> usize {
+        let nodes = self.nodes.len();
+        let any = self.rng.usize(1..=nodes);
+        let counts = [any, 1, (nodes - 1) / 3, (nodes - 1) / 2, nodes / 2 + 1, nodes];
+        let counts: Vec<usize> = counts.into_iter().filter(|count| *count > 0).collect();
+        self.rng.choice(counts).unwrap_or(1).min(nodes)
+    }
+
+    /// Draws all links, or those from one node to some others.
+    fn links(&mut self) -> Links {
+        if !self.options.varies_faults || self.nodes.len() < 2 || self.rng.bool() {
+            return Links::All;
+        }
+
+        let mut order: Vec<usize> = self.nodes.clone().collect();
+        self.rng.shuffle(&mut order);
+        self.aim(&mut order);
+        let mut receivers = order.split_off(1);
+        receivers.truncate(self.rng.usize(1..=receivers.len()));
+        receivers.sort_unstable();
+        Links::Some(vec![Cut::OneWay(order, receivers)])
+    }
+
+    fn rate(&mut self) -> f64 {
+        if self.options.varies_faults { self.one_of(RATES) } else { RATE }
+    }
+
+    fn delay(&mut self) -> Duration {
+        Duration::from_millis(if self.options.varies_faults { self.one_of(DELAYS) } else { DELAY })
+    }
+
+    fn skew(&mut self) -> Skew {
+        let sign: i8 = self.one_of([-1, 1]);
+        if self.rng.u8(..4) == 0 {
+            Skew::Drift { percent: f64::from(sign) * self.one_of(DRIFTS) }
+        } else {
+            Skew::Offset { micros: i64::from(sign) * self.one_of(OFFSETS) * 1_000 }
+        }
+    }
+
+    fn one_of<T: Copy, const COUNT: usize>(&mut self, values: [T; COUNT]) -> T {
+        one_of(self.rng, &values)
+    }
+}
+
+pub(crate) fn one_of<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
+    values[rng.usize(..values.len())]
+}
+
+fn on_nodes(action: Action) -> Injection {
+    Injection { target: node_list(action.nodes(), " "), action }
+}
+
+fn on_links(action: Action) -> Injection {
+    let target = match action {
+        Action::Loss(rate, Links::All) | Action::Duplicate(rate, Links::All) => {
+            format!("{:.0} % of messages", rate * 100.0)
+        }
+        _ => action.target(),
+    };
+    Injection { action, target }
+}
+
+/// How long the faults of one kind last in a test with a varied pace, and how long the pauses between them are.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pace {
+    length_max: Duration,
+    pause_max: Duration,
+}
+
+impl Pace {
+    /// Draws a pace. Some tests have quick restarts, some have partitions back to back, and some have one long fault.
+    pub(super) fn draw(fault: Fault, time_limit: Duration, rng: &mut Rng) -> Self {
+        let whole_test = time_limit.as_micros() / 1_000;
+        let (lengths, pauses): (&[u64], &[u64]) = match fault {
+            Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss => {
+                (&[2, 2, 300, 2_000], &[400, 1_000, 3_000])
+            }
+            Fault::Partition => (&[600, 1_500, 1_500, 3_000, whole_test], &[0, 0, 500, 2_000]),
+            Fault::Pause => (&[100, 600, 1_500, 3_000], &[500, 2_000, 4_000]),
+            Fault::Stall | Fault::Duplicate => (&[2_000, whole_test], &[0, 1_000]),
+            _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
+        };
+        Self {
+            length_max: Duration::from_millis(one_of(rng, lengths)).min(time_limit),
+            pause_max: Duration::from_millis(one_of(rng, pauses))
+                .min(Duration::from_micros(time_limit.as_micros() / 2)),
+        }
+    }
+
+    pub(super) fn length(self, action: &Action, rng: &mut Rng) -> Duration {
+        /// A crash between writes needs time for these writes.
+        const ARMED_MIN: Duration = Duration::from_millis(500);
+
+        let max =
+            if action.is_armed() { self.length_max.max(ARMED_MIN) } else { self.length_max }.as_micros();
+        Duration::from_micros(rng.u64(max / 3..=max).max(1))
+    }
+
+    pub(super) fn pause(self, rng: &mut Rng) -> Duration {
+        Duration::from_micros(rng.u64(..=self.pause_max.as_micros()).max(1))
+    }
+}

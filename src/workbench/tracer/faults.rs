@@ -1,0 +1,115 @@
+//! The faults that the tracer injects into one node.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use fastrand::Rng;
+
+use super::disk::Disk;
+use crate::workbench::environment::fault::{Action, Crash, Skew};
+
+/// The chance that a fault stalls a thread at a call.
+const STALL_CHANCE: f64 = 0.1;
+
+/// The faults of a node. They outlast its processes.
+#[derive(Default)]
+pub(crate) struct Faults {
+    /// The node's data folder, without symbolic links.
+    folder: PathBuf,
+    /// What a power loss would leave. Only a test with power losses has it.
+    pub(crate) disk: Option<Disk>,
+    /// A file that becomes durable when the running call has returned.
+    pub(super) synced_write: Option<PathBuf>,
+    /// The random numbers of faults are apart from the node's, so a fault changes none of these.
+    pub(crate) rng: Rng,
+    /// The longest stall of a thread, in nanoseconds.
+    stall_max: u64,
+    error_rate: f64,
+    /// Number of calls that may change files before the node crashes.
+    writes_left: Option<u32>,
+    /// The error of the date, in nanoseconds.
+    pub(super) offset: i64,
+    /// The part of that error that the clocks of the present processes have.
+    pub(super) applied_offset: i64,
+    /// The error of the rate of all clocks, as a fraction.
+    pub(super) drift: f64,
+    /// Whether the node has reached the call at which it crashes.
+    pub(crate) has_crashed: bool,
+    /// Whether a call of the node's present processes has failed because of a fault.
+    pub(crate) has_failed_call: bool,
+}
+
+impl Faults {
+    /// Returns the state of a node without an active fault.
+    pub(crate) fn new(folder: &Path, seed: u64) -> io::Result<Self> {
+        Ok(Self { folder: folder.canonicalize()?, rng: Rng::with_seed(seed), ..Self::default() })
+    }
+
+    /// Begins to record what is durable.
+    pub(crate) fn watch_disk(&mut self) -> io::Result<()> {
+        self.disk = Some(Disk::new(&self.folder)?);
+        Ok(())
+    }
+
+    /// Replaces the active faults. A crash that is still active keeps its count of writes.
+    pub(crate) fn activate<'a>(&mut self, actions: impl Iterator<Item = &'a Action>) {
+        let writes_left = self.writes_left.take();
+        self.stall_max = 0;
+        self.error_rate = 0.0;
+        self.offset = 0;
+        self.drift = 0.0;
+
+        for action in actions {
+            match *action {
+                Action::Stall(longest, _) => self.stall_max = self.stall_max.max(longest.as_micros() * 1_000),
+                Action::DiskError(rate, _) => self.error_rate = self.error_rate.max(rate),
+                Action::Clock(Skew::Offset { micros }, _) => self.offset += micros * 1_000,
+                Action::Clock(Skew::Drift { percent }, _) => self.drift = percent / 100.0,
+                Action::Crash(Crash { after_writes: Some(count), .. }) => {
+                    self.writes_left = writes_left.or(Some(count));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Notes that the node's processes have ended.
+    pub(crate) fn end_processes(&mut self) {
+        // The write may or may not have reached the disk.
+        self.synced_write = None;
+        self.applied_offset = 0;
+        self.writes_left = None;
+        self.has_crashed = false;
+        self.has_failed_call = false;
+    }
+
+    /// Whether a fault needs to see the calls that change files.
+    pub(super) fn watches_files(&self) -> bool {
+        self.disk.is_some() || self.writes_left.is_some() || self.error_rate > 0.0
+    }
+
+    pub(super) fn is_in_folder(&self, path: &Path) -> bool {
+        path.starts_with(&self.folder)
+    }
+
+    /// Counts a call that changes a file. Returns whether the node crashes instead.
+    pub(super) fn crashes_at_write(&mut self) -> bool {
+        if let Some(left) = &mut self.writes_left {
+            self.has_crashed = *left == 0;
+            *left = left.saturating_sub(1);
+        }
+        self.has_crashed
+    }
+
+    /// Draws whether a write or sync fails.
+    pub(super) fn fails_call(&mut self) -> bool {
+        let fails = self.error_rate > 0.0 && self.rng.f64() < self.error_rate;
+        self.has_failed_call |= fails;
+        fails
+    }
+
+    /// Draws whether a thread stalls, and for how many nanoseconds.
+    pub(super) fn draw_stall(&mut self) -> Option<u64> {
+        (self.stall_max > 0 && self.rng.f64() < STALL_CHANCE).then(|| self.rng.u64(1..=self.stall_max))
+    }
+}

@@ -1,0 +1,60 @@
+//! What the faults of a test did to files, and whether the nodes recovered from them.
+
+use crate::time::{Duration, Instant};
+use crate::workbench::history::Outcome;
+use crate::workbench::text::format::{Seconds, counted};
+use crate::workbench::world::{World, is_served};
+
+/// Maximum losses of files in a report. The latest are listed.
+const LOSSES_MAX: usize = 5;
+
+/// Time after the last fault from which a test without a served request gets a note.
+const RECOVERY_MAX: Duration = Duration::from_secs(10);
+
+/// Describes each node that responded to the probes of a search, but served none.
+pub(super) fn stuck_nodes(world: &World) -> Vec<String> {
+    let describe = |&index: &usize| {
+        let probe = &world.history()[index];
+        let last = match &probe.outcome {
+            Outcome::Fail(error) | Outcome::Info(error) => format!(": {error}"),
+            _ => String::new(),
+        };
+        format!(
+            "n{} did not recover: it served no request from {} to {}, although no fault was active; its last {} \
+             failed{last}",
+            probe.node,
+            Seconds(world.started() + world.run_time()),
+            Seconds(probe.interval.completed),
+            probe.operation.f,
+        )
+    };
+    world.refusals().iter().map(describe).collect()
+}
+
+/// Returns a note if the cluster refused all requests for long after its last fault.
+pub(super) fn missing_recovery(world: &World) -> Option<String> {
+    let healed = world.faults().iter().map(|window| window.to.unwrap_or(Instant::END)).max()?;
+    let later: Vec<_> =
+        world.history().iter().filter(|invocation| invocation.interval.invoked > healed).collect();
+    let last = later.last()?.interval.invoked;
+    if last - healed < RECOVERY_MAX || later.iter().any(|invocation| is_served(invocation)) {
+        return None;
+    }
+    Some(format!(
+        "the nodes did not recover: they served none of {} after the last fault ended at {}. `messenger explore` \
+         fails such a test",
+        counted(later.len(), "request"),
+        Seconds(healed),
+    ))
+}
+
+/// Lists what files lost in power losses.
+pub(super) fn losses(world: &World) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for window in world.faults() {
+        let name = window.fault.name();
+        sentences
+            .extend(window.losses.iter().map(|loss| format!("{name} at {}: {loss}", Seconds(window.from))));
+    }
+    sentences.split_off(sentences.len().saturating_sub(LOSSES_MAX))
+}

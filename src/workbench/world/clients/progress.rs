@@ -1,0 +1,109 @@
+//! Checks that each node serves requests again after the faults. Only a search does this: Maelstrom does not.
+
+use super::{ClientEvent, Clients, Cluster};
+use crate::time::{Duration, Instant};
+use crate::wire::error::ErrorCode;
+use crate::workbench::history::{ErrorKind, Invocation, Outcome};
+use crate::workbench::workload::GeneratorContext;
+
+/// Time without faults after which a node has to serve requests. A high latency extends it.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Minimum time between two probes of a node. Later, it is a quarter of the time since the first probe.
+const PROBE_PAUSE: Duration = Duration::from_millis(250);
+
+/// See the [module](self).
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    started: Instant,
+    /// The workers whose nodes have not served a probe, each with the index of its latest probe in the history.
+    waiting: Vec<(usize, Option<usize>)>,
+    /// Whether it is enough that one node serves requests, because the others may refer their clients to a leader.
+    is_one_enough: bool,
+    has_one_served: bool,
+    /// The last probe of each node that responded, but served none.
+    pub(crate) refusals: Vec<usize>,
+}
+
+impl Clients {
+    /// Sends probes to all nodes.
+    pub(super) fn start_progress_check(&mut self, cluster: &mut Cluster) {
+        let first_fault = cluster.nemesis.windows.first().map_or(Instant::END, |window| window.from);
+        let mut has_served = vec![false; self.settings.nodes];
+        for invocation in &self.operations.history {
+            if invocation.interval.completed < first_fault && is_served(invocation) {
+                has_served[invocation.node - self.settings.first_node] = true;
+            }
+        }
+
+        let workers = 0..self.settings.nodes.min(self.workers.len());
+        self.progress = Progress {
+            started: cluster.now,
+            waiting: workers.clone().map(|worker| (worker, None)).collect(),
+            is_one_enough: self.workload.may_need_a_leader() && has_served.contains(&false),
+            ..Progress::default()
+        };
+        for worker in workers {
+            cluster.schedule(cluster.now + PROBE_PAUSE, ClientEvent::Probe(worker));
+        }
+    }
+
+    /// The time from the end of a worker's probe to its next step.
+    pub(super) fn probe_pause(&self, worker: usize, now: Instant) -> Duration {
+        let probe =
+            self.progress.waiting.iter().find_map(|&(other, probe)| probe.filter(|_| other == worker));
+        if probe.is_none_or(|probe| is_served(&self.operations.history[probe])) {
+            return Duration::ZERO;
+        }
+        Duration::from_micros((now - self.progress.started).as_micros() / 4).max(PROBE_PAUSE)
+    }
+
+    /// Sends another probe, unless the node has served one or its time is over. Returns whether all nodes are done.
+    pub(super) fn check_progress(&mut self, cluster: &mut Cluster, worker: usize) -> bool {
+        let progress = &mut self.progress;
+        let Some(index) = progress.waiting.iter().position(|&(other, _)| other == worker) else {
+            return false;
+        };
+
+        if let (_, Some(last)) = progress.waiting[index] {
+            let probe = &self.operations.history[last];
+            let has_timed_out = self.probes.has_timed_out(probe.node);
+            progress.has_one_served |= is_served(probe);
+            let is_excused = progress.is_one_enough && progress.has_one_served && !has_timed_out;
+            let is_late = cluster.now - progress.started >= self.settings.stretched(PROGRESS_TIMEOUT);
+
+            if is_served(probe) || is_excused || is_late {
+                if has_timed_out && !cluster.end_if_flooded(probe.node) {
+                    self.probes.note_unresponsive(probe.node, cluster.nodes[probe.node].is_slow);
+                } else if !is_served(probe) && !is_excused {
+                    progress.refusals.push(last);
+                }
+                progress.waiting.remove(index);
+                return progress.waiting.is_empty();
+            }
+        }
+
+        progress.waiting[index].1 = Some(self.operations.history.len());
+        let process = self.workers[worker].process;
+        let mut cx = GeneratorContext { rng: &mut self.operations.rng, now: cluster.now, process };
+        let operation = self.operations.generator.probe(worker, &mut cx);
+        self.invoke(cluster, worker, operation);
+        false
+    }
+}
+
+/// Whether a node has served a request: it succeeded, or failed because of the state of the tested object.
+pub(crate) fn is_served(invocation: &Invocation) -> bool {
+    let is_refused = matches!(
+        invocation.error,
+        Some(ErrorKind::Code(
+            ErrorCode::TIMEOUT
+                | ErrorCode::NODE_NOT_FOUND
+                | ErrorCode::TEMPORARILY_UNAVAILABLE
+                | ErrorCode::CRASH
+                | ErrorCode::ABORT
+                | ErrorCode::TXN_CONFLICT
+        ))
+    );
+    !is_refused && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
+}
