@@ -128,7 +128,7 @@ Faults for --fault:
   kill NODE after N writes at TIME for TIME  kill a node between two calls that change files; also for power losses
   disk-error RATE NODES at TIME for TIME     fail this fraction of the writes and syncs in the data folder
   clock NODES SKEW at TIME for TIME          move the date by -1.5s or +200ms, or let all clocks drift by +1%
-  stall NODES TIME at TIME for TIME          hold threads at a tenth of their system calls, each up to this time
+  stall NODES TIME at TIME for TIME          hold threads at some of their system calls, each up to this time
   NODES is n1 or n1,n2. LINKS is n1,n2|n3 (both ways), n1->n2 (one way), or several of these; without LINKS the fault
   applies to all links between nodes. TIME is 3s, 0.5s or 200ms, from the first operation; without `for` a fault
   lasts until the time limit.

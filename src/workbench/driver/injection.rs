@@ -61,6 +61,5 @@ pub(super) fn update(node: &mut Node, number: usize, world: &World) {
 
 /// Returns the calls that the tracer has to see in a test.
 pub(super) fn scope(settings: &Settings) -> Scope {
-    let concerns_calls = |fault: Fault| fault.kills() || matches!(fault, Fault::DiskError | Fault::Stall);
-    if settings.has_fault(concerns_calls) { Scope::Faults } else { Scope::Time }
+    if settings.has_fault(|fault| fault == Fault::Stall) { Scope::AllWrites } else { Scope::Time }
 }

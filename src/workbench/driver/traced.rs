@@ -280,6 +280,7 @@ impl Test<'_> {
         if node.is_paused {
             return Ok(false);
         }
+        node.faults.is_starting = world.awaits_init(number);
         let inbox = world.inbox(number);
         if inbox.is_empty() && node.is_idle() {
             return Ok(false);

@@ -50,6 +50,8 @@ pub(super) struct Draw<'a> {
     pub(super) options: SearchOptions,
     /// The node that has recently sent most messages, which is usually a leader.
     pub(super) busiest: usize,
+    /// The node whose message has triggered the fault.
+    pub(super) trigger: Option<usize>,
     pub(super) rng: &'a mut Rng,
 }
 
@@ -63,7 +65,8 @@ impl Draw<'_> {
             Fault::StrictPowerLoss => return self.crash(Loss::DataAndNames),
             Fault::Pause => on_nodes(Action::Pause(self.free_nodes()?)),
             Fault::Loss => on_links(Action::Loss(self.rate(), self.links())),
-            Fault::Duplicate => on_links(Action::Duplicate(self.rate(), self.links())),
+            // Duplicates do not keep a cluster from working, so they can be frequent.
+            Fault::Duplicate => on_links(Action::Duplicate(self.rate().max(self.rate()), Links::All)),
             Fault::Slow => on_links(Action::Slow(self.delay(), self.links())),
             Fault::Reorder => on_links(Action::Reorder(self.delay(), self.links())),
             // A node that always fails to write cannot restart.
@@ -92,8 +95,9 @@ impl Draw<'_> {
 
     fn crash(&mut self, loss: Loss) -> Option<Injection> {
         let mut nodes = self.free_nodes()?;
-        let is_between_writes =
-            (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
+        let is_between_writes = (self.options.kills_between_writes || loss != Loss::Memory)
+            && self.trigger.is_none()
+            && self.rng.bool();
         if !is_between_writes {
             return Some(on_nodes(Action::crash(Crash { nodes, loss, after_writes: None })));
         }
@@ -114,17 +118,16 @@ impl Draw<'_> {
     fn some_of(&mut self, mut nodes: Vec<usize>) -> Vec<usize> {
         self.rng.shuffle(&mut nodes);
         self.aim(&mut nodes);
-        nodes.truncate(self.count());
+        nodes.truncate(if self.trigger.is_some() { 1 } else { self.count() });
         nodes.sort_unstable();
         nodes
     }
 
-    /// Moves the busiest node to the front, for half of the varied faults.
+    /// Moves the node of the trigger to the front, or else the busiest node, for half of the varied faults.
     fn aim(&mut self, nodes: &mut [usize]) {
-        if self.options.varies_faults
-            && self.rng.bool()
-            && let Some(index) = nodes.iter().position(|&node| node == self.busiest)
-        {
+        let target =
+            self.trigger.or_else(|| (self.options.varies_faults && self.rng.bool()).then_some(self.busiest));
+        if let Some(index) = nodes.iter().position(|&node| Some(node) == target) {
             nodes.swap(0, index);
         }
     }
@@ -198,6 +201,8 @@ fn on_links(action: Action) -> Injection {
 pub(super) struct Pace {
     length_max: Duration,
     pause_max: Duration,
+    /// If a [new type of message](super::novelty) can end a pause: the maximum time from that message to the fault.
+    reaction_max: Option<Duration>,
 }
 
 impl Pace {
@@ -213,11 +218,25 @@ impl Pace {
             Fault::Stall | Fault::Duplicate => (&[2_000, whole_test], &[0, 1_000]),
             _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
         };
-        Self {
-            length_max: Duration::from_millis(one_of(rng, lengths)).min(time_limit),
-            pause_max: Duration::from_millis(one_of(rng, pauses))
-                .min(Duration::from_micros(time_limit.as_micros() / 2)),
+        let length_max = Duration::from_millis(one_of(rng, lengths)).min(time_limit);
+
+        let can_react = fault.kills() || matches!(fault, Fault::Partition | Fault::Pause | Fault::Slow);
+        if can_react && rng.u8(..3) == 0 {
+            let reaction_max = Some(Duration::from_millis(one_of(rng, &[1, 1, 30, 150])));
+            return Self {
+                length_max,
+                pause_max: Duration::from_millis(whole_test.min(4_000)),
+                reaction_max,
+            };
         }
+        let pause_max = Duration::from_millis(one_of(rng, pauses).min(whole_test / 2));
+        Self { length_max, pause_max, reaction_max: None }
+    }
+
+    /// Draws whether a new type of message begins a fault, and the time until then.
+    pub(super) fn reaction(self, rng: &mut Rng) -> Option<Duration> {
+        let max = self.reaction_max.filter(|_| rng.bool())?;
+        Some(Duration::from_micros(rng.u64(1..=max.as_micros())))
     }
 
     pub(super) fn length(self, action: &Action, rng: &mut Rng) -> Duration {

@@ -8,6 +8,7 @@ pub mod limits;
 #[doc(hidden)]
 pub mod nemesis;
 pub mod network;
+mod novelty;
 mod partition;
 #[doc(hidden)]
 pub mod services;

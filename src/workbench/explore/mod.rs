@@ -44,7 +44,7 @@ pub struct Swarm {
 #[allow(clippy::struct_excessive_bools, reason = "each setting is drawn or not")]
 #[non_exhaustive]
 pub struct Drawn {
-    /// Number of nodes: 1 to 5, most often 3.
+    /// Number of nodes: 1 to 5, most often 3 or 5.
     pub nodes: bool,
     /// Number of clients for each node: 1 to 6.
     pub workers: bool,
@@ -83,7 +83,7 @@ impl Swarm {
         let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
 
         if self.drawn.nodes {
-            settings.nodes = one_of(&mut rng_for(1), &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
+            settings.nodes = one_of(&mut rng_for(1), &[1, 2, 3, 3, 3, 3, 4, 5, 5, 5]);
         }
         if self.drawn.workers {
             settings.workers = settings.nodes * one_of(&mut rng_for(2), &[1, 2, 3, 6]);
@@ -127,9 +127,14 @@ fn some_kinds(kinds: &[Fault], rng: &mut Rng) -> Vec<Fault> {
     let (crashes, mut kinds): (Vec<_>, Vec<_>) = kinds.iter().partition(|kind| kind.kills());
     kinds.extend(rng.choice(crashes));
 
-    let chance = one_of(rng, &[0.3, 0.5]);
-    // Most bugs of protocols need a partition or a crash.
-    let weight = |kind: Fault| if kind == Fault::Partition || kind.kills() { 1.5 } else { 1.0 };
+    let chance = one_of(rng, &[0.2, 0.4]);
+    // Most bugs of protocols need a partition or a crash. Duplicates and stalls hide no other fault.
+    let weight = |kind: Fault| match kind {
+        Fault::Partition => 2.2,
+        Fault::Duplicate | Fault::Stall => 1.6,
+        kind if kind.kills() => 1.6,
+        _ => 1.0,
+    };
     let some: Vec<Fault> = kinds.iter().copied().filter(|&kind| rng.f64() < chance * weight(kind)).collect();
     if some.is_empty() { vec![one_of(rng, &kinds)] } else { some }
 }

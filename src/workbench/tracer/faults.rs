@@ -8,9 +8,6 @@ use fastrand::Rng;
 use super::disk::Disk;
 use crate::workbench::environment::fault::{Action, Crash, Skew};
 
-/// The chance that a fault stalls a thread at a call.
-const STALL_CHANCE: f64 = 0.1;
-
 /// The faults of a node. They outlast its processes.
 #[derive(Default)]
 pub(crate) struct Faults {
@@ -24,6 +21,8 @@ pub(crate) struct Faults {
     pub(crate) rng: Rng,
     /// The longest stall of a thread, in nanoseconds.
     stall_max: u64,
+    /// Whether the node has not responded to `init`. Then it does not stall, because that would use up its time.
+    pub(crate) is_starting: bool,
     error_rate: f64,
     /// Number of calls that may change files before the node crashes.
     writes_left: Option<u32>,
@@ -109,7 +108,7 @@ impl Faults {
     }
 
     /// Draws whether a thread stalls, and for how many nanoseconds.
-    pub(super) fn draw_stall(&mut self) -> Option<u64> {
-        (self.stall_max > 0 && self.rng.f64() < STALL_CHANCE).then(|| self.rng.u64(1..=self.stall_max))
+    pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
+        (self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance).then(|| self.rng.u64(1..=self.stall_max))
     }
 }

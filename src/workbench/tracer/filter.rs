@@ -48,6 +48,9 @@ const TRACED: &[i64] = &[
     libc::SYS_flock,
     libc::SYS_fsync,
     libc::SYS_fdatasync,
+    libc::SYS_msync,
+    libc::SYS_sync,
+    libc::SYS_syncfs,
     libc::SYS_semop,
     libc::SYS_semtimedop,
     libc::SYS_msgsnd,
@@ -91,16 +94,13 @@ const TRACED: &[i64] = &[
     arch::SYS_FUTEX_WAIT,
 ];
 
-/// Calls that only faults need to see.
-const TRACED_FOR_FAULTS: &[i64] = &[libc::SYS_write, libc::SYS_msync, libc::SYS_sync, libc::SYS_syncfs];
-
 /// The calls that a filter stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     /// Those that virtual time needs.
     Time,
-    /// Also short writes to stdout and stderr, and all kinds of syncs.
-    Faults,
+    /// Also short writes to stdout and stderr, at which a thread can stall.
+    AllWrites,
 }
 
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
@@ -131,8 +131,8 @@ fn compile(scope: Scope) -> Result<BpfProgram, BackendError> {
     for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
         rules.insert(call, condition.rules()?);
     }
-    if scope == Scope::Faults {
-        rules.extend(TRACED_FOR_FAULTS.iter().map(|&call| (call, Vec::new())));
+    if scope == Scope::AllWrites {
+        rules.insert(libc::SYS_write, Vec::new());
     }
 
     assemble(rules)

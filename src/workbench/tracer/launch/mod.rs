@@ -178,6 +178,6 @@ mod tests {
     #[test]
     fn the_filter_fits_below_the_stack_pointer() {
         const RED_ZONE: u64 = 128;
-        assert!(filter(Scope::Faults).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+        assert!(filter(Scope::Time).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
     }
 }

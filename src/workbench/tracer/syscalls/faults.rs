@@ -11,6 +11,11 @@ use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::procfs::{file_name, mapped_file, open_flags};
 use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
 
+/// The chance that a fault stalls a thread at a call. After a wake-up it is higher, because a system often runs the
+/// woken thread first.
+const STALL_CHANCE: f64 = 0.1;
+const WAKE_STALL_CHANCE: f64 = 0.3;
+
 /// A call that changes the data folder, or makes it durable.
 enum FileCall {
     /// It writes to this file. If it is synchronous, the file is durable afterwards.
@@ -25,22 +30,30 @@ enum FileCall {
 }
 
 impl Node {
-    /// Draws whether a thread stalls before its call. A node does not stall while it starts, or when it waits anyway.
+    /// Draws whether a thread stalls before its call.
     pub(super) fn stall_before(&mut self, call: &Call) -> Option<Action> {
-        if !self.effort.has_started || !may_stall(call) {
+        if !may_stall(call) {
             return None;
         }
-        Some(stall(self.clock + self.faults.draw_stall()?, Resume::Dispatch))
+        Some(stall(self.clock + self.faults.draw_stall(STALL_CHANCE)?, Resume::Dispatch))
     }
 
     /// Returns from a write. The thread may stall first, when other nodes can already see its output.
     pub(super) fn stall_after(&mut self, action: Action) -> Action {
         if let Action::Return(result) = action
-            && let Some(nanos) = self.faults.draw_stall()
+            && let Some(nanos) = self.faults.draw_stall(STALL_CHANCE)
         {
             return stall(self.clock + nanos, Resume::Return(result));
         }
         action
+    }
+
+    /// Returns from a call that has woken threads. If the thread stalls, they overtake it.
+    pub(super) fn stall_after_wake(&mut self, woken: i64) -> Action {
+        match self.faults.draw_stall(WAKE_STALL_CHANCE) {
+            Some(nanos) => stall(self.clock + nanos, Resume::Return(woken)),
+            None => Action::Return(woken),
+        }
     }
 
     /// Returns the action for a call that a fault of the disk changes.

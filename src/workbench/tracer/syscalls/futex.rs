@@ -72,7 +72,10 @@ impl Node {
     fn futex_wake(&mut self, futex: Futex, call: &Call) -> Action {
         let [_addr, _, count, _, _, bits] = call.args();
         let bits = if call.futex_command() == libc::FUTEX_WAKE_BITSET { uint(bits) } else { ALL_BITS };
-        Action::Return(self.wake(futex, uint(count), bits))
+        match self.wake(futex, uint(count), bits) {
+            0 => Action::Return(0),
+            woken => self.stall_after_wake(woken),
+        }
     }
 
     fn futex_requeue(&mut self, tid: Pid, futex: Futex, call: &Call) -> Action {
