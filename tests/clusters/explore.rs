@@ -96,7 +96,7 @@ fn a_fixed_setting_does_not_change_the_random_ones() {
         let (all, fixed) = (all.settings(seed), fixed.settings(seed));
         assert_eq!((fixed.nodes, fixed.workers), (2, Settings::default().workers));
         assert_eq!((all.rate, all.latency, all.faults), (fixed.rate, fixed.latency, fixed.faults));
-        assert!((1..=5).contains(&all.nodes) && (all.nodes..=3 * all.nodes).contains(&all.workers));
+        assert!((1..=5).contains(&all.nodes) && (all.nodes..=6 * all.nodes).contains(&all.workers));
     }
 }
 

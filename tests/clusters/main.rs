@@ -18,6 +18,7 @@ mod kafka;
 mod lazy_nodes;
 mod plans;
 mod raft;
+mod recovery;
 mod report;
 mod saved_runs;
 mod shrinking;

@@ -187,7 +187,10 @@ fn written_faults_can_be_parsed() {
 #[test]
 fn invalid_faults_are_refused() {
     for (text, expected) in [
-        ("", "expected a fault: partition, kill, pause, loss, duplicate, slow or reorder, found the end"),
+        (
+            "",
+            "expected a fault: partition, kill, pause, loss, duplicate, slow, reorder, power-loss, strict-power-loss, disk-error, clock, stall, service, found the end",
+        ),
         ("explode n1 at 3s", "expected a fault: partition, kill"),
         ("kill at 3s", "expected nodes such as n0 or n0,n1, found \"at\""),
         ("kill n1,n1 at 3s", "expected nodes such as n0 or n0,n1, found \"n1,n1\""),

@@ -21,7 +21,7 @@ use crate::wire::lines::{LineBuffer, NextLine};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
-use crate::workbench::tracer::{Tracer, sleeper};
+use crate::workbench::tracer::{Scope, Tracer, sleeper};
 use crate::workbench::verdict::lacks_responses;
 use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
@@ -49,7 +49,7 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut tracer = Tracer::new(1, 0)?;
+    let mut tracer = Tracer::new(1, 0, Scope::Time)?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
@@ -90,14 +90,13 @@ pub fn run(
     let mut test = Test {
         program,
         seed: world.settings().seed,
-        tracer: Tracer::new(nodes.end, world.settings().seed)?,
+        tracer: Tracer::new(nodes.end, world.settings().seed, injection::scope(world.settings()))?,
         environment: Environment::new(program),
         injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
         flood: Flood::default(),
     };
-    test.tracer.scope = injection::scope(world.settings());
     for node in nodes.clone() {
         test.outputs.insert(node, Output::new(program, node)?);
         test.start(node, world)?;

@@ -109,6 +109,7 @@ impl Faults {
 
     /// Draws whether a thread stalls, and for how many nanoseconds.
     pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
-        (self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance).then(|| self.rng.u64(1..=self.stall_max))
+        (self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance)
+            .then(|| self.rng.u64(1..=self.stall_max))
     }
 }

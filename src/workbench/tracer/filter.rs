@@ -175,3 +175,15 @@ fn encode(instruction: &sock_filter) -> [u8; 8] {
     bytes[4..].copy_from_slice(&instruction.k.to_ne_bytes());
     bytes
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::tracer::launch::FILTER_BYTES_MAX;
+
+    #[test]
+    fn the_filter_fits_below_the_stack_pointer() {
+        const RED_ZONE: u64 = 128;
+        assert!(filter(Scope::Time).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+    }
+}

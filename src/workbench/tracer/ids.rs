@@ -140,6 +140,31 @@ impl Table {
     }
 }
 
+/// The processes of a node that have the filter of [lookups](super::lookups).
+#[derive(Default)]
+pub(super) struct Lookups(Vec<Pid>);
+
+impl Lookups {
+    pub(super) fn inherit(&mut self, parent: Pid, child: Pid) {
+        if self.0.contains(&parent) {
+            self.0.push(child);
+        }
+    }
+
+    pub(super) fn remove(&mut self, process: Pid) {
+        self.0.retain(|&other| other != process);
+    }
+
+    /// Returns whether the process is new.
+    pub(super) fn insert(&mut self, process: Pid) -> bool {
+        let is_new = !self.0.contains(&process);
+        if is_new {
+            self.0.push(process);
+        }
+        is_new
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -21,31 +21,6 @@ const HEADER_BYTES: u64 = 16;
 
 static FILTER: LazyLock<Vec<[u8; 8]>> = LazyLock::new(|| filter_for(path::lookups()));
 
-/// The processes of a node that have the filter.
-#[derive(Default)]
-pub(super) struct Lookups(Vec<Pid>);
-
-impl Lookups {
-    pub(super) fn inherit(&mut self, parent: Pid, child: Pid) {
-        if self.0.contains(&parent) {
-            self.0.push(child);
-        }
-    }
-
-    pub(super) fn remove(&mut self, process: Pid) {
-        self.0.retain(|&other| other != process);
-    }
-
-    /// Returns whether the process is new.
-    fn insert(&mut self, process: Pid) -> bool {
-        let is_new = !self.0.contains(&process);
-        if is_new {
-            self.0.push(process);
-        }
-        is_new
-    }
-}
-
 impl Node {
     /// Gives the filter to a thread at the entry of a call, if it needs it. Returns whether it has made calls for this.
     pub(super) fn trace_lookups(&mut self, index: usize) -> bool {

@@ -65,6 +65,7 @@ use nix::unistd::Pid;
 use self::epoch::Epochs;
 pub(crate) use self::faults::Faults;
 pub(crate) use self::filter::Scope;
+use self::filter::filter;
 use self::ids::Ids;
 pub(crate) use self::launch::stub::sleeper;
 pub(crate) use self::node::Node;
@@ -89,8 +90,8 @@ pub(crate) struct Tracer {
     clock: u64,
     epochs: Epochs,
     ids: Ids,
-    /// The calls that the filters of new nodes stop.
-    pub(crate) scope: Scope,
+    /// The instructions of the seccomp filter.
+    filter: Vec<[u8; 8]>,
     /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
     checked: (Instant, u64),
     ticker: Ticker,
@@ -98,7 +99,7 @@ pub(crate) struct Tracer {
 }
 
 impl Tracer {
-    pub(crate) fn new(nodes: usize, seed: u64) -> io::Result<Self> {
+    pub(crate) fn new(nodes: usize, seed: u64, scope: Scope) -> io::Result<Self> {
         let processor = Processor::take();
         Ok(Self {
             nodes: (0..nodes).map(|_| None).collect(),
@@ -106,7 +107,7 @@ impl Tracer {
             clock: 0,
             epochs: Epochs::new(seed),
             ids: Ids::new(seed),
-            scope: Scope::Time,
+            filter: filter(scope),
             checked: (Instant::START, 0),
             ticker: Ticker::start()?,
             _processor: processor,
@@ -122,7 +123,7 @@ impl Tracer {
             seed,
             self.epochs,
             self.ids.clone(),
-            self.scope,
+            &self.filter,
             nanos(self.now),
         )?);
         Ok(())

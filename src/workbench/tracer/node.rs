@@ -16,10 +16,8 @@ use super::effort::Effort;
 use super::epoch::Epochs;
 use super::faults::Faults;
 use super::file_times::FileTimes;
-use super::filter::Scope;
-use super::ids::Ids;
+use super::ids::{Ids, Lookups};
 use super::launch::launch;
-use super::lookups::Lookups;
 use super::pipes::Pipes;
 use super::stop::{Stop, new_child, wait};
 use super::thread::{Resume, State, Thread};
@@ -91,10 +89,10 @@ impl Node {
         seed: u64,
         epochs: Epochs,
         ids: Ids,
-        scope: Scope,
+        filter: &[[u8; 8]],
         now: u64,
     ) -> io::Result<Self> {
-        let (mut child, main) = launch(command, scope)?;
+        let (mut child, main) = launch(command, filter)?;
         let pipes = Pipes::take(&mut child)?;
         ids.add(main);
 

@@ -19,7 +19,6 @@ use nix::unistd::Pid;
 use rustix::fs::{Access, access};
 
 use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
-use super::filter::{Scope, filter};
 use super::inject::run_call;
 use super::memory;
 use super::stop::{Stop, run_to_edge, wait};
@@ -38,13 +37,13 @@ const TRACE_OPTIONS: Options = Options::PTRACE_O_TRACESECCOMP
     .union(Options::PTRACE_O_EXITKILL);
 
 /// Bytes below the stub's stack pointer that the seccomp filter may use.
-const FILTER_BYTES_MAX: u64 = 8192;
+pub(super) const FILTER_BYTES_MAX: u64 = 8192;
 
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
-pub(super) fn launch(command: &Command, scope: Scope) -> io::Result<(Child, Pid)> {
+pub(super) fn launch(command: &Command, filter: &[[u8; 8]]) -> io::Result<(Child, Pid)> {
     let mut child = stub_for(command)?.spawn()?;
     let tid = Pid::from_raw(child.id().cast_signed());
-    if let Err(error) = set_up(tid, scope) {
+    if let Err(error) = set_up(tid, filter) {
         let _ = child.kill();
         let _ = child.wait();
         return Err(error);
@@ -97,7 +96,7 @@ fn find_program(program: &OsStr, folders: &OsStr) -> io::Result<PathBuf> {
 }
 
 /// Attaches to the stub, and sets the properties that the program inherits.
-fn set_up(tid: Pid, scope: Scope) -> io::Result<()> {
+fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     ptrace::seize(tid, TRACE_OPTIONS)?;
     ptrace::interrupt(tid)?;
     let entry = run_to_read(tid)?;
@@ -112,7 +111,7 @@ fn set_up(tid: Pid, scope: Scope) -> io::Result<()> {
         run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
     }
     run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
-    install_filter(tid, entry, scope)?;
+    install_filter(tid, entry, filter)?;
 
     entry.again().write(tid)
 }
@@ -135,8 +134,7 @@ fn run_to_read(tid: Pid) -> io::Result<Call> {
     }
 }
 
-fn install_filter(tid: Pid, entry: Call, scope: Scope) -> io::Result<()> {
-    let filter = filter(scope);
+fn install_filter(tid: Pid, entry: Call, filter: &[[u8; 8]]) -> io::Result<()> {
     let instructions = (entry.stack() - FILTER_BYTES_MAX) & !15;
     memory::write(tid, instructions, filter.as_flattened());
 
@@ -168,16 +166,5 @@ fn start_error(status: ExitStatus) -> io::Error {
     match status.code() {
         Some(errno @ 1..) => io::Error::from_raw_os_error(errno),
         _ => io::Error::other(format!("the program was not loaded ({status})")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_filter_fits_below_the_stack_pointer() {
-        const RED_ZONE: u64 = 128;
-        assert!(filter(Scope::Time).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
     }
 }

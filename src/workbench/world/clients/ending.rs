@@ -86,7 +86,8 @@ impl Clients {
     /// Sends probes to each node whose last request timed out. Without faults, a correct node responds.
     fn start_probing(&mut self, cluster: &mut Cluster, delay: Duration) {
         self.phase = Phase::Probing;
-        if self.settings.search.requires_progress {
+        // Probes alone must not make a test without operations valid.
+        if self.settings.search.requires_progress && !self.operations.history.is_empty() {
             return self.start_progress_check(cluster);
         }
 

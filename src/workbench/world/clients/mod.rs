@@ -15,9 +15,7 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 
 pub(crate) use self::operations::Operations;
-pub(crate) use self::probes::Probes;
-use self::progress::Progress;
-pub(crate) use self::progress::is_served;
+pub(crate) use self::probes::{Probes, Progress, is_served};
 use self::schedule::{Schedule, TICK};
 use self::script::Script;
 pub(crate) use self::unexpected::Unexpected;

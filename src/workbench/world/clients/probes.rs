@@ -1,5 +1,9 @@
 //! Finds unresponsive nodes: their last request and all probes timed out. Probes are requests at the end of the test.
 
+use crate::time::Instant;
+use crate::wire::error::ErrorCode;
+use crate::workbench::history::{ErrorKind, Invocation, Outcome};
+
 /// Maximum probes of a node. They start after the end of all faults. Each probe has the usual timeout.
 const PROBES_MAX: u32 = 3;
 
@@ -85,6 +89,35 @@ impl Probes {
     pub(crate) const fn are_done(&self) -> bool {
         self.probers.is_empty()
     }
+}
+
+/// The state of the check that each node [serves requests again](super::progress).
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    pub(super) started: Instant,
+    /// The workers whose nodes have not served a probe, each with the index of its latest probe in the history.
+    pub(super) waiting: Vec<(usize, Option<usize>)>,
+    /// Whether it is enough that one node serves requests, because the others may refer their clients to a leader.
+    pub(super) is_one_enough: bool,
+    pub(super) has_one_served: bool,
+    /// The last probe of each node that responded, but served none.
+    pub(crate) refusals: Vec<usize>,
+}
+
+/// Whether a node has served a request: it succeeded, or failed because of the state of the tested object.
+pub(crate) fn is_served(invocation: &Invocation) -> bool {
+    let is_refused = matches!(
+        invocation.error,
+        Some(ErrorKind::Code(
+            ErrorCode::TIMEOUT
+                | ErrorCode::NODE_NOT_FOUND
+                | ErrorCode::TEMPORARILY_UNAVAILABLE
+                | ErrorCode::CRASH
+                | ErrorCode::ABORT
+                | ErrorCode::TXN_CONFLICT
+        ))
+    );
+    !is_refused && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
 }
 
 #[cfg(test)]

@@ -1,9 +1,8 @@
 //! Checks that each node serves requests again after the faults. Only a search does this: Maelstrom does not.
 
+use super::probes::{Progress, is_served};
 use super::{ClientEvent, Clients, Cluster};
 use crate::time::{Duration, Instant};
-use crate::wire::error::ErrorCode;
-use crate::workbench::history::{ErrorKind, Invocation, Outcome};
 use crate::workbench::workload::GeneratorContext;
 
 /// Time without faults after which a node has to serve requests. A high latency extends it.
@@ -11,19 +10,6 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Minimum time between two probes of a node. Later, it is a quarter of the time since the first probe.
 const PROBE_PAUSE: Duration = Duration::from_millis(250);
-
-/// See the [module](self).
-#[derive(Debug, Default)]
-pub(crate) struct Progress {
-    started: Instant,
-    /// The workers whose nodes have not served a probe, each with the index of its latest probe in the history.
-    waiting: Vec<(usize, Option<usize>)>,
-    /// Whether it is enough that one node serves requests, because the others may refer their clients to a leader.
-    is_one_enough: bool,
-    has_one_served: bool,
-    /// The last probe of each node that responded, but served none.
-    pub(crate) refusals: Vec<usize>,
-}
 
 impl Clients {
     /// Sends probes to all nodes.
@@ -90,20 +76,4 @@ impl Clients {
         self.invoke(cluster, worker, operation);
         false
     }
-}
-
-/// Whether a node has served a request: it succeeded, or failed because of the state of the tested object.
-pub(crate) fn is_served(invocation: &Invocation) -> bool {
-    let is_refused = matches!(
-        invocation.error,
-        Some(ErrorKind::Code(
-            ErrorCode::TIMEOUT
-                | ErrorCode::NODE_NOT_FOUND
-                | ErrorCode::TEMPORARILY_UNAVAILABLE
-                | ErrorCode::CRASH
-                | ErrorCode::ABORT
-                | ErrorCode::TXN_CONFLICT
-        ))
-    );
-    !is_refused && !matches!(invocation.outcome, Outcome::Info(_) | Outcome::Silence { .. })
 }
