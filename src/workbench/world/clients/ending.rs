@@ -88,7 +88,10 @@ impl Clients {
         self.phase = Phase::Probing;
         // Probes alone must not make a test without operations valid.
         if self.settings.search.requires_progress && !self.operations.history.is_empty() {
-            return self.start_progress_check(cluster);
+            if self.start_progress_check(cluster) {
+                self.phase = Phase::Done;
+            }
+            return;
         }
 
         let first_worker = |node: usize| self.workers.iter().position(|worker| worker.node == node);

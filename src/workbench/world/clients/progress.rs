@@ -12,26 +12,36 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 const PROBE_PAUSE: Duration = Duration::from_millis(250);
 
 impl Clients {
-    /// Sends probes to all nodes.
-    pub(super) fn start_progress_check(&mut self, cluster: &mut Cluster) {
-        let first_fault = cluster.nemesis.windows.first().map_or(Instant::END, |window| window.from);
-        let mut has_served = vec![false; self.settings.nodes];
+    /// Sends probes to each node, unless it has served its latest request, and that came after the faults.
+    ///
+    /// Returns whether no node needs a probe.
+    pub(super) fn start_progress_check(&mut self, cluster: &mut Cluster) -> bool {
+        let windows = &cluster.nemesis.windows;
+        let first_fault = windows.first().map_or(Instant::END, |window| window.from);
+        let healed = windows.iter().filter_map(|window| window.to).max().unwrap_or(Instant::START);
+
+        // The index of a node is also the number of its first worker.
+        let mut served_before = vec![false; self.settings.nodes];
+        let mut served_after = served_before.clone();
         for invocation in &self.operations.history {
-            if invocation.interval.completed < first_fault && is_served(invocation) {
-                has_served[invocation.node - self.settings.first_node] = true;
-            }
+            let index = invocation.node - self.settings.first_node;
+            served_before[index] |= invocation.interval.completed < first_fault && is_served(invocation);
+            served_after[index] = invocation.interval.invoked > healed && is_served(invocation);
         }
 
-        let workers = 0..self.settings.nodes.min(self.workers.len());
+        let workers =
+            (0..self.settings.nodes.min(self.workers.len())).filter(|&worker| !served_after[worker]);
         self.progress = Progress {
             started: cluster.now,
             waiting: workers.clone().map(|worker| (worker, None)).collect(),
-            is_one_enough: self.workload.may_need_a_leader() && has_served.contains(&false),
-            ..Progress::default()
+            is_one_enough: self.workload.may_need_a_leader() && served_before.contains(&false),
+            has_one_served: served_after.contains(&true),
+            refusals: Vec::new(),
         };
         for worker in workers {
             cluster.schedule(cluster.now + PROBE_PAUSE, ClientEvent::Probe(worker));
         }
+        self.progress.waiting.is_empty()
     }
 
     /// The time from the end of a worker's probe to its next step.
@@ -55,7 +65,13 @@ impl Clients {
             let probe = &self.operations.history[last];
             let has_timed_out = self.probes.has_timed_out(probe.node);
             progress.has_one_served |= is_served(probe);
-            let is_excused = progress.is_one_enough && progress.has_one_served && !has_timed_out;
+            let refers_to_leader = progress.is_one_enough && progress.has_one_served;
+            // A node that has never served such a request has nothing to recover. Other checks report it.
+            let has_served_earlier = self.operations.history.iter().any(|earlier| {
+                let is_by_node = earlier.node == probe.node || self.workload.may_need_a_leader();
+                is_by_node && earlier.operation.f == probe.operation.f && is_served(earlier)
+            });
+            let is_excused = !has_timed_out && (refers_to_leader || !has_served_earlier);
             let is_late = cluster.now - progress.started >= self.settings.stretched(PROGRESS_TIMEOUT);
 
             if is_served(probe) || is_excused || is_late {
