@@ -33,6 +33,15 @@ pub(super) const NEMESES: [(Nemesis, &str); 15] = [
     (Nemesis::None, "No random faults"),
 ];
 
+/// The faults of messages between nodes.
+pub(super) const NETWORK_FAULTS: [Fault; 5] =
+    [Fault::Partition, Fault::Loss, Fault::Duplicate, Fault::Slow, Fault::Reorder];
+
+/// Whether a fault acts on the files in a data folder.
+pub(super) const fn needs_files(fault: Fault) -> bool {
+    matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss | Fault::DiskError)
+}
+
 impl Nemesis {
     pub(super) const fn name(self) -> &'static str {
         match self {

@@ -13,6 +13,7 @@ mod lines;
 mod new;
 mod node;
 mod node_program;
+mod nodes;
 mod options;
 mod outcome;
 mod own_node;

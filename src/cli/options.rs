@@ -5,18 +5,25 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{Arg, ArgAction, Args, Command};
+use clap::{Arg, ArgAction, Args, Command, Id};
 
 use super::faults::{Driver, NEMESES, Nemesis};
+use super::input::read_text;
 use super::terminal::invalid;
 use crate::args::{millis, seconds};
-use crate::nodes::own::OtherNode;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
+use crate::workbench::checker::stats::Availability;
+use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::network::{Distribution, Latency};
-use crate::workbench::environment::settings::{Settings, TxnOptions};
+use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
+use crate::workbench::text::format::with_path;
 use crate::workbench::workload::{self, Workload};
+use crate::workbench::world::plan::Plan;
+
+/// The plan of a report has up to a million operations.
+const PLAN_MEBIBYTES_MAX: usize = 256;
 
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args)]
@@ -37,8 +44,8 @@ pub(super) struct LoadArgs {
     #[arg(long, value_name = "MILLIS", value_parser = millis)]
     pub(super) latency: Option<Duration>,
     /// Distribution of latencies
-    #[arg(long, value_name = "DISTRIBUTION", default_value = "constant", value_parser = distributions())]
-    latency_dist: Distribution,
+    #[arg(long, value_name = "DISTRIBUTION", value_parser = distributions())]
+    pub(super) latency_dist: Option<Distribution>,
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
@@ -53,7 +60,7 @@ pub(super) struct LoadArgs {
     #[arg(long, value_name = "MODELS", default_value = "strict-serializable",
         value_parser = Model::parse_list)]
     // clap parses one model per value for a `Vec`, but a whole list for a `std::vec::Vec`.
-    consistency_models: std::vec::Vec<Model>,
+    pub(super) consistency_models: std::vec::Vec<Model>,
 }
 
 impl LoadArgs {
@@ -72,7 +79,7 @@ impl LoadArgs {
         Ok(Settings {
             rate: self.rate.filter(|rate| rate.is_finite()),
             time_limit: self.time_limit.unwrap_or(default.time_limit),
-            latency: Latency { mean: self.latency.unwrap_or_default(), spread: self.latency_dist },
+            latency: Latency { mean: self.latency.unwrap_or_default(), spread: self.latency_dist.unwrap_or(default.latency.spread) },
             faults: driver.kinds(self.nemesis.as_deref().unwrap_or_default()),
             fault_interval: self
                 .nemesis_interval
@@ -85,10 +92,75 @@ impl LoadArgs {
     }
 }
 
+#[derive(Args)]
+pub(super) struct WorkloadArgs {
+    /// Neighbours that a broadcast test suggests to the nodes
+    #[arg(long, default_value = "grid", value_parser = topologies())]
+    topology: Topology,
+    /// Operations that must succeed: total, or a fraction such as 0.99
+    #[arg(long, value_name = "FRACTION", value_parser = availability)]
+    pub(super) availability: Option<Availability>,
+    /// Number of keys in use at a time [default: depends on the workload]
+    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
+    key_count: Option<usize>,
+    /// Maximum operations in a transaction
+    #[arg(long, value_name = "COUNT", default_value_t = 4, value_parser = count)]
+    max_txn_length: usize,
+    /// Maximum writes to a key; then another key replaces it
+    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = |text: &str| count_to(usize::MAX, text))]
+    max_writes_per_key: usize,
+    /// Draw the maximum writes of each key from a Zipf distribution, up to 256
+    #[arg(long)]
+    zipf_writes: bool,
+}
+
+impl WorkloadArgs {
+    pub(super) fn apply(&self, settings: &mut Settings) {
+        settings.topology = self.topology;
+        settings.availability = self.availability.unwrap_or_default();
+        settings.key_count = self.key_count;
+        settings.max_txn_length = self.max_txn_length;
+        settings.max_writes_per_key = self.max_writes_per_key;
+        settings.transactions.zipf_writes = self.zipf_writes;
+    }
+}
+
+#[derive(Args)]
+pub(super) struct LoggingArgs {
+    /// Show what the nodes write to stderr
+    #[arg(long)]
+    pub(super) log_stderr: bool,
+    /// Log each message that is sent
+    #[arg(long)]
+    log_net_send: bool,
+    /// Log each message that arrives
+    #[arg(long)]
+    log_net_recv: bool,
+}
+
+impl LoggingArgs {
+    pub(super) const fn messages(&self) -> Logging {
+        Logging { sent: self.log_net_send, received: self.log_net_recv }
+    }
+}
+
+/// Returns the options that conflict with `--plan`, because a plan contains their values.
+pub(super) fn options_in_plan() -> Vec<Id> {
+    let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
+    let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
+    command.get_arguments().map(|arg| arg.get_id().clone()).chain(nodes).collect()
+}
+
+/// Reads the file of `--plan`.
+pub(super) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
+    let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
+    Plan::of_workloads(workloads, &text).map_err(|error| invalid(format!("{}: {error}", path.display())))
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Concurrency {
     clients: usize,
-    pub(super) is_per_node: bool,
+    is_per_node: bool,
 }
 
 impl Concurrency {
@@ -128,10 +200,6 @@ pub(super) fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Wor
         (name, workload)
     });
     OneOf(choices.collect())
-}
-
-pub(super) fn nodes(all: &[OtherNode]) -> OneOf<OtherNode> {
-    OneOf(all.iter().map(|&node| (node.name.into(), node)).collect())
 }
 
 fn distributions() -> OneOf<Distribution> {
@@ -190,5 +258,26 @@ fn rate(text: &str) -> Result<f64, &'static str> {
         Ok(rate) if (0.0..=Settings::RATE_MAX).contains(&rate) => Ok(rate),
         _ if text == "max" => Ok(f64::INFINITY),
         _ => Err("expected operations per second from 0 to 1000000, or max"),
+    }
+}
+
+fn topologies() -> OneOf<Topology> {
+    let trees = [2, 3, 4].map(Topology::Tree);
+    let mut choices = Vec::new();
+    for topology in [Topology::Grid, Topology::Line, Topology::Total].into_iter().chain(trees) {
+        let mut name = PossibleValue::new(topology.to_string());
+        if topology == Topology::Tree(2) {
+            name = name.alias("tree");
+        }
+        choices.push((name, topology));
+    }
+    OneOf(choices)
+}
+
+fn availability(text: &str) -> Result<Availability, &'static str> {
+    match text.parse() {
+        Ok(fraction @ 0.0..=1.0) => Ok(Availability::AtLeast(fraction)),
+        _ if text == "total" => Ok(Availability::Total),
+        _ => Err("expected total, or a fraction from 0 to 1"),
     }
 }

@@ -18,6 +18,9 @@ use crate::workbench::verdict::Results;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
+/// The start of the line after a summary that has the path of the report.
+pub(super) const REPORT_LABEL: &str = "  report: ";
+
 /// Creates `store/echo/20261122T142536.123` with a folder for logs. A second test in the same millisecond gets
 /// `20261122T142536.123-2`.
 pub(super) fn create_folder(store: &Path, workload: &dyn Workload) -> io::Result<PathBuf> {

@@ -29,7 +29,7 @@ impl WorkbenchCommand {
     pub(super) fn run(self, own: OwnNode<'_>) -> io::Result<ExitCode> {
         match self {
             Self::Test(args) => test::run(args, own),
-            Self::Explore(args) => explore::run(&args, own),
+            Self::Explore(args) => explore::run(args, own),
             Self::Bench(args) => bench::run(&args, own),
             Self::Grade(args) => grade::run(&args, own),
             Self::Check(args) => check::run(&args),

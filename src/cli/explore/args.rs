@@ -7,20 +7,22 @@ use std::path::PathBuf;
 use clap::{ArgAction, Args, value_parser};
 
 use crate::args::seconds;
-use crate::cli::faults::Driver;
-use crate::cli::options::{LoadArgs, count, nodes, program_parser};
-use crate::cli::terminal::{ignore_broken_pipe, invalid, print_styled};
+use crate::cli::nodes::NodesArgs;
+use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
+use crate::cli::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::text::Text;
-use crate::nodes::own::{self, OtherNode};
+use crate::nodes::own::OtherNode;
 use crate::time::Duration;
-use crate::workbench::environment::fault::Fault;
-use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::{Drawn, Swarm};
+
+/// The number of seeds if no option limits the search.
+const DEFAULT_SEEDS: u64 = 1_000;
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true,
-    mut_arg("nemesis", |arg| arg.action(ArgAction::Append)))]
+    mut_arg("workload", |arg| arg.required(false).default_value("lin-kv")),
+    mut_arg("node_count", |arg| arg.help("Number of nodes, named n0, n1 and so on; also of the reduced test")),
+    mut_arg("nemesis", |arg| arg.action(ArgAction::Append).help("Faults of which each seed has some")))]
 pub(crate) struct ExploreArgs {
     /// Node to test: a file, or a program on PATH [default: messenger's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
@@ -31,18 +33,21 @@ pub(crate) struct ExploreArgs {
     /// Run the tests of --bin in real time
     #[arg(long, requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
     pub(super) real_time: bool,
-    /// Another of messenger's nodes: raft for lin-kv, g-counter-over-seq-kv for g-counter
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["bin", "planted"], value_parser = nodes(&own::OTHERS))]
-    pub(super) node: Option<OtherNode>,
     /// Run a node that has a bug on purpose: broadcast and lin-kv have one
     #[arg(long, conflicts_with = "bin")]
     pub(super) planted: bool,
-    /// Maximum number of seeds
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = value_parser!(u64).range(1..))]
-    pub(super) seeds: u64,
-    /// First seed
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    pub(super) first_seed: u64,
+    /// Exercise of gossip-glomers, such as 3c: sets the workload, model, availability, node count and faults
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "consistency_models", "plan"])]
+    pub(super) task: Option<String>,
+    /// Run the operations and faults of this plan with each seed; at most 256 MiB
+    #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan(), conflicts_with = "check_determinism")]
+    pub(super) plan: Option<PathBuf>,
+    /// Maximum number of seeds [default: 1000; with --for, no limit]
+    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+    /// First seed [default: 0, or the seed of --plan]
+    #[arg(long, visible_alias = "seed", value_name = "NUMBER")]
+    pub(super) first_seed: Option<u64>,
     /// Stop after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
     pub(super) time: Option<Duration>,
@@ -61,14 +66,26 @@ pub(crate) struct ExploreArgs {
     /// Run each seed twice and print the first difference
     #[arg(long)]
     pub(super) check_determinism: bool,
-    /// Number of nodes
-    #[arg(long, value_name = "COUNT", value_parser = count)]
-    node_count: Option<usize>,
+    #[command(flatten)]
+    pub(super) nodes: NodesArgs,
+    /// The node of messenger that `nodes` selects.
+    #[arg(skip)]
+    pub(super) node: Option<OtherNode>,
     #[command(flatten)]
     pub(super) load: LoadArgs,
+    #[command(flatten)]
+    pub(super) workload: WorkloadArgs,
+    #[command(flatten)]
+    pub(super) logging: LoggingArgs,
+    /// Write the result of the search to this file as `JUnit` XML
+    #[arg(long, value_name = "FILE")]
+    pub(super) junit: Option<PathBuf>,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,
+    /// Arguments for the nodes, as in Maelstrom
+    #[arg(value_name = "ARGS", hide = true)]
+    pub(super) positional: Vec<OsString>,
     /// Arguments for the nodes
     #[arg(last = true, value_name = "ARGS", requires = "bin")]
     pub(super) args: Vec<OsString>,
@@ -77,73 +94,28 @@ pub(crate) struct ExploreArgs {
 const EXAMPLES: &str = "Examples:
   Find and explain a deliberate bug:
     messenger explore -w broadcast --planted
-  Test messenger's own node for a minute:
-    messenger explore -w lin-kv --seeds 1000000 --for 60
-  Test a node in any language:
-    messenger explore -w broadcast --bin ./my-node --seeds 100
+  Test a solution of Gossip Glomers for a minute, within the rules of its exercise:
+    messenger explore --task 3c --bin ./my-node --for 60
+  Test a node in any language with all faults:
+    messenger explore -w lin-kv --bin ./my-node --nemesis all
 
-Each seed draws the settings that no option sets: 1 to 5 nodes, 1n to 3n clients, 1 to 100 operations per second, a \
-latency of up to 100 ms, and some of the faults partition, pause, loss and duplicate.
+The options of `messenger test` work here, too. Each seed draws the settings that no option sets: nodes, clients, rate, \
+time limit, latency, and the kinds and lengths of faults.
 
-Exit status: 0 no seed failed, 1 a seed failed, 2 all seeds are unknown, 254 invalid arguments, 255 the search ended early.";
+Without --nemesis and --fault, the faults are those of the network, pauses, stalled threads, and kills if the program of \
+--bin writes to its data folder. With --availability, they are only those of the network.
 
-/// The faults that every correct node can handle, also without a data folder.
-const DEFAULT_FAULTS: [Fault; 7] = [
-    Fault::Partition,
-    Fault::Pause,
-    Fault::Loss,
-    Fault::Duplicate,
-    Fault::Slow,
-    Fault::Reorder,
-    Fault::Stall,
-];
+Exit status: 0 no seed failed, 1 a seed failed, 2 most seeds are unknown, 254 invalid arguments, 255 the search ended early.";
 
-/// The time limit of tests in real time, which are too slow for longer ones.
-const REAL_TIME_LIMIT: Duration = Duration::from_secs(5);
-
-/// Returns the settings that all seeds share, and marks the settings that each seed draws.
-pub(super) fn swarm(args: &ExploreArgs, is_virtual: bool) -> io::Result<Swarm> {
-    let load = &args.load;
-    let driver = Driver::new(is_virtual, args.bin.is_some());
-    let mut fixed = load.settings(driver)?;
-    driver.check(&fixed)?;
-    fixed.search.requires_progress = is_virtual;
-    fixed.search.kills_between_writes = driver == Driver::Traced;
-    if load.nemesis.is_none() && load.fault.is_empty() {
-        fixed.faults = DEFAULT_FAULTS.into_iter().filter(|&fault| driver.can_inject(fault)).collect();
-    }
-    if load.time_limit.is_none() && !is_virtual {
-        fixed.time_limit = REAL_TIME_LIMIT;
+impl ExploreArgs {
+    /// Whether an option or the task sets the nodes. Then a reduced test has to keep them all.
+    pub(super) fn has_fixed_nodes(&self) -> bool {
+        self.nodes.is_given()
     }
 
-    // The search needs no journal for this program's own nodes: a failed test runs again for its report.
-    fixed.journal_size = if args.bin.is_none() { 0 } else { Settings::default().journal_size };
-    if let Some(count) = args.node_count {
-        fixed.nodes = count;
+    pub(super) fn seeds_max(&self) -> u64 {
+        self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { DEFAULT_SEEDS })
     }
-    if let Some(concurrency) = load.concurrency {
-        if concurrency.is_per_node && args.node_count.is_none() {
-            let text =
-                "--concurrency per node needs --node-count: without it, the node count differs by seed";
-            return Err(invalid(text));
-        }
-        fixed.workers = concurrency.clients(fixed.nodes);
-    }
-
-    let drawn = Drawn {
-        nodes: args.node_count.is_none(),
-        workers: load.concurrency.is_none(),
-        rate: load.rate.is_none(),
-        latency: load.latency.is_none(),
-        faults: &[],
-        subset_of_faults: true,
-        pace: load.nemesis_interval.is_none(),
-        time_limit: load.time_limit.is_none() && is_virtual && load.fault.is_empty(),
-    };
-
-    let swarm = Swarm { workload: load.workload, fixed, drawn };
-    swarm.settings(args.first_seed).check().map_err(|error| invalid(error.to_string()))?;
-    Ok(swarm)
 }
 
 /// Prints a line as [`print_text`] does.

@@ -4,32 +4,23 @@ use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 
-use clap::builder::PossibleValue;
-use clap::{Args, Command, Id, value_parser};
+use clap::{Args, value_parser};
 
-use super::nodes::NodesArgs;
 use crate::cli::faults::Driver;
-use crate::cli::input::read_text;
-use crate::cli::options::{LoadArgs, OneOf, count, count_to, program_parser};
-use crate::cli::terminal::invalid;
-use crate::workbench::checker::stats::Availability;
-use crate::workbench::environment::journal::Logging;
-use crate::workbench::environment::settings::{Settings, Topology};
-use crate::workbench::text::format::with_path;
+use crate::cli::nodes::{NodesArgs, check_fault_nodes};
+use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 
-/// The plan of a report has up to a million operations.
-const PLAN_MEBIBYTES_MAX: usize = 256;
-
 #[derive(Args)]
-#[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true,
     mut_arg("workload", |arg| arg.required(false).default_value("lin-kv")),
     mut_arg("concurrency", |arg| arg.default_value("1n")),
     mut_arg("rate", |arg| arg.default_value("5")),
     mut_arg("time_limit", |arg| arg.required(false).default_value("60")),
     mut_arg("latency", |arg| arg.default_value("0")),
+    mut_arg("latency_dist", |arg| arg.default_value("constant")),
     mut_arg("nemesis_interval", |arg| arg.required(false).default_value("10")))]
 pub(crate) struct TestArgs {
     /// Node to test: a file, or a program on PATH [default: messenger's own node]
@@ -41,15 +32,8 @@ pub(crate) struct TestArgs {
     pub(super) load: LoadArgs,
     #[command(flatten)]
     workload: WorkloadArgs,
-    /// Show what the nodes write to stderr
-    #[arg(long)]
-    pub(super) log_stderr: bool,
-    /// Log each message that is sent
-    #[arg(long)]
-    log_net_send: bool,
-    /// Log each message that arrives
-    #[arg(long)]
-    log_net_recv: bool,
+    #[command(flatten)]
+    pub(super) logging: LoggingArgs,
     /// Number of tests, each with the next seed; stops at the first that is not valid
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
     pub(super) test_count: u64,
@@ -80,28 +64,6 @@ pub(crate) struct TestArgs {
     /// Arguments for the nodes
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,
-}
-
-#[derive(Args)]
-struct WorkloadArgs {
-    /// Neighbours that a broadcast test suggests to the nodes
-    #[arg(long, default_value = "grid", value_parser = topologies())]
-    topology: Topology,
-    /// Operations that must succeed: total, or a fraction such as 0.99
-    #[arg(long, value_name = "FRACTION", value_parser = availability)]
-    availability: Option<Availability>,
-    /// Number of keys in use at a time [default: depends on the workload]
-    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
-    key_count: Option<usize>,
-    /// Maximum operations in a transaction
-    #[arg(long, value_name = "COUNT", default_value_t = 4, value_parser = count)]
-    max_txn_length: usize,
-    /// Maximum writes to a key; then another key replaces it
-    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = |text: &str| count_to(usize::MAX, text))]
-    max_writes_per_key: usize,
-    /// Draw the maximum writes of each key from a Zipf distribution, up to 256
-    #[arg(long)]
-    zipf_writes: bool,
 }
 
 const EXAMPLES: &str = "Examples:
@@ -143,11 +105,8 @@ impl TestArgs {
             return Ok(Plan { workload: self.load.workload, settings, operations: None });
         };
 
-        let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
-        let mut plan = Plan::of_workloads(workloads, &text)
-            .map_err(|error| invalid(format!("{}: {error}", path.display())))?;
-
-        plan.settings.logging = self.logging();
+        let mut plan = read_plan(path, workloads)?;
+        plan.settings.logging = self.logging.messages();
         if let Some(seed) = self.seed {
             plan.settings.seed = seed;
         }
@@ -155,18 +114,9 @@ impl TestArgs {
     }
 
     fn settings(&self, seed: u64) -> io::Result<Settings> {
-        let Self { load, workload, .. } = self;
-        let mut settings = Settings {
-            topology: workload.topology,
-            availability: workload.availability.unwrap_or_default(),
-            key_count: workload.key_count,
-            max_txn_length: workload.max_txn_length,
-            max_writes_per_key: workload.max_writes_per_key,
-            seed,
-            logging: self.logging(),
-            ..load.settings(self.driver())?
-        };
-        settings.transactions.zipf_writes = workload.zipf_writes;
+        let load = &self.load;
+        let mut settings = Settings { seed, logging: self.logging.messages(), ..load.settings(self.driver())? };
+        self.workload.apply(&mut settings);
 
         self.nodes.apply(&load.fault, &mut settings)?;
         settings.workers = match load.concurrency {
@@ -180,51 +130,5 @@ impl TestArgs {
 
     pub(super) const fn driver(&self) -> Driver {
         Driver::new(self.sim, self.bin.is_some())
-    }
-
-    const fn logging(&self) -> Logging {
-        Logging { sent: self.log_net_send, received: self.log_net_recv }
-    }
-}
-
-/// Checks that each `--fault` names only nodes of the test.
-fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
-    let numbers = settings.node_numbers();
-    for fault in &settings.planned_faults {
-        if let Some(node) = fault.node_outside(&numbers) {
-            let first = numbers.start;
-            let last = numbers.end - 1;
-            let text = format!("--fault '{fault}': no node n{node}; this test has n{first} to n{last}");
-            return Err(invalid(text));
-        }
-    }
-    Ok(())
-}
-
-/// Returns the options that conflict with `--plan`, because a plan contains their values.
-fn options_in_plan() -> Vec<Id> {
-    let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
-    let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
-    command.get_arguments().map(|arg| arg.get_id().clone()).chain(nodes).collect()
-}
-
-fn topologies() -> OneOf<Topology> {
-    let trees = [2, 3, 4].map(Topology::Tree);
-    let mut choices = Vec::new();
-    for topology in [Topology::Grid, Topology::Line, Topology::Total].into_iter().chain(trees) {
-        let mut name = PossibleValue::new(topology.to_string());
-        if topology == Topology::Tree(2) {
-            name = name.alias("tree");
-        }
-        choices.push((name, topology));
-    }
-    OneOf(choices)
-}
-
-fn availability(text: &str) -> Result<Availability, &'static str> {
-    match text.parse() {
-        Ok(fraction @ 0.0..=1.0) => Ok(Availability::AtLeast(fraction)),
-        _ if text == "total" => Ok(Availability::Total),
-        _ => Err("expected total, or a fraction from 0 to 1"),
     }
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use super::args::TestArgs;
 use super::progress::Progress;
 use crate::cli::interrupt::{Guard, Interrupts};
-use crate::cli::outcome::{create_folder, link, publish, summary};
+use crate::cli::outcome::{REPORT_LABEL, create_folder, link, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::slow_start::{Starts, Stopwatch};
@@ -111,11 +111,7 @@ impl Runner<'_> {
     /// Checks that the options select nodes that can run this workload.
     fn check_nodes(&self, workload: &str) -> io::Result<()> {
         let args = self.args;
-        if self.own.other.is_some() && (args.bin.is_some() || args.planted) {
-            let text =
-                "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
-            return Err(invalid(text));
-        }
+        args.nodes.check_own(args.bin.is_some() || args.planted)?;
 
         if args.bin.is_none() {
             self.own.check(workload, args.planted)?;
@@ -176,7 +172,7 @@ impl Runner<'_> {
             args,
             data: folder.join("data"),
             logs: folder.join("node-logs"),
-            shows_stderr: self.args.log_stderr,
+            shows_stderr: self.args.logging.log_stderr,
         })
     }
 
@@ -229,7 +225,7 @@ fn heading(world: &World, tested: &str) -> Text {
 
 /// Returns the lines that are printed after the report is written.
 fn footer(report: &Report<'_>, page: &Path) -> Text {
-    let mut text = Text::from_line(format_args!("  report: {}", page.display()));
+    let mut text = Text::from_line(format_args!("{REPORT_LABEL}{}", page.display()));
     if report.cut_short.is_none() {
         text.push("");
         text.push(last_line(report.results.verdict));

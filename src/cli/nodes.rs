@@ -1,17 +1,19 @@
-//! The options for the number and names of the nodes in a test. Maelstrom's SSH options are accepted, but have no effect.
+//! The options for the number, names and arguments of nodes. Maelstrom's SSH options are accepted, but have no effect.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
 
-use crate::cli::input::read_text;
-use crate::cli::options::count;
-use crate::cli::terminal::invalid;
+use super::input::read_text;
+use super::options::count;
+use super::shell::{program_name, quoted};
+use super::terminal::{invalid, print_note};
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::workload;
 
 const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 
@@ -19,7 +21,7 @@ const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 pub(super) struct NodesArgs {
     /// Number of nodes, named n0, n1 and so on [default: five, n1 to n5]
     #[arg(long, value_name = "COUNT", value_parser = count)]
-    node_count: Option<usize>,
+    pub(super) node_count: Option<usize>,
     /// Names of the nodes: n1,n2,n3
     #[arg(long, value_name = "NAMES", value_delimiter = ',', action = ArgAction::Set, num_args = 1)]
     nodes: Vec<String>,
@@ -61,6 +63,21 @@ impl NodesArgs {
     /// The node of messenger that `--node` selects.
     pub(super) fn own(&self) -> Option<OtherNode> {
         self.node.iter().rev().find_map(|name| own_node(name))
+    }
+
+    /// Refuses one of messenger's nodes if another option has selected the node to test.
+    pub(super) fn check_own(&self, is_selected: bool) -> io::Result<()> {
+        if is_selected && self.own().is_some() {
+            let text = "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
+            return Err(invalid(text));
+        }
+        Ok(())
+    }
+
+    /// Whether an option gives the number of nodes or their names.
+    pub(super) fn is_given(&self) -> bool {
+        let has_names = !self.nodes.is_empty() || !self.names.is_empty() || self.nodes_file.is_some();
+        self.node_count.is_some() || has_names || self.node.iter().any(|name| own_node(name).is_none())
     }
 
     /// Sets the number of nodes and the number of the first node. Also sets the names, unless they are like `n1`, `n2`, `n3`.
@@ -107,8 +124,51 @@ fn read_nodes_file(path: &Path) -> io::Result<String> {
     Err(invalid(format!("--nodes-file {}: {problem}", path.display())))
 }
 
-/// Returns the given options that have no effect, because the nodes are local processes.
-pub(super) fn unused_options() -> Vec<&'static str> {
+/// Checks that each `--fault` names only nodes of the test.
+pub(super) fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
+    let numbers = settings.node_numbers();
+    for fault in &settings.planned_faults {
+        if let Some(node) = fault.node_outside(&numbers) {
+            let first = numbers.start;
+            let last = numbers.end - 1;
+            let text = format!("--fault '{fault}': no node n{node}; this test has n{first} to n{last}");
+            return Err(invalid(text));
+        }
+    }
+    Ok(())
+}
+
+/// Without `--bin`, refuses arguments for nodes and suggests the missing option.
+pub(super) fn check_positional(positional: &[OsString], bin: Option<&Path>) -> io::Result<()> {
+    let Some(first) = positional.first() else { return Ok(()) };
+    if bin.is_none() {
+        return Err(unexpected_argument(first));
+    }
+
+    if first.to_string_lossy().starts_with(['–', '—']) {
+        let word = quoted(first);
+        print_note(&format_args!(
+            "{word} starts with a dash, not with two hyphens, so it is an argument for the nodes"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns an error that suggests the command with `-w` or `--bin` before this argument.
+fn unexpected_argument(argument: &OsStr) -> io::Error {
+    let argument = quoted(argument);
+    let option = if workload::by_name(&argument).is_some() { "-w" } else { "--bin" };
+
+    let mut words = vec![program_name()];
+    words.extend(std::env::args_os().skip(1).map(|word| quoted(&word)));
+    let index = words.iter().rposition(|word| *word == argument).unwrap_or(words.len());
+    words.insert(index, option.to_owned());
+
+    invalid(format!("unexpected argument {argument}: did you mean `{}`?", words.join(" ")))
+}
+
+/// Lists the given options that have no effect.
+pub(super) fn note_unused_options() {
     const UNUSED: [&str; 7] = [
         "--username",
         "--password",
@@ -119,7 +179,11 @@ pub(super) fn unused_options() -> Vec<&'static str> {
         "--logging-json",
     ];
 
-    UNUSED.into_iter().filter(|option| is_given(option)).collect()
+    let unused: Vec<_> = UNUSED.into_iter().filter(|option| is_given(option)).collect();
+    if !unused.is_empty() {
+        let unused = unused.join(", ");
+        print_note(&format_args!("these options have no effect, because the nodes are local processes: {unused}"));
+    }
 }
 
 /// Whether the command line has this option, with or without `=VALUE`.

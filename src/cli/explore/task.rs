@@ -1,0 +1,55 @@
+//! `--task`: the rules of an exercise of Gossip Glomers.
+
+use std::io;
+
+use clap::Parser;
+
+use super::args::{ExploreArgs, print_line};
+use crate::cli::faults::Nemesis;
+use crate::cli::nodes::NodesArgs;
+use crate::cli::options::{LoadArgs, WorkloadArgs};
+use crate::cli::terminal::invalid;
+use crate::workbench::grade::{Suite, Task};
+use crate::workbench::workload::Workload;
+
+/// The options of a task's test.
+#[derive(Parser)]
+#[command(no_binary_name = true)]
+struct Rules {
+    #[command(flatten)]
+    load: LoadArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+    #[command(flatten)]
+    workload: WorkloadArgs,
+}
+
+/// Sets the options that `--task` stands for, unless the command line has them.
+pub(super) fn apply(args: &mut ExploreArgs, workloads: &[&'static dyn Workload]) -> io::Result<()> {
+    let Some(name) = &args.task else { return Ok(()) };
+    let suite = Suite::built_in("gossip-glomers").expect("the suite is built in");
+    let task = find(&suite.tasks, name)?;
+    let rules = Rules::try_parse_from(task.flags()).expect("the tasks of the suite have valid options");
+
+    let workload = rules.load.workload.name();
+    let Some(&workload) = workloads.iter().find(|known| known.name() == workload) else {
+        return Err(invalid(format!("--task {name}: this program has no workload {workload}")));
+    };
+    args.load.workload = workload;
+    args.load.consistency_models = rules.load.consistency_models;
+    args.workload.availability = args.workload.availability.or(rules.workload.availability);
+    args.load.nemesis.get_or_insert(rules.load.nemesis.unwrap_or_else(|| vec![Nemesis::None]));
+    if !args.has_fixed_nodes() {
+        args.nodes.node_count = rules.nodes.node_count;
+    }
+    print_line(args, &format!("task {}: {}", task.name, task.about))
+}
+
+/// Finds a task by its name, such as `3c-broadcast`, or by its number, such as `3c`.
+fn find<'a>(tasks: &'a [Task], name: &str) -> io::Result<&'a Task> {
+    let number = |task: &'a Task| task.name.split('-').next().unwrap_or_default();
+    tasks.iter().find(|&task| task.name == name || number(task) == name).ok_or_else(|| {
+        let numbers: Vec<_> = tasks.iter().map(number).collect();
+        invalid(format!("--task {name}: no such task; expected {}", numbers.join(", ")))
+    })
+}
