@@ -68,7 +68,8 @@ impl NodesArgs {
     /// Refuses one of messenger's nodes if another option has selected the node to test.
     pub(super) fn check_own(&self, is_selected: bool) -> io::Result<()> {
         if is_selected && self.own().is_some() {
-            let text = "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
+            let text =
+                "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
             return Err(invalid(text));
         }
         Ok(())
@@ -182,7 +183,9 @@ pub(super) fn note_unused_options() {
     let unused: Vec<_> = UNUSED.into_iter().filter(|option| is_given(option)).collect();
     if !unused.is_empty() {
         let unused = unused.join(", ");
-        print_note(&format_args!("these options have no effect, because the nodes are local processes: {unused}"));
+        print_note(&format_args!(
+            "these options have no effect, because the nodes are local processes: {unused}"
+        ));
     }
 }
 

@@ -14,8 +14,8 @@ use crate::args::{millis, seconds};
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
-use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::fault::PlannedFault;
+use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
 use crate::workbench::text::format::with_path;
@@ -79,7 +79,10 @@ impl LoadArgs {
         Ok(Settings {
             rate: self.rate.filter(|rate| rate.is_finite()),
             time_limit: self.time_limit.unwrap_or(default.time_limit),
-            latency: Latency { mean: self.latency.unwrap_or_default(), spread: self.latency_dist.unwrap_or(default.latency.spread) },
+            latency: Latency {
+                mean: self.latency.unwrap_or_default(),
+                spread: self.latency_dist.unwrap_or(default.latency.spread),
+            },
             faults: driver.kinds(self.nemesis.as_deref().unwrap_or_default()),
             fault_interval: self
                 .nemesis_interval

@@ -108,9 +108,9 @@ Without --nemesis and --fault, the faults are those of the network, pauses, stal
 Exit status: 0 no seed failed, 1 a seed failed, 2 most seeds are unknown, 254 invalid arguments, 255 the search ended early.";
 
 impl ExploreArgs {
-    /// Whether an option or the task sets the nodes. Then a reduced test has to keep them all.
+    /// Whether an option, the task or the plan sets the nodes. Then a reduced test has to keep them all.
     pub(super) fn has_fixed_nodes(&self) -> bool {
-        self.nodes.is_given()
+        self.nodes.is_given() || self.plan.is_some()
     }
 
     pub(super) fn seeds_max(&self) -> u64 {

@@ -35,13 +35,17 @@ pub(super) fn run_with_long_recovery(
     };
     let long = run(LONG_RECOVERY);
     // The long run proves nothing if the plan also passes with the short recovery.
-    let is_slow = long.1.verdict != Verdict::Invalid && run(world.settings().recovery).1.verdict == Verdict::Invalid;
+    let is_slow =
+        long.1.verdict != Verdict::Invalid && run(world.settings().recovery).1.verdict == Verdict::Invalid;
     is_slow.then_some(long)
 }
 
 fn lacks_values(world: &World, results: &Results) -> bool {
     let finding = &results.finding;
-    if world.workload().final_phase().is_none() || results.failure.is_some() || finding.verdict() != Verdict::Invalid {
+    if world.workload().final_phase().is_none()
+        || results.failure.is_some()
+        || finding.verdict() != Verdict::Invalid
+    {
         return false;
     }
 

@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::args::print_text;
 use super::counts::Counts;
+use super::coverage;
 use super::recovery::{SlowSeeds, run_with_long_recovery};
 use super::seeds::Seeds;
 use super::tested::Tested;
-use super::coverage;
 use crate::cli::outcome::REPORT_LABEL;
 use crate::cli::progress::with_progress_lines;
 use crate::cli::terminal::print;
@@ -111,7 +111,8 @@ impl<'a> Search<'a> {
     fn run_seed(&self, seed: u64) {
         let args = self.tested.args;
         let run = |world: &mut World| self.tested.run(world);
-        let difference = args.check_determinism.then(|| difference(&self.seeds.swarm(seed), seed, run)).flatten();
+        let difference =
+            args.check_determinism.then(|| difference(&self.seeds.swarm(seed), seed, run)).flatten();
 
         let (mut world, mut results) = run_plan(self.seeds.plan(seed), run);
         let recovered = run_with_long_recovery(self.tested, &world, &results);
@@ -157,7 +158,8 @@ impl<'a> Search<'a> {
             self.tested.report(world, results)
         } else {
             let mut plan = self.seeds.plan(world.settings().seed);
-            plan.settings = Settings { journal_size: Settings::default().journal_size, ..world.settings().clone() };
+            plan.settings =
+                Settings { journal_size: Settings::default().journal_size, ..world.settings().clone() };
             let (world, results) = run_plan(plan, |world| self.tested.run(world));
             self.tested.report(&world, &results)
         };

@@ -97,7 +97,11 @@ impl Seeds {
     }
 
     pub(super) fn plan(&self, seed: u64) -> Plan {
-        Plan { workload: self.swarm.workload, settings: self.settings(seed), operations: self.operations.clone() }
+        Plan {
+            workload: self.swarm.workload,
+            settings: self.settings(seed),
+            operations: self.operations.clone(),
+        }
     }
 
     /// Returns a swarm that has only the settings of this seed.
@@ -137,7 +141,8 @@ fn fixed_settings(args: &ExploreArgs, driver: Driver) -> io::Result<Settings> {
 
     if load.time_limit.is_none() {
         let shortest = if driver == Driver::RealTime { REAL_TIME_LIMIT } else { fixed.time_limit };
-        let ends = load.fault.iter().map(|fault| fault.at + fault.lasts.unwrap_or_default() + TIME_AFTER_FAULTS);
+        let ends =
+            load.fault.iter().map(|fault| fault.at + fault.lasts.unwrap_or_default() + TIME_AFTER_FAULTS);
         fixed.time_limit = ends.fold(shortest, Duration::max).min(Settings::TIME_MAX);
     }
     Ok(fixed)

@@ -104,7 +104,8 @@ impl UnknownSeeds {
 
         let unknown = self.count;
         if unknown == seeds || 2 * (unknown - harmless) > seeds {
-            let line = format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown");
+            let line =
+                format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown");
             return (Verdict::Unknown, line);
         }
         (Verdict::Valid, format!("no seed failed: {} of {seeds} are valid", seeds - unknown))
@@ -117,7 +118,10 @@ fn lacks_only_successes(world: &World, results: &Results) -> bool {
         && results.failure.is_none()
         && results.unread.is_empty()
         && world.slow_nodes().is_empty()
-        && world.history().iter().any(|invocation| (invocation.is_probe || invocation.is_final) && is_served(invocation))
+        && world
+            .history()
+            .iter()
+            .any(|invocation| (invocation.is_probe || invocation.is_final) && is_served(invocation))
 }
 
 /// Returns a reason without its times, nodes and counts, and without the plurals that depend on the counts.

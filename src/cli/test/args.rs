@@ -115,7 +115,8 @@ impl TestArgs {
 
     fn settings(&self, seed: u64) -> io::Result<Settings> {
         let load = &self.load;
-        let mut settings = Settings { seed, logging: self.logging.messages(), ..load.settings(self.driver())? };
+        let mut settings =
+            Settings { seed, logging: self.logging.messages(), ..load.settings(self.driver())? };
         self.workload.apply(&mut settings);
 
         self.nodes.apply(&load.fault, &mut settings)?;
