@@ -71,7 +71,7 @@ impl<'a> Search<'a> {
                         }
                     });
                 }
-            })
+            });
         });
         self.tested.progress.finish_and_clear();
         self.tested.check_stopped()?;

@@ -130,7 +130,8 @@ fn fixed_settings(args: &ExploreArgs, driver: Driver) -> io::Result<Settings> {
     let load = &args.load;
     let mut fixed = load.settings(driver)?;
     args.workload.apply(&mut fixed);
-    fixed.search.requires_progress = driver != Driver::RealTime;
+    // Probes alone must not make a test without operations valid.
+    fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
     fixed.search.kills_between_writes = driver == Driver::Traced;
 
     // A fault names the same nodes as in `test`, where the first node can be n1.
