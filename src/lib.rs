@@ -84,7 +84,7 @@
 //! | run something from another thread | [`Context::remote`] |
 //! | use Maelstrom's services | [`kv`] |
 //! | respond with another library's error | [`OrCode`] |
-//! | check invariants | [`always!`], [`sometimes!`] |
+//! | check invariants | [`always!`], [`agree!`], [`sometimes!`] |
 //!
 //! Methods that end in `_with` take a whole body instead of a type and fields.
 //!

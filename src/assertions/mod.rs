@@ -1,5 +1,5 @@
-//! Assertions in handlers: [`always!`](crate::always) for invariants, [`sometimes!`](crate::sometimes) for situations that
-//! tests should reach.
+//! Assertions in handlers: [`always!`](crate::always) for invariants, [`agree!`](crate::agree) for values that are
+//! the same on all nodes, [`sometimes!`](crate::sometimes) for situations that tests should reach.
 //!
 //! In virtual time, a [`Watch`] records the assertions of all nodes on its thread. A node that runs as a process writes
 //! lines to stderr if the environment variable [`WORKBENCH`] is set. Nodes in other languages can write the same lines:
@@ -7,10 +7,11 @@
 //! | line | means |
 //! | --- | --- |
 //! | `always! broken: TEXT; STATE` | the condition was false: the test ends as invalid |
+//! | `agree! KEY: VALUE` | the test ends as invalid if any node has written another value for this key |
 //! | `sometimes! yes: TEXT` | the situation occurred |
 //! | `sometimes! no: TEXT` | the condition was checked, and was false |
 //!
-//! Lines are cut after 64 KiB. A cut `always!` line still ends the test. A cut `sometimes!` line is ignored.
+//! Lines are cut after 64 KiB. A cut `always!` line still ends the test. Other cut lines are ignored.
 //!
 //! A panic in a handler, timer or task ends a test like a failed `always!`.
 
@@ -19,7 +20,7 @@ mod panics;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::env;
-use std::fmt::{Debug, Write as _};
+use std::fmt::{Debug, Display, Write as _};
 use std::io::{self, Write as _};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -42,6 +43,28 @@ macro_rules! always {
         if !$condition {
             static IS_LOGGED: ::std::sync::atomic::AtomicBool = ::std::sync::atomic::AtomicBool::new(false);
             $crate::assertions::record_broken(&IS_LOGGED, $text, &[$((::std::stringify!($state), &$state)),*]);
+        }
+    };
+}
+
+/// Asserts that all nodes have the same value for a key: `agree!(key, value)`.
+///
+/// A test keeps the first value of each key, also when nodes restart. Another value from any node ends the test as
+/// invalid, and reports the key with both nodes, values and times. `messenger explore` then reduces the test as long as it
+/// fails with a key that differs only in its numbers.
+///
+/// The key is formatted with [`Display`] and the value with [`Debug`], and these texts are compared. So a value must not
+/// contain a `HashMap`, whose order differs between nodes. The arguments are evaluated in tests only.
+///
+/// ```
+/// # let (term, leader) = (7, "n2");
+/// messenger::agree!(format_args!("leader of term {term}"), leader);
+/// ```
+#[macro_export]
+macro_rules! agree {
+    ($key:expr, $value:expr $(,)?) => {
+        if $crate::assertions::is_tested() {
+            $crate::assertions::record_value(&$key, &$value);
         }
     };
 }
@@ -81,6 +104,8 @@ thread_local! {
 #[derive(Default)]
 struct Seen {
     broken: Option<String>,
+    /// The keys and values of `agree!` that were not taken.
+    values: Vec<(String, String)>,
     sometimes: BTreeMap<&'static str, bool>,
 }
 
@@ -108,6 +133,13 @@ impl Watch {
     /// Returns the text and the state of the first failed `always!` since the last call.
     pub fn take_broken(&self) -> Option<String> {
         SEEN.with_borrow_mut(|seen| seen.broken.take())
+    }
+
+    /// Returns the key and the value of each `agree!` since the last call.
+    #[cfg(feature = "workbench")]
+    #[allow(clippy::unused_self, reason = "only a thread with a watch has values")]
+    pub(crate) fn take_values(&self) -> Vec<(String, String)> {
+        SEEN.with_borrow_mut(|seen| std::mem::take(&mut seen.values))
     }
 
     /// The text of each `sometimes!` that was reached, and whether its condition was ever true.
@@ -141,6 +173,26 @@ impl<'a> Told<'a> {
             .map(Self::Broken)
             .or_else(|| rest("sometimes! yes: ").map(|text| Self::Sometimes(text, true)))
             .or_else(|| rest("sometimes! no: ").map(|text| Self::Sometimes(text, false)))
+    }
+}
+
+/// Returns the key and the value of a line `agree! KEY: VALUE`. The value may be empty.
+#[cfg(all(feature = "workbench", unix))]
+pub(crate) fn parse_value(line: &str) -> Option<(&str, &str)> {
+    let (key, value) = line.strip_prefix("agree! ")?.split_once(": ")?;
+    Some((key, value.trim_end()))
+}
+
+/// Records the value of a key, for [`agree!`](crate::agree).
+#[doc(hidden)]
+pub fn record_value(key: &dyn Display, value: &dyn Debug) {
+    // In a line, the key ends at the first colon that a space follows.
+    let key = key.to_string().replace('\n', "\\n").replace(": ", ":\u{a0}");
+    let value = format!("{value:?}").replace('\n', "\\n");
+    if IS_WATCHED.get() {
+        SEEN.with_borrow_mut(|seen| seen.values.push((key, value)));
+    } else {
+        write_line(&format!("agree! {key}: {value}"));
     }
 }
 
@@ -187,7 +239,7 @@ pub(crate) fn record_panic(text: &str) {
     }
 }
 
-/// Whether [`sometimes!`](crate::sometimes) has to evaluate its condition.
+/// Whether [`sometimes!`](crate::sometimes) and [`agree!`](crate::agree) have to evaluate their arguments.
 #[doc(hidden)]
 #[inline]
 pub fn is_tested() -> bool {
@@ -211,5 +263,6 @@ pub fn record_condition(reported: &AtomicU8, text: &'static str, condition: bool
 
 /// Writes a line to stderr. The reader of stderr may have exited, so errors are ignored.
 fn write_line(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
+    // A single write keeps the line apart from the output of other threads.
+    let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }

@@ -10,6 +10,7 @@ mod all_failed;
 mod broken_nodes;
 mod browser;
 mod custom_workload;
+mod disagreement;
 mod explore;
 mod histories;
 mod injected_faults;

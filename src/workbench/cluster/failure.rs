@@ -34,6 +34,8 @@ pub(crate) enum FailureKind {
     Protocol(ProtocolErrorKind),
     /// An `always!` with this text failed.
     Assertion(String),
+    /// An `agree!` had two values for a key. This is the key without its numbers.
+    Disagreement(String),
     /// The node panicked at this file, line and column.
     Panic(String),
     /// The driver cannot run the node any longer: it exited, closed its stdout, or could not restart.
@@ -56,6 +58,10 @@ impl FailureKind {
         }
         let (text, _state) = message.split_once("; ").unwrap_or((message, ""));
         Self::Assertion(text.to_owned())
+    }
+
+    pub(crate) fn from_disagreement(key: &str) -> Self {
+        Self::Disagreement(key.replace(|c: char| c.is_ascii_digit(), "").trim().to_owned())
     }
 
     pub(crate) const fn verdict(&self) -> Verdict {

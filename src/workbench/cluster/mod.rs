@@ -5,6 +5,7 @@
 //! type `E`, among those of the cluster.
 
 mod agenda;
+mod agreements;
 mod failure;
 mod frame;
 mod inbox;
@@ -16,6 +17,7 @@ mod transit;
 use std::collections::BTreeMap;
 
 use self::agenda::{Agenda, Event, take_due};
+pub(crate) use self::agreements::Agreements;
 use self::failure::line_excerpt;
 pub use self::failure::{Failure, UnexpectedReplies};
 pub(crate) use self::failure::{FailureKind, ProtocolError, ProtocolErrorKind, ResponsePart};

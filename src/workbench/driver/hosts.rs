@@ -81,6 +81,8 @@ pub(crate) trait Surroundings {
     fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>);
     /// Handles a violated `always!`. `violation` is its text, a semicolon and the state.
     fn fail_assertion(&mut self, node: usize, violation: &str);
+    /// Handles the key and the value of an `agree!`.
+    fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str);
     /// Whether the test has ended.
     fn is_over(&self) -> bool;
 }
@@ -211,9 +213,7 @@ impl Hosts {
                 if host.take_turn(inbox, now) {
                     busy = Some(index);
                 }
-                if let Some(violation) = watch.take_broken() {
-                    surroundings.fail_assertion(index, &violation);
-                }
+                pass_assertions(watch, surroundings, now, index);
 
                 while !host.out.is_empty() {
                     read(&mut host.out, &mut self.stdout);
@@ -276,6 +276,21 @@ impl Host {
 
         self.due = [due, self.disk.poll_timeout()];
         is_busy
+    }
+}
+
+/// Passes on the assertions of the node that ran last.
+pub(super) fn pass_assertions(
+    watch: &Watch,
+    surroundings: &mut impl Surroundings,
+    now: Instant,
+    node: usize,
+) {
+    if let Some(violation) = watch.take_broken() {
+        surroundings.fail_assertion(node, &violation);
+    }
+    for (key, value) in watch.take_values() {
+        surroundings.note_value(now, node, &key, &value);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Runs nodes of this crate in one process and in virtual time. The same seed gives the same test, to the byte.
 
 pub use super::hosts::SimulatedNode;
-use super::hosts::{Hosts, Surroundings};
+use super::hosts::{Hosts, Surroundings, pass_assertions};
 pub use super::scripted::ScriptedNode;
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
@@ -80,7 +80,10 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
         for command in world.take_commands() {
             match command {
                 ProcessCommand::Kill(node) => hosts.kill(node, now),
-                ProcessCommand::Start(node) => start_node(world, &mut hosts, make_node, node, now),
+                ProcessCommand::Start(node) => {
+                    start_node(world, &mut hosts, make_node, node, now);
+                    pass_assertions(&watch, world, now, node);
+                }
                 ProcessCommand::Pause(node) => hosts.pause(node),
                 ProcessCommand::Resume(node) => hosts.resume(node),
                 // The disk of a simulated node loses its unsynced records at each kill.
@@ -133,6 +136,10 @@ impl Surroundings for World {
 
     fn fail_assertion(&mut self, node: usize, violation: &str) {
         self.fail_assertion(node, violation);
+    }
+
+    fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str) {
+        self.note_value(now, node, key, value);
     }
 
     fn is_over(&self) -> bool {

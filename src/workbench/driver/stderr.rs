@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 
 use super::program::Program;
 use super::storage::{Storage, WriteError};
-use crate::assertions::Told;
+use crate::assertions::{Told, parse_value};
 use crate::workbench::text::format::printable;
 use crate::workbench::world::World;
 
@@ -57,8 +57,20 @@ impl Stderr {
         self.append(bytes, |line| match Told::parse(&line.text) {
             Some(Told::Broken(text)) => world.fail_assertion(node, text),
             Some(Told::Sometimes(text, occurred)) if !line.is_cut => world.note_sometimes(text, occurred),
+            None if !line.is_cut => {
+                if let Some((key, value)) = parse_value(&line.text) {
+                    world.note_value(world.now(), node, key, value);
+                }
+            }
             _ => {}
         })
+    }
+
+    /// Ends the unfinished line of a killed process, so that it is not joined with a line of the next process.
+    pub(super) fn end_line(&mut self) {
+        if self.partial.length > 0 {
+            keep_last(&mut self.last_lines, self.partial.end().text);
+        }
     }
 
     /// Appends output to the log, and passes each line that it completes to `on_line`.
@@ -92,9 +104,7 @@ impl Stderr {
 
     /// Takes the last lines, including a line without a newline.
     pub(crate) fn last_lines(&mut self) -> Vec<String> {
-        if self.partial.length > 0 {
-            keep_last(&mut self.last_lines, self.partial.end().text);
-        }
+        self.end_line();
         self.last_lines.drain(..).collect()
     }
 }

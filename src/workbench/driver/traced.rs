@@ -187,6 +187,7 @@ impl Test<'_> {
         output.started = self.now;
         output.lines = LineBuffer::new(LINE_MAX);
         output.written = Written::default();
+        output.stderr.end_line();
         Ok(())
     }
 

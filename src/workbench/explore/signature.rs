@@ -103,6 +103,7 @@ fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result 
             write_protocol_error(kind, f)
         }
         FailureKind::Assertion(text) => write!(f, "assertion failed: {text}"),
+        FailureKind::Disagreement(key) => write!(f, "disagreement on {key}"),
         FailureKind::Panic(location) => write!(f, "panic at {location}"),
         FailureKind::Crash => f.write_str("crash"),
         FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
@@ -156,6 +157,18 @@ mod tests {
         let failed = |node, message| signature_after(|world| world.fail_assertion(node, message));
         assert_eq!(failed(0, "rule 1; term = 3"), failed(1, "rule 1; term = 4"));
         assert_ne!(failed(0, "rule 1; term = 3"), failed(0, "rule 2; term = 3"));
+    }
+
+    #[test]
+    fn disagreements_differ_by_their_key_but_not_by_its_numbers() {
+        let disagreed = |key| {
+            signature_after(|world| {
+                world.note_value(Instant::START, 0, key, "a");
+                world.note_value(Instant::START, 1, key, "b");
+            })
+        };
+        assert_eq!(disagreed("leader of term 7"), disagreed("leader of term 12"));
+        assert_ne!(disagreed("leader of term 7"), disagreed("entry 7"));
     }
 
     #[test]

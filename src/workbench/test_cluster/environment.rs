@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::time::Instant;
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
-use crate::workbench::cluster::Cluster;
+use crate::workbench::cluster::{Agreements, Cluster};
 use crate::workbench::driver::hosts::Surroundings;
 use crate::workbench::environment::journal::Address;
 use crate::workbench::environment::settings::Settings;
@@ -42,6 +42,7 @@ pub(super) struct Environment {
     pub(super) is_network_played: bool,
     /// Messages to the test that the test has not taken.
     pub(super) untaken: VecDeque<Said>,
+    agreements: Agreements,
 }
 
 /// A line that a node gets later.
@@ -69,6 +70,7 @@ impl Environment {
             has_services: false,
             is_network_played: false,
             untaken: VecDeque::new(),
+            agreements: Agreements::default(),
         }
     }
 
@@ -126,6 +128,12 @@ impl Surroundings for Environment {
         self.cluster.check_line(now, node, line);
         if !self.is_over() {
             self.push_untaken(now, &text);
+        }
+    }
+
+    fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str) {
+        if let Err(reason) = self.agreements.record(now, node, key, value) {
+            panic!("{reason}");
         }
     }
 

@@ -18,7 +18,7 @@ use self::waits::Waits;
 use crate::time::{Duration, Instant};
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
-use crate::workbench::cluster::FailureKind;
+use crate::workbench::cluster::{Agreements, FailureKind};
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, Journal};
@@ -38,6 +38,7 @@ pub struct World {
     cluster: Cluster,
     clients: Clients,
     sometimes: BTreeMap<String, bool>,
+    agreements: Agreements,
     polling: BTreeMap<usize, Instant>,
     /// Nodes that waited for a processor during much of the test.
     starved: BTreeSet<usize>,
@@ -72,6 +73,7 @@ impl World {
             cluster,
             clients,
             sometimes: BTreeMap::new(),
+            agreements: Agreements::default(),
             polling: BTreeMap::new(),
             starved: BTreeSet::new(),
             waits: Waits::default(),
@@ -185,7 +187,7 @@ impl World {
         starved.chain(self.slow_nodes().iter().copied()).collect()
     }
 
-    /// The faults and operations of the plan that did not happen, as sentences.
+    /// The faults and operations of the plan that did not happen, and the unchecked keys of `agree!`, as sentences.
     pub fn left_out(&self) -> Vec<String> {
         let mut sentences = self.cluster.nemesis.skipped.clone();
         let mut operations = self.clients.unstarted();
@@ -197,6 +199,7 @@ impl World {
                 Time(*at)
             ));
         }
+        sentences.extend(self.agreements.unchecked());
         sentences
     }
 
@@ -240,6 +243,13 @@ impl World {
     pub fn fail_assertion(&mut self, node: usize, broken: &str) {
         let kind = FailureKind::from_assertion(broken);
         self.cluster.fail(node, kind, format!("assertion failed: {broken}"), None);
+    }
+
+    /// Notes the value of a node's [`agree!`](crate::agree). Ends the test if the key has another value.
+    pub(crate) fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str) {
+        if let Err(reason) = self.agreements.record(now, node, key, value) {
+            self.cluster.fail(node, FailureKind::from_disagreement(key), reason, None);
+        }
     }
 
     /// Notes whether the condition of a node's [`sometimes!`](crate::sometimes) was true.
