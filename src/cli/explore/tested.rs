@@ -1,8 +1,10 @@
-//! Runs plans with the tested nodes, reduces plans that fail, and writes the report.
+//! Runs plans with the tested nodes, and writes their reports.
 
-use std::path::Path;
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::{fs, io, thread};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fs, io};
 
 use indicatif::ProgressBar;
 
@@ -13,10 +15,7 @@ use crate::cli::shell::quoted;
 use crate::cli::slow_start::{Starts, Stopwatch};
 use crate::cli::terminal::print_note;
 use crate::cli::text::Text;
-use crate::time::Duration;
-use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::shrink::{Shrunk, shrink};
-use crate::workbench::explore::{explained, run_plan, signature};
+use crate::workbench::explore::{run_plan, signature};
 use crate::workbench::processes::{self, Ending, Program};
 use crate::workbench::report::Report;
 use crate::workbench::text::format::with_path;
@@ -38,46 +37,79 @@ pub(super) struct Tested<'a> {
     pub(super) progress: ProgressBar,
 }
 
-/// Maximum recovery phase while a test in real time is reduced. The test for the report has the full phase.
-const RECOVERY_MAX: Duration = Duration::from_secs(1);
+/// A completed test, with the stderr of its nodes.
+pub(super) struct Run {
+    pub(super) world: World,
+    pub(super) results: Results,
+    /// Only a program has output.
+    output: Option<Output>,
+}
 
-/// Maximum number of seeds to try for each plan while a test in virtual time is reduced.
-const SEEDS_MAX: u64 = 100;
+/// What the processes of a test have left.
+struct Output {
+    ending: Ending,
+    logs: Scratch,
+}
+
+/// A folder that is deleted when this value is dropped.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn create(store: &Path) -> io::Result<Self> {
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+
+        // The names have a fixed length, because the length of a path can change a program's allocations.
+        let number = COUNT.fetch_add(1, Ordering::Relaxed);
+        let path = store.join(format!("explore-{}-{number:010}", std::process::id()));
+        fs::create_dir_all(&path).map_err(with_path(&path))?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
 
 impl Tested<'_> {
     pub(super) fn run(&self, world: &mut World) {
-        match &self.args.bin {
-            None => self.own.simulate(world, self.args.planted),
-            Some(path) => {
-                if let Err(error) = self.run_program(path, world) {
-                    self.stop(error);
-                }
-            }
-        }
+        self.run_nodes(world);
     }
 
-    fn run_program(&self, path: &Path, world: &mut World) -> io::Result<()> {
-        let name = format!("explore-{}-{:?}", std::process::id(), thread::current().id());
-        let logs = self.args.store.join(name);
-        fs::create_dir_all(&logs).map_err(with_path(&logs))?;
+    /// Runs a plan, and keeps the stderr of its nodes for a report.
+    pub(super) fn run_with_logs(&self, plan: Plan) -> Run {
+        let output = Cell::new(None);
+        let (world, results) = run_plan(plan, |world| output.set(self.run_nodes(world)));
+        Run { world, results, output: output.take() }
+    }
+
+    fn run_nodes(&self, world: &mut World) -> Option<Output> {
+        let Some(path) = &self.args.bin else {
+            self.own.simulate(world, self.args.planted);
+            return None;
+        };
+        self.run_program(path, world).map_err(|error| self.stop(error)).ok()
+    }
+
+    fn run_program(&self, path: &Path, world: &mut World) -> io::Result<Output> {
+        let logs = Scratch::create(&self.args.store)?;
         let program = Program {
             path: path.to_owned(),
             args: self.args.args.clone(),
-            data: logs.join("data"),
-            logs: logs.clone(),
+            data: logs.0.join("data"),
+            logs: logs.0.clone(),
             shows_stderr: false,
         };
 
         let ending = if self.is_virtual {
-            self.run_traced(&program, world)
+            self.run_traced(&program, world)?
         } else {
-            processes::run(world, &program, |_, _| {})
+            processes::run(world, &program, |_, _| {})?
         };
-        let _ = fs::remove_dir_all(&logs);
-
-        match ending?.cut_short {
+        match ending.cut_short {
             Some(reason) => Err(io::Error::other(reason)),
-            None => Ok(()),
+            None => Ok(Output { ending, logs }),
         }
     }
 
@@ -107,81 +139,37 @@ impl Tested<'_> {
         self.stopped.lock().expect("no thread panicked").is_some()
     }
 
-    /// Whether a plan fails with the signature `expected`. In real time, two of three runs must fail.
-    fn fails(&self, plan: &Plan, expected: &str) -> bool {
-        let try_once = || self.reproduce(plan, expected, 1).is_some();
-        if self.is_virtual {
-            return try_once();
-        }
-
-        // Run two tests in parallel, because a test in real time mostly waits.
-        let (first, second) = thread::scope(|scope| {
-            let second = scope.spawn(try_once);
-            let first = try_once();
-            (first, second.join().expect("a test does not panic"))
-        });
-        if first == second { first } else { try_once() }
-    }
-
-    /// Reduces a plan that fails with the signature `expected`.
-    pub(super) fn reduce(&self, plan: Plan, expected: &str, has_time: impl Fn() -> bool) -> Shrunk {
-        let fails = |plan: &Plan| self.fails(plan, expected);
-        let should_continue = || has_time() && !self.is_stopped();
-
-        if self.is_virtual {
-            let explained = self.explained_plans(&plan).into_iter().find(&fails);
-            // Try only one seed for a program: programs start slowly, and a plan from the explanation is already small.
-            let seeds = if self.args.bin.is_some() && explained.is_some() { 1 } else { SEEDS_MAX };
-            return shrink(explained.unwrap_or(plan), seeds, fails, should_continue);
-        }
-
-        let recovery = plan.settings.recovery;
-        let mut short = plan.clone();
-        short.settings.recovery = recovery.min(RECOVERY_MAX);
-        if fails(&short) {
-            let mut shrunk = shrink(short, 1, fails, should_continue);
-            shrunk.plan.settings.recovery = recovery;
-            // With the full recovery phase, the reduced plan may not fail.
-            if fails(&shrunk.plan) {
-                return shrunk;
-            }
-        }
-        shrink(plan, 1, fails, should_continue)
-    }
-
-    /// Returns plans with only the operations and faults that the explanation of the failure names.
-    fn explained_plans(&self, plan: &Plan) -> Vec<Plan> {
-        // The explanation needs a journal.
-        let mut with_journal = plan.clone();
-        with_journal.settings.journal_size = Settings::default().journal_size;
-        let (world, results) = run_plan(with_journal, |world| self.run(world));
-
-        let mut candidates = explained(&world, &results);
-        for candidate in &mut candidates {
-            candidate.settings.journal_size = plan.settings.journal_size;
-        }
-        candidates
-    }
-
     /// Runs the plan until it fails with the signature `expected`, at most `attempts` times.
-    pub(super) fn reproduce(&self, plan: &Plan, expected: &str, attempts: usize) -> Option<(World, Results)> {
-        for _ in 0..attempts {
-            let (world, results) = run_plan(plan.clone(), |world| self.run(world));
-            if signature(&results).as_deref() == Some(expected) {
-                return Some((world, results));
-            }
-        }
-        None
+    pub(super) fn reproduce(&self, plan: &Plan, expected: &str, attempts: usize) -> Option<Run> {
+        let mut runs = (0..attempts).map(|_| self.run_with_logs(plan.clone()));
+        runs.find(|run| signature(&run.results).as_deref() == Some(expected))
     }
 
     /// Writes the report of a failed test. Returns its summary.
     pub(super) fn report(&self, world: &World, results: &Results) -> io::Result<Text> {
+        self.write_report(world, results, None)
+    }
+
+    /// Writes the report of a failed test, with the stderr of its nodes. Returns its summary.
+    pub(super) fn report_with_logs(&self, run: &Run) -> io::Result<Text> {
+        self.write_report(&run.world, &run.results, run.output.as_ref())
+    }
+
+    fn write_report(&self, world: &World, results: &Results, output: Option<&Output>) -> io::Result<Text> {
         let ExploreArgs { bin, args, store, load, planted, .. } = self.args;
         let folder = create_folder(store, load.workload)?;
         let command = self.repeat_command(&folder.join("plan.json"));
         let tested = self.own.describe(bin.as_deref(), args, load.workload.name(), *planted, self.is_virtual);
 
-        let report = Report { command: Some(&command), ..Report::new(world, results, &tested) };
+        let mut report = Report { command: Some(&command), ..Report::new(world, results, &tested) };
+        if let Some(Output { ending, logs }) = output {
+            report.hints = &ending.hints;
+            report.last_words = &ending.last_words;
+            for name in world.settings().node_numbers().map(|node| format!("n{node}.log")) {
+                let log = folder.join("node-logs").join(&name);
+                fs::copy(logs.0.join(name), &log).map_err(with_path(&log))?;
+            }
+        }
         report.write(&folder)?;
         publish(store, load.workload, &folder);
 
