@@ -12,7 +12,7 @@ use crate::workbench::world::plan::Plan;
 pub(super) const TIME_LIMIT_MIN: Duration = Duration::from_millis(100);
 
 /// Ends the test at this time, and removes the later operations and faults.
-pub(crate) fn ended_at(plan: &Plan, end: Duration) -> Plan {
+pub(super) fn ended_at(plan: &Plan, end: Duration) -> Plan {
     let mut plan = with_settings(plan, |settings| settings.time_limit = end);
     if let Some(operations) = &mut plan.operations {
         operations.retain(|operation| operation.at < end);
