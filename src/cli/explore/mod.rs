@@ -15,6 +15,7 @@ mod unknown;
 use std::io;
 use std::process::ExitCode;
 use std::sync::Mutex;
+use std::time::Instant as Clock;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -32,12 +33,9 @@ use super::own_node::OwnNode;
 use super::terminal::{invalid, verdict_status};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
-use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::FoundFailure;
-use crate::workbench::explore::shrink::Shrunk;
 use crate::workbench::report::junit::{Case, CaseOutcome};
-use crate::workbench::text::format::counted;
 use crate::workbench::traced;
+use crate::workbench::world::plan::Plan;
 
 /// The sources of differences between two runs of a program.
 const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (std::random_device, RDRAND, \

@@ -1,11 +1,10 @@
 //! Distinguishes nodes that lose values from nodes that are only slow to spread them.
 
-use super::tested::Tested;
+use super::tested::{Run, Tested};
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Time;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::run_plan;
 use crate::workbench::text::format::counted;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
@@ -19,11 +18,8 @@ const TRANSIENT_ANOMALIES: [&str; 2] = ["wrong-value", "unseen"];
 /// Repeats a test whose final reads lack values, with a long recovery. Returns the new test if it is not invalid.
 ///
 /// Returns `None` in real time, where a second run can pass by chance.
-pub(super) fn run_with_long_recovery(
-    tested: &Tested<'_>,
-    world: &World,
-    results: &Results,
-) -> Option<(World, Results)> {
+pub(super) fn run_with_long_recovery(tested: &Tested<'_>, failed: &Run) -> Option<Run> {
+    let Run { world, results, .. } = failed;
     if !tested.is_virtual || world.settings().recovery >= LONG_RECOVERY || !lacks_values(world, results) {
         return None;
     }
@@ -31,12 +27,12 @@ pub(super) fn run_with_long_recovery(
     let run = |recovery| {
         let mut plan = Plan::of(world);
         plan.settings.recovery = recovery;
-        run_plan(plan, |world| tested.run(world))
+        tested.run_with_logs(plan)
     };
     let long = run(LONG_RECOVERY);
     // The long run proves nothing if the plan also passes with the short recovery.
-    let is_slow =
-        long.1.verdict != Verdict::Invalid && run(world.settings().recovery).1.verdict == Verdict::Invalid;
+    let is_slow = long.results.verdict != Verdict::Invalid
+        && run(world.settings().recovery).results.verdict == Verdict::Invalid;
     is_slow.then_some(long)
 }
 

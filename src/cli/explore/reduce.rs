@@ -4,6 +4,7 @@ use std::time::Instant as Clock;
 use std::{io, thread};
 
 use super::args::{print_line, print_text};
+use super::recovery::run_with_long_recovery;
 use super::tested::Tested;
 use crate::cli::progress::with_progress_lines;
 use crate::cli::text::Text;
@@ -42,7 +43,8 @@ pub(super) fn reduce(
     let started = Clock::now();
     let has_time = || started.elapsed() < args.shrink.into();
     tested.progress.set_message(format!("seed {seed} fails; reducing its test"));
-    let shrunk = with_progress_lines(&tested.progress, || shrink(tested, plan, &signature, &has_time));
+    let shrunk =
+        with_progress_lines(&tested.progress, || shrink(tested, plan.clone(), &signature, &has_time));
     let took = started.elapsed().as_secs_f64();
     let after = size(&shrunk.plan);
     tested.check_stopped()?;
@@ -60,6 +62,15 @@ pub(super) fn reduce(
         return Ok(Verdict::Unknown);
     };
 
+    if run_with_long_recovery(tested, &run).is_some() {
+        print_line(
+            args,
+            &format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow"),
+        )?;
+        print_text(args, &tested.report(&tested.run_with_logs(with_journal(&plan)))?)?;
+        return Ok(Verdict::Invalid);
+    }
+
     let Shrunk { tries, is_minimal, .. } = shrunk;
     let remark = match (is_minimal, before == after) {
         (true, _) => "",
@@ -70,7 +81,7 @@ pub(super) fn reduce(
     print_line(args, &format!("  before: {before}"))?;
     print_line(args, &format!("  after:  {after}"))?;
     print_text(args, &remaining_faults(&shrunk))?;
-    print_text(args, &tested.report_with_logs(&run)?)?;
+    print_text(args, &tested.report(&run)?)?;
     Ok(Verdict::Invalid)
 }
 

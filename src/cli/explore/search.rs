@@ -12,7 +12,7 @@ use super::counts::Counts;
 use super::coverage;
 use super::recovery::{SlowSeeds, run_with_long_recovery};
 use super::seeds::Seeds;
-use super::tested::Tested;
+use super::tested::{Run, Tested};
 use crate::cli::outcome::REPORT_LABEL;
 use crate::cli::progress::with_progress_lines;
 use crate::cli::terminal::print;
@@ -20,8 +20,7 @@ use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::{FoundFailure, Tried, difference, run_plan};
-use crate::workbench::verdict::Results;
+use crate::workbench::explore::{FoundFailure, Tried, difference};
 use crate::workbench::world::World;
 
 pub(super) enum Found {
@@ -114,25 +113,26 @@ impl<'a> Search<'a> {
         let difference =
             args.check_determinism.then(|| difference(&self.seeds.swarm(seed), seed, run)).flatten();
 
-        let (mut world, mut results) = run_plan(self.seeds.plan(seed), run);
-        let recovered = run_with_long_recovery(self.tested, &world, &results);
+        let mut run = self.tested.run_with_logs(self.seeds.plan(seed));
+        let recovered = run_with_long_recovery(self.tested, &run);
         if self.tested.is_stopped() {
             return;
         }
         if let Some(recovered) = recovered {
-            self.state().slow.add(world.settings());
-            (world, results) = recovered;
+            self.state().slow.add(run.world.settings());
+            run = recovered;
         }
+        let Run { world, results, .. } = &run;
 
         // A program can keep files and may not fail again, so its first failure gets a report.
-        let has_new_reason = self.state().counts.unknown.add(&world, &results);
+        let has_new_reason = self.state().counts.unknown.add(world, results);
         let needs_report = results.verdict == Verdict::Invalid && (args.bin.is_some() || args.json);
-        let summary = (needs_report || has_new_reason).then(|| self.report(&world, &results));
+        let summary = (needs_report || has_new_reason).then(|| self.report(&run));
         if let Some(summary) = summary.as_ref().filter(|_| has_new_reason) {
             self.state().counts.unknown.set_report(seed, summary);
         }
 
-        let mut tried = Tried::of(&world, &results);
+        let mut tried = Tried::of(world, results);
         if args.json {
             let report = summary.as_ref().and_then(|summary| summary.after(REPORT_LABEL));
             let line = format!("{}\n", json(&tried, difference.as_deref(), report));
@@ -153,15 +153,14 @@ impl<'a> Search<'a> {
     }
 
     /// Writes the report of a test. Returns its summary, or the error that prevented the report.
-    fn report(&self, world: &World, results: &Results) -> Text {
-        let summary = if world.settings().journal_size > 0 {
-            self.tested.report(world, results)
+    fn report(&self, run: &Run) -> Text {
+        let settings = run.world.settings();
+        let summary = if settings.journal_size > 0 {
+            self.tested.report(run)
         } else {
-            let mut plan = self.seeds.plan(world.settings().seed);
-            plan.settings =
-                Settings { journal_size: Settings::default().journal_size, ..world.settings().clone() };
-            let (world, results) = run_plan(plan, |world| self.tested.run(world));
-            self.tested.report(&world, &results)
+            let mut plan = self.seeds.plan(settings.seed);
+            plan.settings = Settings { journal_size: Settings::default().journal_size, ..settings.clone() };
+            self.tested.report(&self.tested.run_with_logs(plan))
         };
         summary.unwrap_or_else(Text::from_line)
     }

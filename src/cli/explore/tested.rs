@@ -9,7 +9,7 @@ use std::{fs, io};
 use indicatif::ProgressBar;
 
 use super::args::ExploreArgs;
-use crate::cli::outcome::{create_folder, publish, summary};
+use crate::cli::outcome::{REPORT_LABEL, create_folder, publish, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::slow_start::{Starts, Stopwatch};
@@ -99,7 +99,7 @@ impl Tested<'_> {
             args: self.args.args.clone(),
             data: logs.0.join("data"),
             logs: logs.0.clone(),
-            shows_stderr: false,
+            shows_stderr: self.args.logging.log_stderr,
         };
 
         let ending = if self.is_virtual {
@@ -145,17 +145,9 @@ impl Tested<'_> {
         runs.find(|run| signature(&run.results).as_deref() == Some(expected))
     }
 
-    /// Writes the report of a failed test. Returns its summary.
-    pub(super) fn report(&self, world: &World, results: &Results) -> io::Result<Text> {
-        self.write_report(world, results, None)
-    }
-
-    /// Writes the report of a failed test, with the stderr of its nodes. Returns its summary.
-    pub(super) fn report_with_logs(&self, run: &Run) -> io::Result<Text> {
-        self.write_report(&run.world, &run.results, run.output.as_ref())
-    }
-
-    fn write_report(&self, world: &World, results: &Results, output: Option<&Output>) -> io::Result<Text> {
+    /// Writes the report of a test, with the stderr of its nodes. Returns its summary.
+    pub(super) fn report(&self, run: &Run) -> io::Result<Text> {
+        let Run { world, results, output } = run;
         let ExploreArgs { bin, args, store, load, planted, .. } = self.args;
         let folder = create_folder(store, load.workload)?;
         let command = self.repeat_command(&folder.join("plan.json"));
@@ -174,7 +166,7 @@ impl Tested<'_> {
         publish(store, load.workload, &folder);
 
         let mut text = summary(&report, true);
-        text.push(format_args!("  report: {}", folder.join("index.html").display()));
+        text.push(format_args!("{REPORT_LABEL}{}", folder.join("index.html").display()));
         Ok(text)
     }
 

@@ -85,7 +85,7 @@ impl Node {
             return None;
         }
         let due = self.idle_until.unwrap_or_else(|| self.earliest_deadline());
-        (due != NEVER).then_some(due)
+        (due != NEVER).then(|| self.undrifted(due))
     }
 
     /// The earliest deadline of the node, or [`NEVER`].

@@ -15,6 +15,15 @@ impl Node {
         }
     }
 
+    /// Returns when a fast clock reaches a deadline. A slow clock needs no correction: its deadlines move ahead.
+    #[allow(clippy::cast_precision_loss, clippy::cast_sign_loss, reason = "the span is positive and short")]
+    pub(super) fn undrifted(&self, deadline: u64) -> u64 {
+        if self.faults.drift <= 0.0 || deadline <= self.clock {
+            return deadline;
+        }
+        self.clock + ((deadline - self.clock) as f64 / (1.0 + self.faults.drift)) as u64
+    }
+
     /// Lets the clocks gain or lose their drift for the time until `now`. Deadlines move by the same amount.
     #[allow(clippy::cast_precision_loss, reason = "a step is far below 2^52 nanoseconds")]
     pub(super) fn drift_clock(&mut self, now: u64) {
