@@ -199,8 +199,8 @@ fn on_links(action: Action) -> Injection {
 /// How long the faults of one kind last in a test with a varied pace, and how long the pauses between them are.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pace {
-    length_max: Duration,
-    pause_max: Duration,
+    longest: Duration,
+    longest_pause: Duration,
     /// If a [new type of message](super::novelty) can end a pause: the maximum time from that message to the fault.
     reaction_max: Option<Duration>,
 }
@@ -218,19 +218,19 @@ impl Pace {
             Fault::Stall | Fault::Duplicate => (&[2_000, whole_test], &[0, 1_000]),
             _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
         };
-        let length_max = Duration::from_millis(one_of(rng, lengths)).min(time_limit);
+        let longest = Duration::from_millis(one_of(rng, lengths)).min(time_limit);
 
         let can_react = fault.kills() || matches!(fault, Fault::Partition | Fault::Pause | Fault::Slow);
         if can_react && rng.u8(..3) == 0 {
             let reaction_max = Some(Duration::from_millis(one_of(rng, &[1, 1, 30, 150])));
             return Self {
-                length_max,
-                pause_max: Duration::from_millis(whole_test.min(4_000)),
+                longest,
+                longest_pause: Duration::from_millis(whole_test.min(4_000)),
                 reaction_max,
             };
         }
-        let pause_max = Duration::from_millis(one_of(rng, pauses).min(whole_test / 2));
-        Self { length_max, pause_max, reaction_max: None }
+        let longest_pause = Duration::from_millis(one_of(rng, pauses).min(whole_test / 2));
+        Self { longest, longest_pause, reaction_max: None }
     }
 
     /// Draws whether a new type of message begins a fault, and the time until then.
@@ -243,12 +243,11 @@ impl Pace {
         /// A crash between writes needs time for these writes.
         const ARMED_MIN: Duration = Duration::from_millis(500);
 
-        let max =
-            if action.is_armed() { self.length_max.max(ARMED_MIN) } else { self.length_max }.as_micros();
+        let max = if action.is_armed() { self.longest.max(ARMED_MIN) } else { self.longest }.as_micros();
         Duration::from_micros(rng.u64(max / 3..=max).max(1))
     }
 
     pub(super) fn pause(self, rng: &mut Rng) -> Duration {
-        Duration::from_micros(rng.u64(..=self.pause_max.as_micros()).max(1))
+        Duration::from_micros(rng.u64(..=self.longest_pause.as_micros()).max(1))
     }
 }

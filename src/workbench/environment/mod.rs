@@ -3,6 +3,7 @@
 pub(crate) mod disk;
 pub(crate) mod draw;
 pub mod fault;
+mod fault_syntax;
 pub mod journal;
 pub mod limits;
 #[doc(hidden)]

@@ -184,7 +184,7 @@ impl Network {
         let mut copies = smallvec![self.latency.quantile(decisions.uniform(Decision::Latency))];
         match (src, dest) {
             (Address::Node(sender), Address::Node(receiver)) => {
-                self.disturb(sender, receiver, decisions, &mut copies)
+                self.disturb(sender, receiver, decisions, &mut copies);
             }
             (Address::Service(_), _) => self.disturb_response(decisions, &mut copies),
             _ => {}

@@ -69,19 +69,19 @@ impl Disk {
 
     /// Undoes a random part of what is not durable. Returns what was lost, as sentences.
     pub(crate) fn lose_power(&mut self, loss: Loss, rng: &mut Rng) -> Vec<String> {
-        let mut lost = Vec::new();
+        let mut sentences = Vec::new();
         let result = match self.error.take() {
             Some(error) => Err(error),
-            None => self.try_lose_power(loss, rng, &mut lost),
+            None => self.try_lose_power(loss, rng, &mut sentences),
         };
         if let Err(error) = result {
-            lost.push(format!("unsynced data may have survived: {error}"));
+            sentences.push(format!("unsynced data may have survived: {error}"));
         }
 
         self.files.clear();
         self.folders.clear();
         self.sync_all();
-        lost
+        sentences
     }
 
     fn try_sync(&mut self, path: &Path) -> io::Result<()> {
@@ -123,7 +123,7 @@ impl Disk {
         Ok(())
     }
 
-    fn try_lose_power(&mut self, loss: Loss, rng: &mut Rng, lost: &mut Vec<String>) -> io::Result<()> {
+    fn try_lose_power(&mut self, loss: Loss, rng: &mut Rng, sentences: &mut Vec<String>) -> io::Result<()> {
         let (folders, files): (Vec<_>, Vec<_>) = self.paths()?.into_iter().partition(|path| path.is_dir());
 
         let mut seen = BTreeSet::new();
@@ -138,7 +138,7 @@ impl Disk {
             let durable = self.files.get(&inode).map_or(&[][..], |file| &file.state);
             let left = tear(durable, &present, rng);
             if left != present {
-                lost.push(format!("{} {}", self.name(&path), describe(&present, &left)));
+                sentences.push(format!("{} {}", self.name(&path), describe(&present, &left)));
                 // The file is changed in place, because a node may recognise its files by their time of creation.
                 fs::write(&path, left)?;
             }
@@ -147,14 +147,14 @@ impl Disk {
         // File systems keep the changes of names in order, so a rename between folders loses no file.
         if loss == Loss::DataAndNames && rng.u8(..4) > 0 {
             for folder in folders {
-                self.restore_names(&folder, lost)?;
+                self.restore_names(&folder, sentences)?;
             }
         }
         Ok(())
     }
 
     /// Gives a folder the files that it had at its latest sync.
-    fn restore_names(&self, folder: &Path, lost: &mut Vec<String>) -> io::Result<()> {
+    fn restore_names(&self, folder: &Path, sentences: &mut Vec<String>) -> io::Result<()> {
         let none = BTreeMap::new();
         let durable = self.folders.get(&fs::metadata(folder)?.ino()).map_or(&none, |folder| &folder.state);
         let names: BTreeSet<_> = file_names(folder)?.into_iter().chain(durable.keys().cloned()).collect();
@@ -174,7 +174,7 @@ impl Disk {
                 fs::write(&path, &file.state)?;
             }
             let change = if earlier.is_some() { "is the earlier file of this name" } else { "is gone" };
-            lost.push(format!("{} {change}, because its folder was not synced", self.name(&path)));
+            sentences.push(format!("{} {change}, because its folder was not synced", self.name(&path)));
         }
         Ok(())
     }

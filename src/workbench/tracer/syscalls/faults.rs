@@ -74,7 +74,7 @@ impl Node {
             FileCall::Other => {}
             FileCall::Write { .. } if self.faults.fails_call() => return Some(Action::error(libc::ENOSPC)),
             FileCall::Write { path, is_synchronous } => {
-                self.faults.synced_write = is_synchronous.then_some(path)
+                self.faults.synced_write = is_synchronous.then_some(path);
             }
             FileCall::Sync(_) if self.faults.fails_call() => return Some(Action::error(libc::EIO)),
             FileCall::Sync(path) => self.faults.disk.as_mut()?.sync(&path),

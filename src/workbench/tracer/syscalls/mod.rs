@@ -260,7 +260,7 @@ impl Node {
         events.map_or(Watch::Anything, |events| self.descriptors.watch(thread.process, &events))
     }
 
-    #[allow(clippy::large_types_passed_by_value, reason = "the action is consumed")]
+    #[allow(clippy::needless_pass_by_value, reason = "an action is performed once")]
     fn perform(&mut self, index: usize, action: Action) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
         let kept_deadline = thread.progress.is_repeated.then_some(thread.deadline);
