@@ -14,8 +14,6 @@ mod packets;
 mod response;
 mod transit;
 
-use std::collections::BTreeMap;
-
 use self::agenda::{Agenda, Event, take_due};
 pub(crate) use self::agreements::Agreements;
 use self::failure::line_excerpt;
@@ -51,8 +49,6 @@ pub(crate) struct Cluster<E> {
     services: Services,
     pub(crate) nemesis: Nemesis,
     are_faults_enabled: bool,
-    /// The next event of each source of faults.
-    fault_events: BTreeMap<usize, TimerKey>,
     /// Commands that the driver has not taken.
     pub(crate) commands: Vec<ProcessCommand>,
     /// Number of clients so far.
@@ -131,7 +127,6 @@ impl<E> Cluster<E> {
             services: Services::default(),
             nemesis: Nemesis::new(settings),
             are_faults_enabled: false,
-            fault_events: BTreeMap::new(),
             commands: Vec::new(),
             clients: 0,
             accepts_any_client: false,
@@ -282,25 +277,7 @@ impl<E> Cluster<E> {
 
     fn schedule_fault(&mut self, source: usize) {
         if let Some(delay) = self.nemesis.next_delay(source) {
-            self.schedule_fault_after(source, delay);
-        }
-    }
-
-    /// Replaces the next event of a source.
-    fn schedule_fault_after(&mut self, source: usize, delay: Duration) {
-        let event = self.agenda.insert(self.now + delay, Event::Fault(source));
-        if let Some(previous) = self.fault_events.insert(source, event) {
-            self.agenda.cancel(previous);
-        }
-    }
-
-    /// Lets a message to a node or service trigger faults.
-    #[inline]
-    fn trigger_faults(&mut self, node: usize, kind: &str) {
-        if self.are_faults_enabled {
-            for (source, delay) in self.nemesis.note_message(node, kind, self.now) {
-                self.schedule_fault_after(source, delay);
-            }
+            self.agenda.insert(self.now + delay, Event::Fault(source));
         }
     }
 

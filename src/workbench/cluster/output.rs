@@ -147,9 +147,6 @@ impl<E> Cluster<E> {
         let Message { line, body, in_reply_to, header, .. } = message;
         let text = body.value().raw();
         let id = self.journal.sent(self.now, src, dest, text);
-        if !dest.is_client() {
-            self.trigger_faults(node, &body.kind);
-        }
 
         match dest {
             Address::Client(client) => {

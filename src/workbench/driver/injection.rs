@@ -25,6 +25,7 @@ impl Injector {
             if settings.has_fault(|fault| matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss)) {
                 faults.watch_disk()?;
             }
+            faults.may_stall = settings.has_fault(|fault| fault == Fault::Stall);
             by_node.insert(node, faults);
         }
         Ok(Self { by_node })

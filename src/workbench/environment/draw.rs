@@ -50,8 +50,6 @@ pub(super) struct Draw<'a> {
     pub(super) options: SearchOptions,
     /// The node that has recently sent most messages, which is usually a leader.
     pub(super) busiest: usize,
-    /// The node whose message has triggered the fault.
-    pub(super) trigger: Option<usize>,
     pub(super) rng: &'a mut Rng,
 }
 
@@ -95,9 +93,8 @@ impl Draw<'_> {
 
     fn crash(&mut self, loss: Loss) -> Option<Injection> {
         let mut nodes = self.free_nodes()?;
-        let is_between_writes = (self.options.kills_between_writes || loss != Loss::Memory)
-            && self.trigger.is_none()
-            && self.rng.bool();
+        let is_between_writes =
+            (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
         if !is_between_writes {
             return Some(on_nodes(Action::crash(Crash { nodes, loss, after_writes: None })));
         }
@@ -118,16 +115,17 @@ impl Draw<'_> {
     fn some_of(&mut self, mut nodes: Vec<usize>) -> Vec<usize> {
         self.rng.shuffle(&mut nodes);
         self.aim(&mut nodes);
-        nodes.truncate(if self.trigger.is_some() { 1 } else { self.count() });
+        nodes.truncate(self.count());
         nodes.sort_unstable();
         nodes
     }
 
-    /// Moves the node of the trigger to the front, or else the busiest node, for half of the varied faults.
+    /// Moves the busiest node to the front, for half of the varied faults.
     fn aim(&mut self, nodes: &mut [usize]) {
-        let target =
-            self.trigger.or_else(|| (self.options.varies_faults && self.rng.bool()).then_some(self.busiest));
-        if let Some(index) = nodes.iter().position(|&node| Some(node) == target) {
+        if self.options.varies_faults
+            && self.rng.bool()
+            && let Some(index) = nodes.iter().position(|&node| node == self.busiest)
+        {
             nodes.swap(0, index);
         }
     }
@@ -201,8 +199,6 @@ fn on_links(action: Action) -> Injection {
 pub(super) struct Pace {
     longest: Duration,
     longest_pause: Duration,
-    /// If a [new type of message](super::novelty) can end a pause: the maximum time from that message to the fault.
-    reaction_max: Option<Duration>,
 }
 
 impl Pace {
@@ -218,25 +214,10 @@ impl Pace {
             Fault::Stall | Fault::Duplicate => (&[2_000, whole_test], &[0, 1_000]),
             _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
         };
-        let longest = Duration::from_millis(one_of(rng, lengths)).min(time_limit);
-
-        let can_react = fault.kills() || matches!(fault, Fault::Partition | Fault::Pause | Fault::Slow);
-        if can_react && rng.u8(..3) == 0 {
-            let reaction_max = Some(Duration::from_millis(one_of(rng, &[1, 1, 30, 150])));
-            return Self {
-                longest,
-                longest_pause: Duration::from_millis(whole_test.min(4_000)),
-                reaction_max,
-            };
+        Self {
+            longest: Duration::from_millis(one_of(rng, lengths)).min(time_limit),
+            longest_pause: Duration::from_millis(one_of(rng, pauses).min(whole_test / 2)),
         }
-        let longest_pause = Duration::from_millis(one_of(rng, pauses).min(whole_test / 2));
-        Self { longest, longest_pause, reaction_max: None }
-    }
-
-    /// Draws whether a new type of message begins a fault, and the time until then.
-    pub(super) fn reaction(self, rng: &mut Rng) -> Option<Duration> {
-        let max = self.reaction_max.filter(|_| rng.bool())?;
-        Some(Duration::from_micros(rng.u64(1..=max.as_micros())))
     }
 
     pub(super) fn length(self, action: &Action, rng: &mut Rng) -> Duration {

@@ -9,7 +9,6 @@ pub mod limits;
 #[doc(hidden)]
 pub mod nemesis;
 pub mod network;
-mod novelty;
 mod partition;
 #[doc(hidden)]
 pub mod services;

@@ -11,7 +11,6 @@ use super::draw::{Draw, Injection, Pace};
 pub use super::fault::Fault;
 use super::fault::{Action, Crash, Loss, PlannedFault, Time, node_list};
 use super::network::{Network, mix};
-use super::novelty::Novelty;
 use super::partition::Shape;
 use super::settings::{SearchOptions, Settings};
 use crate::time::{Duration, Instant};
@@ -63,7 +62,6 @@ pub enum ProcessCommand {
 pub struct Nemesis {
     nodes: Range<usize>,
     shapes: &'static [Shape],
-    novelty: Novelty,
     options: SearchOptions,
     interval: Duration,
     /// The messages of each node until the latest random fault.
@@ -91,8 +89,6 @@ struct Source {
     /// How often [`next_delay`](Nemesis::next_delay) was called. Call 1 is for the start of the first fault, call 2 for its end.
     delays: u32,
     pace: Option<Pace>,
-    /// The node whose message has triggered the next fault.
-    trigger: Option<usize>,
     rng: Rng,
 }
 
@@ -100,7 +96,7 @@ impl Source {
     fn random(fault: Fault, settings: &Settings) -> Self {
         let mut rng = Rng::with_seed(mix(settings.seed ^ mix(fault as u64)));
         let pace = settings.search.varies_pace.then(|| Pace::draw(fault, settings.time_limit, &mut rng));
-        Self { fault, planned: None, open: None, delays: 0, pace, trigger: None, rng }
+        Self { fault, planned: None, open: None, delays: 0, pace, rng }
     }
 
     /// A planned fault draws no random numbers.
@@ -111,7 +107,6 @@ impl Source {
             open: None,
             delays: 0,
             pace: None,
-            trigger: None,
             rng: Rng::with_seed(0),
         }
     }
@@ -143,7 +138,6 @@ impl Nemesis {
         Self {
             nodes: settings.node_numbers(),
             shapes: shapes(settings),
-            novelty: Novelty::new(settings.node_numbers().end),
             options: settings.search,
             interval,
             sent: vec![0; settings.node_numbers().end],
@@ -228,23 +222,6 @@ impl Nemesis {
         commands
     }
 
-    /// Notes a message to a node or service. Returns the sources whose next faults it triggers, each with its delay.
-    #[inline]
-    pub(crate) fn note_message(&mut self, node: usize, kind: &str, now: Instant) -> Vec<(usize, Duration)> {
-        let mut triggered = Vec::new();
-        if self.options.varies_pace && self.novelty.note(node, kind, now) {
-            for (number, source) in self.sources.iter_mut().enumerate() {
-                if let Source { open: None, trigger: None, pace: Some(pace), .. } = *source
-                    && let Some(delay) = pace.reaction(&mut source.rng)
-                {
-                    source.trigger = Some(node);
-                    triggered.push((number, delay));
-                }
-            }
-        }
-        triggered
-    }
-
     /// Notes that a node has crashed between two writes.
     pub(crate) fn note_crash(&mut self, node: usize, now: Instant) {
         let armed = self.windows.iter_mut().rfind(|window| window.is_armed && window.nodes.contains(&node));
@@ -282,12 +259,10 @@ impl Nemesis {
 
     /// The next fault of a source; `None` if it has no target.
     fn next_injection(&mut self, source: usize, free: Vec<usize>) -> Option<Injection> {
-        let Source { fault, planned, rng, delays, trigger, .. } = &mut self.sources[source];
+        let Source { fault, planned, rng, delays, .. } = &mut self.sources[source];
         let Some(planned) = planned else {
             let Self { shapes, options, busiest, .. } = *self;
-            let trigger = trigger.take();
-            return Draw { nodes: self.nodes.clone(), free, shapes, options, busiest, trigger, rng }
-                .fault(*fault);
+            return Draw { nodes: self.nodes.clone(), free, shapes, options, busiest, rng }.fault(*fault);
         };
 
         let busy: Vec<_> =

@@ -19,6 +19,8 @@ pub(crate) struct Faults {
     pub(super) synced_write: Option<PathBuf>,
     /// The random numbers of faults are apart from the node's, so a fault changes none of these.
     pub(crate) rng: Rng,
+    /// Whether the test has stalls.
+    pub(crate) may_stall: bool,
     /// The longest stall of a thread, in nanoseconds.
     stall_max: u64,
     /// Whether the node has not responded to `init`. Then it does not stall, because that would use up its time.
@@ -80,6 +82,13 @@ impl Faults {
         self.writes_left = None;
         self.has_crashed = false;
         self.has_failed_call = false;
+    }
+
+    /// The number of processors that the node sees.
+    ///
+    /// Some runtimes need two. Threads can overtake a stalled thread only if the runtime has processors for them.
+    pub(super) const fn processors(&self) -> u32 {
+        if self.may_stall { 4 } else { 2 }
     }
 
     /// Whether a fault needs to see the calls that change files.

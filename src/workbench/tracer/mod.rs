@@ -80,7 +80,7 @@ const FEW_NODES: usize = 5;
 /// Maximum time for which a blocked call is not checked, if nothing happens in its own node.
 ///
 /// Other nodes and other programs can end a wait, for example by releasing the lock of a file.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The nodes of a test. The tracer belongs to the OS thread that created it.
 pub(crate) struct Tracer {

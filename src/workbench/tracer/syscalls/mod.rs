@@ -161,7 +161,7 @@ impl Node {
             libc::SYS_timerfd_settime => timer::timerfd_settime(tid, call),
 
             libc::SYS_sched_yield => Action::Yield(0),
-            libc::SYS_sched_getaffinity => process::sched_getaffinity(tid, call),
+            libc::SYS_sched_getaffinity => process::sched_getaffinity(tid, call, self.faults.processors()),
             libc::SYS_getcpu => cpu::getcpu(tid, call),
             libc::SYS_exit => Action::Exit { is_process: false },
             libc::SYS_exit_group => self.release_outputs(tid, Action::Exit { is_process: true }),

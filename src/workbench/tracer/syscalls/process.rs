@@ -9,9 +9,6 @@ use crate::workbench::tracer::condition::Condition;
 use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
 
-/// Processors that a node sees. Some runtimes need two.
-const PROCESSORS: u64 = 2;
-
 /// Requests of `ioctl` for the foreground group and the session of a terminal.
 const TIOCGPGRP: i32 = 0x540F;
 const TIOCSPGRP: i32 = 0x5410;
@@ -59,7 +56,7 @@ pub(super) fn has_id_argument(call: &Call) -> bool {
     ID_ARGUMENTS.iter().any(|&(number, _)| number == call.number())
 }
 
-/// Whether a call tells a process its own id, or that of its parent, group or session.
+/// Whether a call returns the id of its process, or that of its parent, group or session.
 pub(in crate::workbench::tracer) const fn returns_own_id(call: &Call) -> bool {
     matches!(
         call.number(),
@@ -171,9 +168,9 @@ impl Node {
     }
 }
 
-pub(super) fn sched_getaffinity(tid: Pid, call: &Call) -> Action {
+pub(super) fn sched_getaffinity(tid: Pid, call: &Call, count: u32) -> Action {
     let [_process, _size, mask, ..] = call.args();
-    let processors: u64 = (1 << PROCESSORS) - 1;
+    let processors: u64 = (1 << count) - 1;
     memory::write_words(tid, mask, [processors]);
     Action::Return(size_of_val(&processors) as i64)
 }
