@@ -10,6 +10,7 @@ use crate::workbench::environment::fault::{Action, Crash, Skew};
 
 /// The faults of a node. They outlast its processes.
 #[derive(Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Faults {
     /// The node's data folder, without symbolic links.
     folder: PathBuf,
