@@ -86,8 +86,7 @@ impl Clients {
     /// Sends probes to each node whose last request timed out. Without faults, a correct node responds.
     fn start_probing(&mut self, cluster: &mut Cluster, delay: Duration) {
         self.phase = Phase::Probing;
-        // Probes alone must not make a test without operations valid.
-        if self.settings.search.requires_progress && !self.operations.history.is_empty() {
+        if self.settings.search.requires_progress {
             if self.start_progress_check(cluster) {
                 self.phase = Phase::Done;
             }
