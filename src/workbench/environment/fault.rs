@@ -120,6 +120,8 @@ pub enum Action {
     Stall(Duration, Vec<usize>),
     /// This fraction of the responses of services is delayed by this time. Without a time, they are dropped.
     Service(f64, Option<Duration>),
+    /// These links deliver this fraction of messages twice. The copy is late by a random time, at most this one.
+    LateDuplicate(f64, Links, Duration),
 }
 
 /// Nodes are killed, and restart at the end of the fault.
@@ -184,7 +186,7 @@ impl Action {
             Self::Kill(_) | Self::Crash(Crash { loss: Loss::Memory, .. }) => Fault::Kill,
             Self::Pause(_) => Fault::Pause,
             Self::Loss(..) => Fault::Loss,
-            Self::Duplicate(..) => Fault::Duplicate,
+            Self::Duplicate(..) | Self::LateDuplicate(..) => Fault::Duplicate,
             Self::Slow(..) => Fault::Slow,
             Self::Reorder(..) => Fault::Reorder,
             Self::Crash(Crash { loss: Loss::Data, .. }) => Fault::PowerLoss,
@@ -239,6 +241,7 @@ impl Action {
                 )
             }
             Self::Loss(rate, links) | Self::Duplicate(rate, links) => format!("{rate}{links}"),
+            Self::LateDuplicate(rate, links, delay) => format!("{rate}{links} {}", Time(*delay)),
             Self::Slow(delay, links) | Self::Reorder(delay, links) => {
                 format!("{links} {}", Time(*delay)).trim_start().to_owned()
             }
@@ -256,6 +259,7 @@ impl Action {
             Self::Partition(links)
             | Self::Loss(_, links)
             | Self::Duplicate(_, links)
+            | Self::LateDuplicate(_, links, _)
             | Self::Slow(_, links)
             | Self::Reorder(_, links) => Some(links),
             _ => None,

@@ -65,6 +65,12 @@ impl<'a> Words<'a> {
         self.take("a time such as 3s, 0.5s or 200ms", parse_time)
     }
 
+    /// Parses an optional time at the end of an action.
+    fn delay(&mut self) -> Result<Option<Duration>, FaultError> {
+        let is_number = self.peek().is_some_and(|word| word.starts_with(|first: char| first.is_ascii_digit()));
+        is_number.then(|| self.time()).transpose()
+    }
+
     fn rate(&mut self) -> Result<f64, FaultError> {
         self.take("a rate from 0 to 1", parse_rate)
     }
@@ -95,7 +101,13 @@ impl<'a> Words<'a> {
             Fault::StrictPowerLoss => self.crash(Loss::DataAndNames)?,
             Fault::Pause => Action::Pause(self.nodes()?),
             Fault::Loss => Action::Loss(self.rate()?, self.links()?),
-            Fault::Duplicate => Action::Duplicate(self.rate()?, self.links()?),
+            Fault::Duplicate => {
+                let (rate, links) = (self.rate()?, self.links()?);
+                match self.delay()? {
+                    Some(delay) => Action::LateDuplicate(rate, links, delay),
+                    None => Action::Duplicate(rate, links),
+                }
+            }
             Fault::Slow => {
                 let links = self.links()?;
                 Action::Slow(self.time()?, links)
@@ -114,11 +126,7 @@ impl<'a> Words<'a> {
                 let nodes = self.nodes()?;
                 Action::Stall(self.time()?, nodes)
             }
-            Fault::Service => {
-                let rate = self.rate()?;
-                let is_late = self.peek().is_some_and(|word| word != "at");
-                Action::Service(rate, if is_late { Some(self.time()?) } else { None })
-            }
+            Fault::Service => Action::Service(self.rate()?, self.delay()?),
         })
     }
 

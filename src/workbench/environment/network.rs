@@ -241,7 +241,9 @@ impl Network {
         for action in self.disturbances_on(sender, receiver) {
             match action {
                 Action::Loss(rate, _) => arrival_probability *= 1.0 - rate,
-                Action::Duplicate(rate, _) => single_copy_probability *= 1.0 - rate,
+                Action::Duplicate(rate, _) | Action::LateDuplicate(rate, ..) => {
+                    single_copy_probability *= 1.0 - rate;
+                }
                 _ => {}
             }
         }
@@ -259,6 +261,9 @@ impl Network {
                 match action {
                     Action::Slow(delay, _) => *latency += *delay,
                     Action::Reorder(delay_max, _) => {
+                        *latency += scale(*delay_max, decisions.uniform(decision));
+                    }
+                    Action::LateDuplicate(.., delay_max) if matches!(decision, Decision::SecondDelay) => {
                         *latency += scale(*delay_max, decisions.uniform(decision));
                     }
                     _ => {}

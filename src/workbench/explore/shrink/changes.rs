@@ -55,6 +55,7 @@ pub(super) fn cuts(action: &mut Action) -> Option<&mut Vec<Cut>> {
         Action::Partition(Links::Some(cuts))
         | Action::Loss(_, Links::Some(cuts))
         | Action::Duplicate(_, Links::Some(cuts))
+        | Action::LateDuplicate(_, Links::Some(cuts), _)
         | Action::Slow(_, Links::Some(cuts))
         | Action::Reorder(_, Links::Some(cuts)) => Some(cuts),
         _ => None,
