@@ -74,7 +74,7 @@ impl Node {
             State::Held(Wait::Sleep) => ("sleep", String::new()),
             State::Held(Wait::Futex(_)) => ("wait", "for a lock or condition".to_owned()),
             State::Held(Wait::Stdin) => ("wait", "for stdin".to_owned()),
-            State::Held(Wait::Kernel { .. }) => match self.describe_target(thread) {
+            State::Held(Wait::Kernel) => match self.describe_target(thread) {
                 Some(target) => ("wait", format!("for {target}")),
                 None => ("sleep", String::new()),
             },
@@ -160,7 +160,7 @@ impl Node {
     }
 
     pub(super) fn blocked_threads(&self) -> impl Iterator<Item = &Thread> {
-        self.threads.iter().filter(|thread| matches!(thread.state, State::Held(Wait::Kernel { .. })))
+        self.threads.iter().filter(|thread| matches!(thread.state, State::Held(Wait::Kernel)))
     }
 }
 

@@ -29,7 +29,7 @@ impl Node {
 
     /// Whether a thread waits in a call that something outside the node could end.
     pub(super) fn has_blocked_call(&self) -> bool {
-        self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Kernel { .. })))
+        self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Kernel)))
     }
 
     /// Handles a thread whose call was interrupted with this `result`, because it would block.
@@ -67,7 +67,8 @@ impl Node {
         let checked = if is_first_attempt && matches!(watch, Watch::Anything) { 0 } else { self.changes };
         let thread = &mut self.threads[index];
         thread.progress.watch = watch;
-        thread.hold(Wait::Kernel { checked }, thread.deadline, Resume::TimeOut(timed_out));
+        thread.progress.checked = checked;
+        thread.hold(Wait::Kernel, thread.deadline, Resume::TimeOut(timed_out));
         Ok(())
     }
 
@@ -85,13 +86,13 @@ impl Node {
 
     fn check_again(&mut self, index: usize) -> Option<Resume> {
         let thread = &mut self.threads[index];
-        match &mut thread.state {
+        match thread.state {
             State::Held(Wait::Stdin) if self.has_input => {
                 self.has_input = self.pipes.unread() > 0;
                 self.has_input.then_some(Resume::Continue)
             }
-            State::Held(Wait::Kernel { checked }) if *checked != self.changes => {
-                *checked = self.changes;
+            State::Held(Wait::Kernel) if thread.progress.checked != self.changes => {
+                thread.progress.checked = self.changes;
                 if self.timers.has_expired_files() {
                     Some(Resume::Repeat)
                 } else if !thread.progress.watch.may_succeed() {

@@ -3,6 +3,7 @@
 use std::io::{IoSlice, IoSliceMut};
 
 use nix::libc;
+use nix::sys::ptrace;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
@@ -41,6 +42,11 @@ pub(super) fn read(tid: Pid, addr: u64, to: &mut [u8]) -> usize {
 pub(super) fn write(tid: Pid, addr: u64, from: &[u8]) {
     let remote = [RemoteIoVec { base: addr as usize, len: from.len() }];
     let _ = process_vm_writev(tid, &[IoSlice::new(from)], &remote);
+}
+
+/// Reads a number of 64 bits through a stopped thread, which is faster than [`read`].
+pub(super) fn peek(tid: Pid, addr: u64) -> u64 {
+    ptrace::read(tid, std::ptr::without_provenance_mut(addr as usize)).map_or(0, i64::cast_unsigned)
 }
 
 pub(super) fn read_u32(tid: Pid, addr: u64) -> u32 {

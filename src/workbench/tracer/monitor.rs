@@ -48,7 +48,7 @@ impl Node {
                 }
                 // Idle threads of the runtime use `FUTEX_WAIT`. The C library waits with `FUTEX_WAIT_BITSET`.
                 (State::Held(Wait::Futex(_)), Some(call)) => call.futex_command() != libc::FUTEX_WAIT,
-                (State::Held(Wait::Kernel { .. }), Some(call)) => call.number() != libc::SYS_epoll_pwait,
+                (State::Held(Wait::Kernel), Some(call)) => call.number() != libc::SYS_epoll_pwait,
                 _ => true,
             };
             if may_block_goroutines {

@@ -8,7 +8,6 @@ use nix::unistd::Pid;
 use super::Tracer;
 use super::connections::OwnAddresses;
 use super::node::Node;
-use super::thread::{State, Wait};
 
 /// Real time in which a program outside the test may end a blocked call, after the end of the test.
 const GRACE: time::Duration = time::Duration::from_millis(250);
@@ -56,9 +55,7 @@ impl Tracer {
     fn repeat_call(&mut self, number: usize, tid: Pid) -> io::Result<bool> {
         let Some(node) = &mut self.nodes[number] else { return Ok(false) };
         let Some(index) = node.find(tid) else { return Ok(false) };
-        if let State::Held(Wait::Kernel { checked }) = &mut node.threads[index].state {
-            *checked = 0;
-        }
+        node.threads[index].progress.checked = 0;
 
         let before = self.changes();
         self.settle(number)?;

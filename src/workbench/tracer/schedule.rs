@@ -6,6 +6,7 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use super::control::{ERESTARTNOHAND, ERESTARTSYS};
+use super::descriptors::Watch;
 use super::node::{Node, ignore_killed};
 use super::thread::{NEVER, Position, Resume, State, Wait};
 
@@ -56,6 +57,7 @@ impl Node {
 
         thread.state = State::Running;
         let watch = std::mem::take(&mut thread.progress.watch);
+        let is_checked = thread.progress.checked == self.changes && matches!(watch, Watch::Events(_));
         self.go.follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
         self.go.has_woken = false;
         self.show_time(index);
@@ -64,7 +66,9 @@ impl Node {
             Resume::Continue => self.threads[index].resume(),
             Resume::Dispatch => self.dispatch(index),
             Resume::Return(result) => self.threads[index].finish(result),
-            Resume::TimeOut(result) if !watch.may_succeed() && !self.timers.has_expired_files() => {
+            Resume::TimeOut(result)
+                if (is_checked || !watch.may_succeed()) && !self.timers.has_expired_files() =>
+            {
                 self.complete(index, result)
             }
             Resume::TimeOut(_) | Resume::Repeat => self.repeat(index),

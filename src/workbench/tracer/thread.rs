@@ -86,10 +86,8 @@ pub(super) enum Wait {
     Stdin,
     /// A fault holds the thread. Only the deadline ends this wait.
     Stall,
-    /// The call would block in the kernel. It was last checked after this number of [changes](super::blocked).
-    Kernel {
-        checked: u64,
-    },
+    /// The call would block in the kernel.
+    Kernel,
 }
 
 #[derive(Clone, Copy)]
@@ -119,6 +117,8 @@ pub(super) struct Progress {
     pub(super) writes_file: bool,
     /// What can end the wait of a call that would block.
     pub(super) watch: Watch,
+    /// The number of [changes](super::blocked) at which the call could not succeed.
+    pub(super) checked: u64,
     pub(super) fifo: FifoEnds,
 }
 

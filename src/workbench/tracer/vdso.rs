@@ -58,7 +58,7 @@ impl ClockPage {
 
     /// Returns the time that reads have taken since the previous call, in nanoseconds.
     pub(super) fn take_elapsed(&mut self, tid: Pid) -> u64 {
-        let [elapsed] = memory::read_words(tid, self.addr);
+        let elapsed = memory::peek(tid, self.addr);
         // A `vfork` child shares the page of its parent, and the memory of a thread that has exited reads as zero.
         let new = elapsed.min(READS_MAX * READ_TIME).saturating_sub(self.counted);
         self.counted += new;

@@ -36,9 +36,10 @@ impl Node {
             match self.watch(index) {
                 watch @ Watch::Events(_) if watch.may_succeed() => return Action::Make,
                 watch @ Watch::Events(_) => {
-                    self.threads[index].progress.watch = watch;
-                    let wait = Wait::Kernel { checked: self.changes };
-                    return Action::Hold { wait, deadline, expiry: Resume::TimeOut(0) };
+                    let progress = &mut self.threads[index].progress;
+                    progress.watch = watch;
+                    progress.checked = self.changes;
+                    return Action::Hold { wait: Wait::Kernel, deadline, expiry: Resume::TimeOut(0) };
                 }
                 _ => {}
             }
