@@ -1,7 +1,7 @@
 //! Reduces a failed test to the few operations and faults that make it fail.
 //!
-//! First it removes the time behind the failure and whole kinds of faults, which makes all later tests quick. Then it
-//! removes faults and operations by delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating
+//! First it removes the time behind the failure, whole kinds of faults and nodes, which makes all later tests quick.
+//! Then it removes faults and operations by delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating
 //! Failure-Inducing Input", 2002), and tries simpler faults, fewer nodes, fewer clients, no latency, and a shorter test.
 //! It keeps a change if the test still fails in the same way, and repeats these steps until none changes the test.
 //!
@@ -22,7 +22,7 @@ use self::changes::{
     TIME_LIMIT_MIN, briefer_faults, constant_latency, cuts, denser, earlier, ended_at, fewer_workers,
     has_target, no_idle_workers, no_latency, one_worker_per_node, shorter, simpler_crashes, without_kind,
 };
-use self::trials::{Serial, Trials};
+use self::trials::{OneThread, Trials};
 use crate::time::Duration;
 use crate::workbench::environment::network::mix;
 use crate::workbench::world::plan::Plan;
@@ -53,7 +53,7 @@ pub fn shrink(
     mut still_fails: impl FnMut(&Plan) -> bool,
     mut may_go_on: impl FnMut() -> bool,
 ) -> Shrunk {
-    let mut trials = Serial { still_fails: &mut still_fails, has_time: &mut may_go_on };
+    let mut trials = OneThread { still_fails: &mut still_fails, has_time: &mut may_go_on };
     shrink_with(plan, Options { seeds, has_fixed_nodes: false, hints: Vec::new() }, &mut trials)
 }
 
@@ -82,6 +82,7 @@ pub(crate) fn shrink_with(plan: Plan, options: Options, trials: &mut dyn Trials)
     shrinker.keep_first(hints);
     shrinker.remove_end();
     shrinker.remove_kinds_of_faults();
+    shrinker.remove_nodes();
 
     let levels = levels(seeds);
     let mut index = 0;
@@ -165,6 +166,11 @@ impl Shrinker<'_> {
         self.keep_each(&Vec::from_iter(kinds), |plan, &kind| Some(without_kind(plan, kind)));
     }
 
+    fn remove_nodes(&mut self) {
+        let nodes: Vec<_> = (0..self.plan.settings.nodes).rev().collect();
+        self.keep_each(&nodes, |plan, &node| without_node(plan, node));
+    }
+
     /// Tries each reduction. Returns whether the plan has changed.
     fn pass(&mut self, level: Level) -> bool {
         self.level = level;
@@ -176,8 +182,7 @@ impl Shrinker<'_> {
             return true;
         }
 
-        let nodes: Vec<_> = (0..self.plan.settings.nodes).rev().collect();
-        self.keep_each(&nodes, |plan, &node| without_node(plan, node));
+        self.remove_nodes();
         if self.fault_count() <= level.pieces_max {
             for fault in 0..self.fault_count() {
                 self.keep_first(simpler_crashes(&self.plan, fault));

@@ -27,12 +27,12 @@ pub(crate) struct Round {
 }
 
 /// Runs candidates on the calling thread.
-pub(super) struct Serial<'a> {
+pub(super) struct OneThread<'a> {
     pub(super) still_fails: &'a mut dyn FnMut(&Plan) -> bool,
     pub(super) has_time: &'a mut dyn FnMut() -> bool,
 }
 
-impl Trials for Serial<'_> {
+impl Trials for OneThread<'_> {
     fn run(&mut self, candidates: &mut Candidates<'_>) -> Round {
         let mut round = Round::default();
         for (index, plan) in candidates.enumerate() {
