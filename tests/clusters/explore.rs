@@ -6,7 +6,9 @@ use messenger::node::{Config, Node};
 use messenger::nodes::own;
 use messenger::workbench::checker::Verdict;
 use messenger::workbench::explore::{Drawn, FoundFailure, Swarm, difference, run_plan, signature, try_seed};
+use messenger::workbench::fault::Fault;
 use messenger::workbench::history::write_jsonl;
+use messenger::workbench::nemesis::Window;
 use messenger::workbench::plan::Plan;
 use messenger::workbench::settings::Settings;
 use messenger::workbench::shrink::shrink;
@@ -98,6 +100,46 @@ fn a_fixed_setting_does_not_change_the_random_ones() {
         assert_eq!((all.rate, all.latency, all.faults), (fixed.rate, fixed.latency, fixed.faults));
         assert!((1..=5).contains(&all.nodes) && (all.nodes..=6 * all.nodes).contains(&all.workers));
     }
+}
+
+/// Returns the faults of the tests that have exactly these kinds.
+fn faults_of_tests_with(kinds: &[Fault]) -> Vec<Vec<Window>> {
+    let mut swarm = swarm(&LinKv);
+    swarm.fixed.faults = Fault::ALL.to_vec();
+    swarm.drawn.subset_of_faults = true;
+
+    let tests = (0..100).map(|seed| swarm.settings(seed)).filter(|settings| settings.faults == kinds);
+    let faults = tests.map(|settings| {
+        let mut world = World::new(&LinKv, Settings { rate: Some(1.0), ..settings }).unwrap();
+        assert!(own::simulate(&mut world));
+        world.faults().to_vec()
+    });
+    faults.collect()
+}
+
+#[test]
+fn many_tests_of_quorums_have_partitions_back_to_back_and_nothing_else() {
+    let is_back_to_back =
+        |pair: &[Window]| pair[0].to.is_some_and(|end| pair[1].from - end < Duration::from_millis(1));
+    let tests = faults_of_tests_with(&[Fault::Partition]);
+    let matching = tests.iter().filter(|faults| faults.len() > 3 && faults.windows(2).all(is_back_to_back));
+    assert!(matching.count() >= 5);
+}
+
+#[test]
+fn some_tests_of_quorums_restart_only_the_bridge_of_a_partition() {
+    let kills_the_bridge = |faults: &[Window], kill: &Window| {
+        let is_active =
+            |window: &&Window| window.from <= kill.from && window.to.is_none_or(|end| kill.from <= end);
+        let mut partitions = faults.iter().filter(is_active).filter_map(|window| window.action.links());
+        partitions.any(|links| (0..3).all(|other| !links.contain(kill.nodes[0], other)))
+    };
+    let tests = faults_of_tests_with(&[Fault::Partition, Fault::Kill]);
+    let matching = tests.iter().filter(|faults| {
+        let kills: Vec<_> = faults.iter().filter(|window| window.fault == Fault::Kill).collect();
+        kills.len() > 5 && kills.iter().all(|kill| kills_the_bridge(faults, kill))
+    });
+    assert!(matching.count() >= 4);
 }
 
 /// Responds with random numbers that do not depend on the seed.

@@ -175,6 +175,7 @@ fn written_faults_can_be_parsed() {
         "loss 0.3 n0->n1 at 0s for 10s",
         "loss 0.3 at 0s for 10s",
         "duplicate 1 n0|n1 at 0s for 10s",
+        "duplicate 0.5 n0->n1 2s at 0s for 10s",
         "slow n0->n1 200ms at 1s for 5s",
         "reorder 3s at 1s",
     ] {

@@ -6,6 +6,7 @@ use fastrand::Rng;
 
 use super::fault::{Action, Crash, Cut, Fault, Links, Loss, Skew, node_list};
 use super::partition::Shape;
+use super::scenario::Scenario;
 use super::settings::SearchOptions;
 use crate::time::Duration;
 
@@ -16,6 +17,9 @@ const RATES: [f64; 4] = [0.1, 0.3, 0.6, 1.0];
 /// The delay of messages in milliseconds. With 100 ms, most messages that are sent together arrive in another order.
 const DELAY: u64 = 100;
 const DELAYS: [u64; 5] = [20, 100, 400, 1_000, 3_000];
+
+/// The longest delay of the copy of a message in a varied test, in milliseconds.
+const COPY_DELAYS: [u64; 4] = [0, 300, 1_000, 3_000];
 
 /// The longest stall of a thread, in milliseconds.
 const STALLS: [u64; 4] = [5, 20, 20, 100];
@@ -63,8 +67,7 @@ impl Draw<'_> {
             Fault::StrictPowerLoss => return self.crash(Loss::DataAndNames),
             Fault::Pause => on_nodes(Action::Pause(self.free_nodes()?)),
             Fault::Loss => on_links(Action::Loss(self.rate(), self.links())),
-            // Duplicates do not keep a cluster from working, so they can be frequent.
-            Fault::Duplicate => on_links(Action::Duplicate(self.rate().max(self.rate()), Links::All)),
+            Fault::Duplicate => on_links(self.duplicate()),
             Fault::Slow => on_links(Action::Slow(self.delay(), self.links())),
             Fault::Reorder => on_links(Action::Reorder(self.delay(), self.links())),
             // A node that always fails to write cannot restart.
@@ -80,11 +83,24 @@ impl Draw<'_> {
         })
     }
 
+    fn duplicate(&mut self) -> Action {
+        // Duplicates do not keep a cluster from working, so they can be frequent.
+        let rate = self.rate().max(self.rate());
+        let millis = if self.options.varies_faults { self.one_of(COPY_DELAYS) } else { 0 };
+        match millis {
+            0 => Action::Duplicate(rate, Links::All),
+            _ => Action::LateDuplicate(rate, Links::All, Duration::from_millis(millis)),
+        }
+    }
+
     fn partition(&mut self) -> Option<Injection> {
         let mut order: Vec<usize> = self.nodes.clone().collect();
         self.rng.shuffle(&mut order);
-        // The first node is in the minority.
+        // The first node is in the minority, and the middle one is the bridge.
         self.aim(&mut order);
+        if self.options.scenario == Scenario::RestartingBridge {
+            order.swap(0, self.nodes.len() / 2);
+        }
 
         let shapes: Vec<_> = self.shapes.iter().filter(|shape| order.len() >= shape.nodes_min()).collect();
         let (cuts, target) = self.rng.choice(shapes)?.cut(&order);
@@ -93,8 +109,10 @@ impl Draw<'_> {
 
     fn crash(&mut self, loss: Loss) -> Option<Injection> {
         let mut nodes = self.free_nodes()?;
+        // A crash that waits for writes takes too long for many restarts.
+        let may_wait = self.options.scenario != Scenario::RestartingBridge;
         let is_between_writes =
-            (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
+            may_wait && (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
         if !is_between_writes {
             return Some(on_nodes(Action::crash(Crash { nodes, loss, after_writes: None })));
         }
@@ -120,18 +138,23 @@ impl Draw<'_> {
         nodes
     }
 
-    /// Moves the busiest node to the front, for half of the varied faults.
+    /// Moves the busiest node to the front: for half of the varied faults, and in a scenario for two thirds.
     fn aim(&mut self, nodes: &mut [usize]) {
-        if self.options.varies_faults
-            && self.rng.bool()
-            && let Some(index) = nodes.iter().position(|&node| node == self.busiest)
-        {
+        let is_aimed = match self.options.scenario {
+            Scenario::Mixed => self.options.varies_faults && self.rng.bool(),
+            _ => self.rng.u8(..3) > 0,
+        };
+        if is_aimed && let Some(index) = nodes.iter().position(|&node| node == self.busiest) {
             nodes.swap(0, index);
         }
     }
 
     /// Draws a number of nodes as Jepsen does: any number, one, less than a third, a minority, a majority or all.
     fn count(&mut self) -> usize {
+        if self.options.scenario == Scenario::StaleLeader {
+            return 1;
+        }
+
         let nodes = self.nodes.len();
         let any = self.rng.usize(1..=nodes);
         let counts = [any, 1, (nodes - 1) / 3, (nodes - 1) / 2, nodes / 2 + 1, nodes];
@@ -203,15 +226,20 @@ pub(super) struct Pace {
 
 impl Pace {
     /// Draws a pace. Some tests have quick restarts, some have partitions back to back, and some have one long fault.
-    pub(super) fn draw(fault: Fault, time_limit: Duration, rng: &mut Rng) -> Self {
+    pub(super) fn draw(fault: Fault, scenario: Scenario, time_limit: Duration, rng: &mut Rng) -> Self {
         let whole_test = time_limit.as_micros() / 1_000;
-        let (lengths, pauses): (&[u64], &[u64]) = match fault {
-            Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss => {
+        let (lengths, pauses): (&[u64], &[u64]) = match (scenario, fault) {
+            (Scenario::Takeovers, Fault::Partition) => (&[600, 600, 1_500, 4_000], &[0, 0, 0, 1_000]),
+            (Scenario::Takeovers, Fault::Duplicate) => (&[2_000, whole_test], &[0]),
+            (Scenario::RestartingBridge, Fault::Partition) => (&[1_500, 4_000], &[1_000]),
+            (Scenario::RestartingBridge, _) => (&[2], &[200, 400]),
+            (Scenario::StaleLeader, Fault::Pause) => (&[1_500, 3_000], &[1_000]),
+            (_, Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss) => {
                 (&[2, 2, 300, 2_000], &[400, 1_000, 3_000])
             }
-            Fault::Partition => (&[600, 1_500, 1_500, 3_000, whole_test], &[0, 0, 500, 2_000]),
-            Fault::Pause => (&[100, 600, 1_500, 3_000], &[500, 2_000, 4_000]),
-            Fault::Stall | Fault::Duplicate => (&[2_000, whole_test], &[0, 1_000]),
+            (_, Fault::Partition) => (&[600, 1_500, 1_500, 3_000, whole_test], &[0, 0, 500, 2_000]),
+            (_, Fault::Pause) => (&[100, 600, 1_500, 3_000], &[500, 2_000, 4_000]),
+            (_, Fault::Stall | Fault::Duplicate) => (&[2_000, whole_test], &[0, 1_000]),
             _ => (&[200, 1_000, 3_000], &[300, 1_000, 3_000]),
         };
         Self {

@@ -67,7 +67,8 @@ impl<'a> Words<'a> {
 
     /// Parses an optional time at the end of an action.
     fn delay(&mut self) -> Result<Option<Duration>, FaultError> {
-        let is_number = self.peek().is_some_and(|word| word.starts_with(|first: char| first.is_ascii_digit()));
+        let is_number =
+            self.peek().is_some_and(|word| word.starts_with(|first: char| first.is_ascii_digit()));
         is_number.then(|| self.time()).transpose()
     }
 

@@ -10,6 +10,7 @@ pub mod limits;
 pub mod nemesis;
 pub mod network;
 mod partition;
+pub(crate) mod scenario;
 #[doc(hidden)]
 pub mod services;
 pub mod settings;

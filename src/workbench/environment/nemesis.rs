@@ -12,6 +12,7 @@ pub use super::fault::Fault;
 use super::fault::{Action, Crash, Loss, PlannedFault, Time, node_list};
 use super::network::{Network, mix};
 use super::partition::Shape;
+use super::scenario::Scenario;
 use super::settings::{SearchOptions, Settings};
 use crate::time::{Duration, Instant};
 
@@ -95,7 +96,8 @@ struct Source {
 impl Source {
     fn random(fault: Fault, settings: &Settings) -> Self {
         let mut rng = Rng::with_seed(mix(settings.seed ^ mix(fault as u64)));
-        let pace = settings.search.varies_pace.then(|| Pace::draw(fault, settings.time_limit, &mut rng));
+        let SearchOptions { varies_pace, scenario, .. } = settings.search;
+        let pace = varies_pace.then(|| Pace::draw(fault, scenario, settings.time_limit, &mut rng));
         Self { fault, planned: None, open: None, delays: 0, pace, rng }
     }
 
@@ -202,7 +204,11 @@ impl Nemesis {
         if self.options.varies_faults {
             self.find_busiest(network);
         }
-        let free = self.nodes.clone().filter(|&node| free(node) && !self.is_targeted(node)).collect();
+        let mut free: Vec<_> =
+            self.nodes.clone().filter(|&node| free(node) && !self.is_targeted(node)).collect();
+        if self.options.scenario == Scenario::RestartingBridge && self.sources[source].planned.is_none() {
+            free.retain(|&node| network.is_bridge(node));
+        }
         let Some(Injection { action, target }) = self.next_injection(source, free) else { return Vec::new() };
         network.begin(&action);
 
@@ -303,6 +309,12 @@ impl Nemesis {
 fn shapes(settings: &Settings) -> &'static [Shape] {
     if !settings.has_all_partitions {
         return Shape::MAELSTROM;
+    }
+
+    match settings.search.scenario {
+        Scenario::Mixed | Scenario::StaleLeader => {}
+        Scenario::Takeovers => return &[Shape::Halves],
+        Scenario::RestartingBridge => return &[Shape::Bridge],
     }
 
     let mut rng = Rng::with_seed(mix(!settings.seed));

@@ -283,6 +283,12 @@ impl Network {
         self.cuts[receiver * self.nodes + sender] > 0
     }
 
+    /// Whether a partition is active that cuts no link of this node.
+    pub(super) fn is_bridge(&self, node: usize) -> bool {
+        let is_cut = |other| self.is_blocked(node, other) || self.is_blocked(other, node);
+        self.cuts.iter().any(|&cuts| cuts > 0) && !(0..self.nodes).any(is_cut)
+    }
+
     /// Begins a fault of links, which lasts until [`end`](Self::end). Faults of nodes are ignored.
     pub fn begin(&mut self, action: &Action) {
         match action {
@@ -380,6 +386,19 @@ mod tests {
         let together =
             (0..1_000).map(|_| network.send(N0, N1).copies).filter(|copies| copies[0] == copies[1]);
         assert!(together.count() < 5);
+    }
+
+    #[test]
+    fn only_the_copy_of_a_late_duplicate_is_late() {
+        let mut late = network(7, &["duplicate 1 2s"]);
+        let mut prompt = network(7, &["duplicate 1"]);
+        let mut delays = Vec::new();
+        for _ in 0..1_000 {
+            let (late, prompt) = (late.send(N0, N1).copies, prompt.send(N0, N1).copies);
+            assert_eq!(late[0], prompt[0]);
+            delays.push((late[1].as_micros() - prompt[1].as_micros()) / 500_000);
+        }
+        assert_eq!(HashSet::from_iter(delays), HashSet::from([0, 1, 2, 3]));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use super::fault::{Fault, PlannedFault};
 use super::journal::{Address, Logging};
 use super::limits::Limits;
 use super::network::{Distribution, Latency};
+use super::scenario::Scenario;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
@@ -133,6 +134,7 @@ pub struct SearchOptions {
     pub kills_between_writes: bool,
     /// Each node has to serve requests again after the faults.
     pub requires_progress: bool,
+    pub(crate) scenario: Scenario,
 }
 
 /// What the tested object holds before the first operation. Checks of recorded histories need it.

@@ -6,20 +6,17 @@
 #[doc(hidden)]
 pub mod shrink;
 mod signature;
+mod swarm;
 
 use std::collections::BTreeMap;
 
-use fastrand::Rng;
-
 use self::shrink::without_node;
 use self::signature::Signature;
+pub use self::swarm::{Drawn, Swarm};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
-use crate::workbench::environment::draw::one_of;
-use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
-use crate::workbench::environment::network::{Distribution, Latency, mix};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::text::format::{printable, seconds};
 use crate::workbench::verdict::Results;
@@ -27,117 +24,6 @@ use crate::workbench::verdict::why::Why;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 use crate::workbench::world::{Failure, World};
-
-/// The tests to run: their fixed settings, and the settings that the seed determines.
-#[derive(Clone, Debug)]
-pub struct Swarm {
-    /// The workload.
-    pub workload: &'static dyn Workload,
-    /// The fixed settings. The seed replaces the settings that `drawn` selects.
-    pub fixed: Settings,
-    /// The settings that the seed determines.
-    pub drawn: Drawn,
-}
-
-/// Selects the settings that the seed determines.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each setting is drawn or not")]
-#[non_exhaustive]
-pub struct Drawn {
-    /// Number of nodes: 1 to 5, most often 3 or 5.
-    pub nodes: bool,
-    /// Number of clients for each node: 1 to 6.
-    pub workers: bool,
-    /// Operations per second: 3 to 150. If the time limit is drawn, too, a test has 40 to 600 operations.
-    pub rate: bool,
-    /// Mean latency, 0 to 100 ms, and its distribution.
-    pub latency: bool,
-    /// Kinds of faults, of which each test has some. If this list is empty, the kinds are those of the fixed settings.
-    pub faults: &'static [Fault],
-    /// Whether each test has only some of the kinds of faults in the fixed settings.
-    pub subset_of_faults: bool,
-    /// The lengths of faults, and the pauses between them.
-    pub pace: bool,
-    /// Time limit: 1 to 24 seconds.
-    pub time_limit: bool,
-}
-
-impl Drawn {
-    /// All settings except the time limit, and all faults that a correct node without a disk can handle.
-    pub const ALL: Self = Self {
-        nodes: true,
-        workers: true,
-        rate: true,
-        latency: true,
-        faults: &[Fault::Partition, Fault::Pause, Fault::Loss, Fault::Duplicate],
-        subset_of_faults: false,
-        pace: true,
-        time_limit: false,
-    };
-}
-
-impl Swarm {
-    /// Returns the settings for a seed. Each setting has its own random numbers, so a fixed setting does not change the others.
-    pub fn settings(&self, seed: u64) -> Settings {
-        let mut settings = Settings { seed, has_all_partitions: true, ..self.fixed.clone() };
-        let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
-
-        if self.drawn.nodes {
-            settings.nodes = one_of(&mut rng_for(1), &[1, 2, 3, 3, 3, 3, 4, 5, 5, 5]);
-        }
-        if self.drawn.workers {
-            settings.workers = settings.nodes * one_of(&mut rng_for(2), &[1, 2, 3, 6]);
-        }
-        if self.drawn.time_limit {
-            settings.time_limit = Duration::from_secs(one_of(&mut rng_for(6), &[1, 2, 4, 6, 6, 12, 12, 24]));
-        }
-        if self.drawn.rate {
-            // Each doubling of the rate is equally likely.
-            let exponent = rng_for(3).f64();
-            settings.rate = Some(if self.drawn.time_limit {
-                40.0 * 15f64.powf(exponent) / settings.time_limit.as_secs_f64()
-            } else {
-                3.0 * 50f64.powf(exponent)
-            });
-        }
-        if self.drawn.latency {
-            let mut rng = rng_for(4);
-            settings.latency = Latency {
-                mean: Duration::from_millis(one_of(&mut rng, &[0, 1, 10, 10, 30, 30, 100])),
-                spread: one_of(
-                    &mut rng,
-                    &[Distribution::Constant, Distribution::Uniform, Distribution::Exponential],
-                ),
-            };
-        }
-
-        let kinds = if self.drawn.subset_of_faults { &self.fixed.faults } else { self.drawn.faults };
-        if !kinds.is_empty() {
-            settings.faults = some_kinds(kinds, &mut rng_for(5));
-            settings.search.varies_faults = true;
-            settings.search.varies_pace = self.drawn.pace;
-        }
-        settings
-    }
-}
-
-/// Draws at least one of these kinds. A fault can hide the effect of another, so most tests lack most kinds.
-fn some_kinds(kinds: &[Fault], rng: &mut Rng) -> Vec<Fault> {
-    // The kinds of crashes count as one.
-    let (crashes, mut kinds): (Vec<_>, Vec<_>) = kinds.iter().partition(|kind| kind.kills());
-    kinds.extend(rng.choice(crashes));
-
-    let chance = one_of(rng, &[0.2, 0.4]);
-    // Most bugs of protocols need a partition or a crash. Duplicates and stalls hide no other fault.
-    let weight = |kind: Fault| match kind {
-        Fault::Partition => 2.2,
-        Fault::Duplicate | Fault::Stall => 1.6,
-        kind if kind.kills() => 1.6,
-        _ => 1.0,
-    };
-    let some: Vec<Fault> = kinds.iter().copied().filter(|&kind| rng.f64() < chance * weight(kind)).collect();
-    if some.is_empty() { vec![one_of(rng, &kinds)] } else { some }
-}
 
 /// The result of the test of a seed.
 #[derive(Debug)]

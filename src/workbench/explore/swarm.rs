@@ -1,0 +1,164 @@
+//! Draws the settings of each seed.
+
+use std::ops::RangeInclusive;
+
+use fastrand::Rng;
+
+use crate::time::Duration;
+use crate::workbench::environment::draw::one_of;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::network::{Distribution, Latency, mix};
+use crate::workbench::environment::scenario::Scenario;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::workload::Workload;
+
+/// The tests to run: their fixed settings, and the settings that the seed determines.
+#[derive(Clone, Debug)]
+pub struct Swarm {
+    /// The workload.
+    pub workload: &'static dyn Workload,
+    /// The fixed settings. The seed replaces the settings that `drawn` selects.
+    pub fixed: Settings,
+    /// The settings that the seed determines.
+    pub drawn: Drawn,
+}
+
+/// Selects the settings that the seed determines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "each setting is drawn or not")]
+#[non_exhaustive]
+pub struct Drawn {
+    /// Number of nodes: 1 to 5, most often 3 or 5.
+    pub nodes: bool,
+    /// Number of clients for each node: 1 to 6.
+    pub workers: bool,
+    /// Operations per second: 3 to 150. If the time limit is drawn, too, a test has 40 to 600 operations.
+    pub rate: bool,
+    /// Mean latency, 0 to 100 ms, and its distribution.
+    pub latency: bool,
+    /// Kinds of faults, of which each test has some. If this list is empty, the kinds are those of the fixed settings.
+    pub faults: &'static [Fault],
+    /// Whether each test has only some of the kinds of faults in the fixed settings.
+    pub subset_of_faults: bool,
+    /// The lengths of faults, and the pauses between them.
+    pub pace: bool,
+    /// Time limit: 1 to 24 seconds.
+    pub time_limit: bool,
+}
+
+impl Drawn {
+    /// All settings except the time limit, and all faults that a correct node without a disk can handle.
+    pub const ALL: Self = Self {
+        nodes: true,
+        workers: true,
+        rate: true,
+        latency: true,
+        faults: &[Fault::Partition, Fault::Pause, Fault::Loss, Fault::Duplicate],
+        subset_of_faults: false,
+        pace: true,
+        time_limit: false,
+    };
+}
+
+impl Swarm {
+    /// Returns the settings for a seed. Each setting has its own random numbers, so a fixed setting does not change the others.
+    pub fn settings(&self, seed: u64) -> Settings {
+        let mut settings = Settings { seed, has_all_partitions: true, ..self.fixed.clone() };
+        let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
+
+        let kinds = if self.drawn.subset_of_faults { &self.fixed.faults } else { self.drawn.faults };
+        let scenario =
+            if self.has_scenarios() { Scenario::draw(kinds, &mut rng_for(7)) } else { Scenario::Mixed };
+        let choices = Choices::of(scenario);
+
+        if self.drawn.nodes {
+            settings.nodes = one_of(&mut rng_for(1), choices.nodes);
+        }
+        if self.drawn.workers {
+            settings.workers = settings.nodes * one_of(&mut rng_for(2), choices.clients_per_node);
+        }
+        if self.drawn.time_limit {
+            settings.time_limit = Duration::from_secs(one_of(&mut rng_for(6), choices.seconds));
+        }
+        if self.drawn.rate {
+            // Each doubling of the rate is equally likely.
+            let exponent = rng_for(3).f64();
+            settings.rate = Some(if self.drawn.time_limit {
+                let (min, max) = choices.operations.into_inner();
+                min * (max / min).powf(exponent) / settings.time_limit.as_secs_f64()
+            } else {
+                3.0 * 50f64.powf(exponent)
+            });
+        }
+        if self.drawn.latency {
+            let mut rng = rng_for(4);
+            settings.latency = Latency {
+                mean: Duration::from_millis(one_of(&mut rng, choices.latencies)),
+                spread: one_of(
+                    &mut rng,
+                    &[Distribution::Constant, Distribution::Uniform, Distribution::Exponential],
+                ),
+            };
+        }
+
+        if !kinds.is_empty() {
+            settings.faults = scenario.kinds(kinds, &mut rng_for(5));
+            settings.search.varies_faults = true;
+            settings.search.varies_pace = self.drawn.pace;
+            settings.search.scenario = scenario;
+        }
+        settings
+    }
+
+    /// Whether the tests can have quorums, and the seed determines the pace of their faults.
+    fn has_scenarios(&self) -> bool {
+        self.workload.may_need_a_leader() && self.drawn.pace && (self.drawn.nodes || self.fixed.nodes >= 3)
+    }
+}
+
+/// The values from which the settings of a scenario are drawn.
+struct Choices {
+    nodes: &'static [usize],
+    clients_per_node: &'static [usize],
+    /// Time limits.
+    seconds: &'static [u64],
+    /// The operations of a test whose rate and time limit are drawn.
+    operations: RangeInclusive<f64>,
+    /// Mean latencies in milliseconds.
+    latencies: &'static [u64],
+}
+
+impl Choices {
+    const fn of(scenario: Scenario) -> Self {
+        match scenario {
+            Scenario::Mixed => Self {
+                nodes: &[1, 2, 3, 3, 3, 3, 4, 5, 5, 5],
+                clients_per_node: &[1, 2, 3, 6],
+                seconds: &[1, 2, 4, 6, 6, 12, 12, 24],
+                operations: 40.0..=600.0,
+                latencies: &[0, 1, 10, 10, 30, 30, 100],
+            },
+            Scenario::Takeovers => Self {
+                nodes: &[3, 3, 5],
+                clients_per_node: &[1, 2],
+                seconds: &[12, 24],
+                operations: 40.0..=100.0,
+                latencies: &[1, 10, 30],
+            },
+            Scenario::RestartingBridge => Self {
+                nodes: &[3],
+                clients_per_node: &[1, 2, 3],
+                seconds: &[4, 6, 12],
+                operations: 40.0..=100.0,
+                latencies: &[1, 10, 30],
+            },
+            Scenario::StaleLeader => Self {
+                nodes: &[3],
+                clients_per_node: &[3, 6],
+                seconds: &[6, 12],
+                operations: 200.0..=400.0,
+                latencies: &[10, 30, 100],
+            },
+        }
+    }
+}
