@@ -38,8 +38,8 @@ impl Environment {
         // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short
         // test, the second compiler takes more time than it saves.
         append_to_variable(&mut command, "JAVA_TOOL_OPTIONS", " -XX:-UsePerfData -XX:TieredStopAtLevel=1");
-        // Without these flags, Erlang's schedulers wait in busy loops.
-        append_to_variable(&mut command, "ERL_ZFLAGS", " +sbwt none +sbwtdcpu none +sbwtdio none");
+        // Without these flags, Erlang's schedulers wait in busy loops, and poll stdin beside its thread for polling.
+        append_to_variable(&mut command, "ERL_ZFLAGS", " +sbwt none +sbwtdcpu none +sbwtdio none +IOs false");
         // The diagnostics of .NET wait on FIFOs in `/tmp` that are named by process id.
         set_default(&mut command, "DOTNET_EnableDiagnostics", "0");
         Ok(command)

@@ -58,7 +58,7 @@ impl Shape {
                     format!("{} | {} with the bridge {}", names(minority), names(majority), names(bridge));
                 (between(minority, majority), target)
             }
-            Self::MajoritiesRing => (ring(order), format!("a ring of {}", names(order))),
+            Self::MajoritiesRing => (ring(order), format!("in a ring of {}", names(order))),
         }
     }
 }

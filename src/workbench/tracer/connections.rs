@@ -88,6 +88,8 @@ impl Connections {
 
     /// Decides for each new peer whether it belongs to the test, whose sockets have these addresses.
     pub(super) fn locate(&mut self, own: &OwnAddresses) {
+        // The C library tries to reach a name server at most starts. Each connection costs system calls at each step of time.
+        self.0.retain(|connection| own.inodes.contains(&connection.inode));
         for Connection { peer, is_outside, .. } in &mut self.0 {
             is_outside.get_or_insert_with(|| !own.contains(peer));
         }
@@ -145,6 +147,8 @@ impl fmt::Display for Address {
 
 /// The addresses to which the processes of a test have bound sockets.
 pub(super) struct OwnAddresses {
+    /// All open sockets.
+    inodes: BTreeSet<u64>,
     ports: BTreeSet<u16>,
     /// The last components of paths, because a server and its client can have different working directories.
     names: BTreeSet<String>,
@@ -160,7 +164,7 @@ impl OwnAddresses {
             ports.extend(addresses.iter().filter_map(|address| parse_port(address)));
         }
         let paths = read_column("unix", Columns { inode: 6, address: 7 }, &inodes);
-        Self { ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
+        Self { inodes, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
     }
 
     fn contains(&self, address: &Address) -> bool {
