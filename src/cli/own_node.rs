@@ -91,6 +91,7 @@ impl OwnNode<'_> {
 
     /// Runs a test of the node in virtual time. Panics if [`check`](Self::check) returns an error for the workload.
     pub(super) fn simulate(&self, world: &mut World, is_planted: bool) {
+        world.event_log().captures_log = true;
         if let Some(simulate) = self.only {
             return simulate(world);
         }

@@ -77,6 +77,12 @@ impl Write for Stderr {
             record.to_mut().push(b'\n');
         }
 
+        // A panic can end the process before the workbench reads the captured lines.
+        #[cfg(feature = "workbench")]
+        if crate::telemetry::capture::take_record(&record) && !std::thread::panicking() {
+            return Ok(length);
+        }
+
         let Some(pipe) = &self.pipe else {
             return io::stderr().write_all(&record).map(|()| length);
         };

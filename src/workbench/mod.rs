@@ -33,6 +33,7 @@ mod cluster;
 #[doc(hidden)]
 pub mod driver;
 pub(crate) mod environment;
+pub(crate) mod events;
 #[doc(hidden)]
 pub mod explore;
 #[cfg(unix)]

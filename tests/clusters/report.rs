@@ -132,7 +132,7 @@ fn reports_of_the_same_seed_are_equal() {
     let [one, other] = ["one", "other"].map(|test| Written::of(test, &run(settings()), &[]));
     let files = one.files();
     let expected =
-        "history.edn history.jsonl index.html jepsen.log journal.jsonl messages.svg plan.json results.edn results.json"
+        "events.jsonl history.edn history.jsonl index.html jepsen.log journal.jsonl messages.svg plan.json results.edn results.json"
             .split(' ')
             .chain(CHARTS);
     assert_eq!(files, expected.map(str::to_owned).collect());

@@ -27,7 +27,7 @@ const LAYERS: [&str; 18] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 17] = [
+const WORKBENCH: [&str; 18] = [
     "text",
     "history",
     "checker",
@@ -38,6 +38,7 @@ const WORKBENCH: [&str; 17] = [
     "history_file",
     "world",
     "verdict",
+    "events",
     "tracer",
     "driver",
     "report",

@@ -73,9 +73,9 @@ impl<E> Cluster<E> {
         let id = self.journal.sent(self.now, src, dest, text);
         let Node { is_dead, pending_init, inbox, held, .. } = &mut self.nodes[node];
         if *is_dead {
-            self.journal.dropped(id, Dropped::DeadReceiver, self.last_kill(node));
+            self.journal.dropped_at(self.now, id, Dropped::DeadReceiver, self.last_kill(node));
         } else {
-            self.journal.received(self.now, src, dest, id);
+            self.journal.received_with(self.now, src, dest, id, || text.into());
             if pending_init.is_some() {
                 held.push(self.names.frame(id, src, dest, text).into());
             } else {

@@ -7,6 +7,7 @@
 mod agenda;
 mod agreements;
 mod failure;
+mod fault_events;
 mod frame;
 mod inbox;
 mod output;
@@ -19,6 +20,7 @@ pub(crate) use self::agreements::Agreements;
 use self::failure::line_excerpt;
 pub use self::failure::{Failure, UnexpectedReplies};
 pub(crate) use self::failure::{FailureKind, ProtocolError, ProtocolErrorKind, ResponsePart};
+use self::fault_events::FaultEvents;
 use self::frame::NodeNames;
 use self::packets::Packets;
 pub(crate) use self::response::{Response, ToClient};
@@ -49,6 +51,7 @@ pub(crate) struct Cluster<E> {
     services: Services,
     pub(crate) nemesis: Nemesis,
     are_faults_enabled: bool,
+    fault_events: FaultEvents,
     /// Commands that the driver has not taken.
     pub(crate) commands: Vec<ProcessCommand>,
     /// Number of clients so far.
@@ -127,6 +130,7 @@ impl<E> Cluster<E> {
             services: Services::default(),
             nemesis: Nemesis::new(settings),
             are_faults_enabled: false,
+            fault_events: FaultEvents::default(),
             commands: Vec::new(),
             clients: 0,
             accepts_any_client: false,
@@ -203,6 +207,7 @@ impl<E> Cluster<E> {
     /// Notes that a node has crashed between two writes. It restarts at the end of that fault.
     pub(crate) fn note_crash(&mut self, node: usize) {
         self.nemesis.note_crash(node, self.now);
+        self.fault_events.update(&self.nemesis.windows, &mut self.journal.events);
         self.note_killed(node);
     }
 
@@ -210,6 +215,7 @@ impl<E> Cluster<E> {
     pub(crate) fn note_exit(&mut self, node: usize) {
         const RESTART_DELAY: Duration = Duration::from_millis(100);
 
+        self.journal.events.note(self.now, Some(node), "it exited after a disk error");
         self.note_crash(node);
         if !self.nemesis.is_targeted(node) {
             self.agenda.insert(self.now + RESTART_DELAY, Event::Restart(node));
@@ -250,6 +256,7 @@ impl<E> Cluster<E> {
             first.count += 1;
             return;
         }
+        self.journal.events.note(self.now, Some(node), &format!("{}: {}", error.reason, line_excerpt(line)));
         self.protocol_errors.push(Failure {
             node,
             at: self.now,
@@ -283,6 +290,7 @@ impl<E> Cluster<E> {
 
     /// Applies commands to the state of the nodes, and passes them to the driver.
     fn apply(&mut self, commands: Vec<ProcessCommand>) {
+        self.fault_events.update(&self.nemesis.windows, &mut self.journal.events);
         self.commands.extend(&commands);
         for command in commands {
             match command {

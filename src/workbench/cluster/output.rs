@@ -150,7 +150,7 @@ impl<E> Cluster<E> {
 
         match dest {
             Address::Client(client) => {
-                self.journal.received(self.now, src, dest, id);
+                self.journal.received_with(self.now, src, dest, id, || text.into());
                 let in_reply_to = check_in_reply_to(in_reply_to)?;
                 let response = Response { node, client, in_reply_to, header, body, line };
                 let Some(receiver) = self.init_receiver(client) else {

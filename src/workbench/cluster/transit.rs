@@ -6,6 +6,7 @@ use super::Cluster;
 use super::agenda::Event;
 use super::failure::FailureKind;
 use super::packets::{LinkLoad, Packet};
+use crate::json::parser::Parser;
 use crate::json::write::WriteJson as _;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
@@ -20,7 +21,7 @@ impl<E> Cluster<E> {
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
         let Delivery { copies, fate: decisions } = self.network.send(sender, dest);
         if copies.is_empty() {
-            self.journal.dropped(id, Dropped::Loss, self.fault_between(sender, dest));
+            self.journal.dropped_at(self.now, id, Dropped::Loss, self.fault_between(sender, dest));
         }
 
         for (copy, &delay) in (1..).zip(&copies) {
@@ -65,14 +66,24 @@ impl<E> Cluster<E> {
             let is_blocked =
                 matches!(sender, Address::Node(sender) if self.network.is_blocked(sender, receiver));
             if is_blocked {
-                return self.journal.dropped(id, Dropped::Partition, self.fault_between(sender, dest));
+                return self.journal.dropped_at(
+                    self.now,
+                    id,
+                    Dropped::Partition,
+                    self.fault_between(sender, dest),
+                );
             }
             if self.nodes[receiver].is_dead {
-                return self.journal.dropped(id, Dropped::DeadReceiver, self.last_kill(receiver));
+                return self.journal.dropped_at(
+                    self.now,
+                    id,
+                    Dropped::DeadReceiver,
+                    self.last_kill(receiver),
+                );
             }
         }
 
-        self.journal.received(self.now, src, dest, id);
+        self.journal.received_with(self.now, src, dest, id, || body_of(&mut self.parser, &text).into());
         match dest {
             // Until the node responds to `init`, it gets only responses to its own requests.
             Address::Node(node) if self.nodes[node].awaits_init() && !self.is_response(src, &text) => {
@@ -129,4 +140,10 @@ impl<E> Cluster<E> {
         );
         self.fail(node, FailureKind::Limit, reason, None);
     }
+}
+
+/// Returns the text of the body of a message in transit.
+fn body_of(parser: &mut Parser, line: &[u8]) -> String {
+    let Ok(message) = UncheckedEnvelope::parse(parser, Line::new(line)) else { return String::new() };
+    message.loose_body().map(|body| body.value().raw().to_owned()).unwrap_or_default()
 }

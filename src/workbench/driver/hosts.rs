@@ -6,10 +6,12 @@ use super::LINE_MAX;
 use crate::assertions::Watch;
 use crate::node::{Handler, Node};
 use crate::store::{BadRecord, Records};
+use crate::telemetry::capture::capture;
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::wire::out::OutBuffer;
 use crate::workbench::environment::disk::Disk;
+use crate::workbench::environment::journal::EventLog;
 
 /// A node of any workload.
 pub trait SimulatedNode: Any {
@@ -85,6 +87,10 @@ pub(crate) trait Surroundings {
     fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str);
     /// Whether the test has ended.
     fn is_over(&self) -> bool;
+    /// Returns the events of the test, if they get the log records of the nodes.
+    fn capturing_log(&mut self) -> Option<&mut EventLog> {
+        None
+    }
 }
 
 /// A node with its disk.
@@ -205,12 +211,13 @@ impl Hosts {
         for _ in 0..self.turns_max {
             busy = None;
             for (index, host) in self.all.iter_mut().enumerate() {
-                let inbox = surroundings.inbox(index);
-                if host.is_idle(inbox, now) {
+                if host.is_idle(surroundings.inbox(index), now) {
                     continue;
                 }
 
-                if host.take_turn(inbox, now) {
+                if with_log(surroundings, now, index, |surroundings| {
+                    host.take_turn(surroundings.inbox(index), now)
+                }) {
                     busy = Some(index);
                 }
                 pass_assertions(watch, surroundings, now, index);
@@ -277,6 +284,29 @@ impl Host {
         self.due = [due, self.disk.poll_timeout()];
         is_busy
     }
+}
+
+/// Runs code of a node, and records what it logs as its stderr.
+#[inline]
+pub(super) fn with_log<S: Surroundings, T>(
+    surroundings: &mut S,
+    now: Instant,
+    node: usize,
+    run: impl FnOnce(&mut S) -> T,
+) -> T {
+    if surroundings.capturing_log().is_none() {
+        return run(surroundings);
+    }
+
+    let (result, captured) = capture(|| run(surroundings));
+    if !captured.is_empty()
+        && let Some(log) = surroundings.capturing_log()
+    {
+        for line in String::from_utf8_lossy(&captured).lines() {
+            log.stderr(now, node, line);
+        }
+    }
+    result
 }
 
 /// Passes on the assertions of the node that ran last.

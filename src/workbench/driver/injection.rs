@@ -48,7 +48,12 @@ impl Injector {
     /// Undoes a part of what a killed node has not synced.
     pub(super) fn lose_power(&mut self, number: usize, loss: Loss, world: &mut World) {
         if let Some(Faults { disk: Some(disk), rng, .. }) = self.by_node.get_mut(&number) {
-            world.note_losses(number, disk.lose_power(loss, rng));
+            let losses = disk.lose_power(loss, rng);
+            let now = world.now();
+            for loss in &losses {
+                world.event_log().note(now, Some(number), loss);
+            }
+            world.note_losses(number, losses);
         }
     }
 }

@@ -90,6 +90,7 @@ pub fn run(
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
     let nodes = world.settings().node_numbers();
+    world.event_log().shows_stderr = program.shows_stderr;
     let mut processes = Processes::start(program, nodes.clone())?;
     let result = processes.drive(world, &mut each_turn);
     processes.note_starved(world);
@@ -153,7 +154,7 @@ impl<'a> Processes<'a> {
 
         while !world.is_over() {
             for command in world.take_commands() {
-                self.handle_command(command)?;
+                self.handle_command(command, world)?;
             }
             let is_busy = self.feed(world)?;
 
@@ -179,9 +180,13 @@ impl<'a> Processes<'a> {
     }
 
     /// Injects or ends a fault of a process.
-    fn handle_command(&mut self, command: ProcessCommand) -> io::Result<()> {
+    fn handle_command(&mut self, command: ProcessCommand, world: &mut World) -> io::Result<()> {
         match command {
-            ProcessCommand::Kill(node) => self.by_node[node] = None,
+            ProcessCommand::Kill(node) => {
+                if let Some(mut process) = self.by_node[node].take() {
+                    process.drain_stderr(world)?;
+                }
+            }
             ProcessCommand::Start(node) => {
                 self.by_node[node] = Some(Process::start(self.program, node, &self.poll)?);
             }
@@ -251,7 +256,7 @@ impl<'a> Processes<'a> {
 
     fn read(&mut self, world: &mut World, arrived: Instant) -> io::Result<()> {
         for process in self.by_node.iter_mut().flatten() {
-            process.read_stderr(world)?;
+            process.read_stderr(world, arrived)?;
             process.read_stdout(world, arrived)?;
         }
         Ok(())
@@ -297,8 +302,7 @@ impl<'a> Processes<'a> {
         // After an error, read the other nodes too.
         let mut result = Ok(());
         for process in self.by_node.iter_mut().flatten() {
-            process.stderr_ready = true;
-            result = result.and(process.read_stderr(world));
+            result = result.and(process.drain_stderr(world));
         }
         result
     }
@@ -451,7 +455,16 @@ impl Process {
         rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0)
     }
 
-    fn read_stderr(&mut self, world: &mut World) -> io::Result<()> {
+    /// Reads the rest of stderr, including a line without a newline.
+    fn drain_stderr(&mut self, world: &mut World) -> io::Result<()> {
+        let now = world.now();
+        self.stderr_ready = true;
+        let result = self.read_stderr(world, now);
+        self.log.end_line(now, world);
+        result
+    }
+
+    fn read_stderr(&mut self, world: &mut World, now: Instant) -> io::Result<()> {
         if !self.stderr_ready {
             return Ok(());
         }
@@ -464,7 +477,7 @@ impl Process {
                     self.stderr_ready = false;
                     break;
                 }
-                Ok(count) => self.log.handle_output(&buffer[..count], world)?,
+                Ok(count) => self.log.handle_output(now, &buffer[..count], world)?,
             }
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Runs nodes of this crate in one process and in virtual time. The same seed gives the same test, to the byte.
 
 pub use super::hosts::SimulatedNode;
-use super::hosts::{Hosts, Surroundings, pass_assertions};
+use super::hosts::{Hosts, Surroundings, pass_assertions, with_log};
 pub use super::scripted::ScriptedNode;
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
@@ -9,6 +9,7 @@ use crate::time::Instant;
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::environment::disk::Disk;
+use crate::workbench::environment::journal::EventLog;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::environment::network::mix;
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
@@ -113,7 +114,7 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
 
 fn start_node(world: &mut World, hosts: &mut Hosts, make_node: &mut MakeNode<'_>, node: usize, now: Instant) {
     let seed = node_seed(world.settings().seed, node, now);
-    if let Err(error) = hosts.start(node, make_node(node, seed)) {
+    if let Err(error) = with_log(world, now, node, |_| hosts.start(node, make_node(node, seed))) {
         world.fail(node, format!("it could not start again from its log: {error}"), None);
     }
 }
@@ -144,5 +145,9 @@ impl Surroundings for World {
 
     fn is_over(&self) -> bool {
         self.is_over()
+    }
+
+    fn capturing_log(&mut self) -> Option<&mut EventLog> {
+        Some(self.event_log()).filter(|log| log.captures_log)
     }
 }

@@ -1,4 +1,4 @@
-//! The stderr of a node. It is written to the node's log, and searched for assertions and the last lines.
+//! The stderr of a node. It is written to the node's log and to the events of the test, and searched for assertions and the last lines.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 use super::program::Program;
 use super::storage::{Storage, WriteError};
 use crate::assertions::{Told, parse_value};
+use crate::time::Instant;
 use crate::workbench::text::format::printable;
 use crate::workbench::world::World;
 
@@ -33,8 +34,9 @@ pub(crate) struct Stderr {
 }
 
 impl Stderr {
+    /// Opens the log of a node in a test. The test's events show its lines, with their times.
     pub(super) fn new(program: &Program, node: usize) -> io::Result<Self> {
-        Self::with_limit(program, node, LOG_MAX)
+        Ok(Self { is_shown: false, ..Self::with_limit(program, node, LOG_MAX)? })
     }
 
     /// Opens a log that ends after `limit` bytes.
@@ -51,25 +53,21 @@ impl Stderr {
         })
     }
 
-    /// Appends output to the log, and reads assertions from it.
-    pub(super) fn handle_output(&mut self, bytes: &[u8], world: &mut World) -> io::Result<()> {
+    /// Appends output to the log and to the events, and reads assertions from it.
+    pub(super) fn handle_output(&mut self, now: Instant, bytes: &[u8], world: &mut World) -> io::Result<()> {
         let node = self.node;
-        self.append(bytes, |line| match Told::parse(&line.text) {
-            Some(Told::Broken(text)) => world.fail_assertion(node, text),
-            Some(Told::Sometimes(text, occurred)) if !line.is_cut => world.note_sometimes(text, occurred),
-            None if !line.is_cut => {
-                if let Some((key, value)) = parse_value(&line.text) {
-                    world.note_value(world.now(), node, key, value);
-                }
-            }
-            _ => {}
+        self.append(bytes, |line| {
+            world.event_log().stderr(now, node, &line.text);
+            read_assertion(line, node, world);
         })
     }
 
-    /// Ends the unfinished line of a killed process, so that it is not joined with a line of the next process.
-    pub(super) fn end_line(&mut self) {
-        if self.partial.length > 0 {
-            keep_last(&mut self.last_lines, self.partial.end().text);
+    /// Ends the unfinished line of a process that has ended, so that it is not joined with a line of the next process.
+    pub(super) fn end_line(&mut self, now: Instant, world: &mut World) {
+        if let Some(text) = self.partial.take_unfinished() {
+            world.event_log().stderr(now, self.node, &text);
+            self.write_error = WriteError::find(&text).or(self.write_error);
+            keep_last(&mut self.last_lines, text);
         }
     }
 
@@ -98,14 +96,28 @@ impl Stderr {
 
     /// Describes the limit of the test's storage that explains the end of the node, if there is one.
     pub(super) fn reached_limit(&self, program: &Program, status: Option<ExitStatus>) -> Option<String> {
-        let unfinished = WriteError::find(&String::from_utf8_lossy(&self.partial.beginning));
-        Storage::measure(&program.data).reached_limit(status, unfinished.or(self.write_error))
+        Storage::measure(&program.data).reached_limit(status, self.write_error)
     }
 
     /// Takes the last lines, including a line without a newline.
     pub(crate) fn last_lines(&mut self) -> Vec<String> {
-        self.end_line();
+        if let Some(text) = self.partial.take_unfinished() {
+            keep_last(&mut self.last_lines, text);
+        }
         self.last_lines.drain(..).collect()
+    }
+}
+
+fn read_assertion(line: &Line, node: usize, world: &mut World) {
+    match Told::parse(&line.text) {
+        Some(Told::Broken(text)) => world.fail_assertion(node, text),
+        Some(Told::Sometimes(text, occurred)) if !line.is_cut => world.note_sometimes(text, occurred),
+        None if !line.is_cut => {
+            if let Some((key, value)) = parse_value(&line.text) {
+                world.note_value(world.now(), node, key, value);
+            }
+        }
+        _ => {}
     }
 }
 
@@ -134,6 +146,11 @@ impl PartialLine {
         let room = LINE_MAX - self.beginning.len();
         self.beginning.extend_from_slice(&part[..part.len().min(room)]);
         self.length += part.len() as u64;
+    }
+
+    /// Ends the line, unless it is empty.
+    fn take_unfinished(&mut self) -> Option<String> {
+        (self.length > 0).then(|| self.end().text)
     }
 
     /// Ends the line and begins the next one.

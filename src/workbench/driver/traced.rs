@@ -87,6 +87,7 @@ pub fn run(
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
     let nodes = world.settings().node_numbers();
+    world.event_log().shows_stderr = program.shows_stderr;
     let mut test = Test {
         program,
         seed: world.settings().seed,
@@ -104,6 +105,9 @@ pub fn run(
 
     let result = test.drive(world, &mut each_turn);
     let result = result.and_then(|()| test.examine_silence(world));
+    for output in test.outputs.values_mut() {
+        output.stderr.end_line(test.now, world);
+    }
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
     if test.tracer.nodes.iter().flatten().any(|node| node.uses_hardware_random) {
@@ -187,7 +191,6 @@ impl Test<'_> {
         output.started = self.now;
         output.lines = LineBuffer::new(LINE_MAX);
         output.written = Written::default();
-        output.stderr.end_line();
         Ok(())
     }
 
@@ -230,7 +233,7 @@ impl Test<'_> {
 
     fn apply(&mut self, command: ProcessCommand, world: &mut World) -> io::Result<()> {
         match command {
-            ProcessCommand::Kill(node) => self.kill(node),
+            ProcessCommand::Kill(node) => self.kill(node, world),
             ProcessCommand::Start(node) => self.start(node, world)?,
             ProcessCommand::Pause(node) => self.set_paused(node, true),
             ProcessCommand::Resume(node) => self.set_paused(node, false),
@@ -244,7 +247,8 @@ impl Test<'_> {
         Ok(())
     }
 
-    fn kill(&mut self, number: usize) {
+    fn kill(&mut self, number: usize, world: &mut World) {
+        self.outputs.get_mut(&number).expect("each node has one").stderr.end_line(self.now, world);
         self.injector.kill(self.tracer.nodes[number].take(), number);
     }
 
@@ -292,7 +296,7 @@ impl Test<'_> {
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         let output = self.outputs.get_mut(&number).expect("each node has one");
-        output.stderr.handle_output(&node.pipes.err, world)?;
+        output.stderr.handle_output(self.now, &node.pipes.err, world)?;
         let line_count = output.handle_stdout(&node.pipes.out, |line| {
             if let NextLine::Line(line) = &line {
                 self.flood.count(number, line.bytes());
@@ -314,11 +318,11 @@ impl Test<'_> {
         }
         let has_exited = node.status.is_some() || node.pipes.is_closed;
         if node.faults.has_crashed {
+            self.kill(number, world);
             world.note_crash(number);
-            self.kill(number);
         } else if has_exited && node.faults.has_failed_call {
+            self.kill(number, world);
             world.note_exit(number);
-            self.kill(number);
         } else if has_exited {
             world.fail(number, describe_exit(node.status), None);
         }

@@ -1,11 +1,18 @@
 //! The messages of a test: their times, and the reasons why messages were dropped.
 
+mod event;
+mod event_log;
+
+use std::borrow::Cow;
 use std::ops::Range;
 
 use log::info;
 use serde::Deserialize;
 use smallvec::SmallVec;
 
+pub use self::event::Dropped;
+pub(crate) use self::event::{Event, EventKind};
+pub(crate) use self::event_log::EventLog;
 use crate::json::parser::Parser;
 use crate::json::text::beginning;
 use crate::json::value::Integer;
@@ -15,7 +22,7 @@ use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
 pub use crate::workbench::history::address::Address;
 use crate::workbench::history::data::end_object;
-use crate::workbench::text::format::printable;
+use crate::workbench::text::format::{printable, seconds};
 use crate::workbench::trace::transfer::{Transfer, mark_unanswered};
 
 /// A message that was sent.
@@ -51,29 +58,6 @@ pub(crate) struct BodyHeader {
     pub kind: String,
 }
 
-/// Why a message was dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Dropped {
-    /// A loss fault.
-    Loss,
-    /// A partition that was active when the message arrived.
-    Partition,
-    /// The receiver had been killed.
-    DeadReceiver,
-}
-
-impl Dropped {
-    /// The name of this cause in the journal's file.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Loss => "loss",
-            Self::Partition => "partition",
-            Self::DeadReceiver => "dead receiver",
-        }
-    }
-}
-
 /// Numbers of sent and received messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -97,6 +81,8 @@ pub struct Journal {
     /// Messages between nodes, and between nodes and services.
     pub servers: Traffic,
     logging: Logging,
+    /// The order of these messages among the other events of the test.
+    pub(crate) events: EventLog,
 }
 
 /// The messages that are logged while the test runs.
@@ -113,7 +99,16 @@ impl Journal {
     /// Creates a journal. It keeps at most `messages_max` messages, and no more after `bytes_max` bytes of bodies.
     pub const fn new(messages_max: usize, bytes_max: usize, logging: Logging) -> Self {
         let none = Traffic { sent: 0, received: 0 };
-        Self { messages_max, bytes_max, entries: Vec::new(), bytes: 0, clients: none, servers: none, logging }
+        Self {
+            messages_max,
+            bytes_max,
+            entries: Vec::new(),
+            bytes: 0,
+            clients: none,
+            servers: none,
+            logging,
+            events: EventLog::new(messages_max),
+        }
     }
 
     /// The messages that were kept, in the order of their sending.
@@ -127,7 +122,7 @@ impl Journal {
         let id = self.clients.sent + self.servers.sent;
         self.traffic(src, dest).sent += 1;
         if self.logging.sent {
-            info!("sent #{id} {src} -> {dest} {}", printable(body));
+            log_message(now, "sent", id, src, dest, body);
         }
 
         if self.entries.len() < self.messages_max && self.bytes < self.bytes_max {
@@ -142,6 +137,11 @@ impl Journal {
                 dropped: None,
                 fault: None,
             });
+            if !src.is_client() {
+                self.events.push(now, EventKind::Send { message: self.entries.len() - 1 });
+            }
+        } else if id == self.entries.len() as u64 {
+            self.events.note_limit(now, "messages", self.entries.len());
         }
         id
     }
@@ -149,26 +149,50 @@ impl Journal {
     /// Records that a message arrived.
     #[inline]
     pub fn received(&mut self, now: Instant, src: Address, dest: Address, id: u64) {
+        self.received_with(now, src, dest, id, || "".into());
+    }
+
+    /// Like [`received`](Self::received). `body` is called if received messages are logged.
+    #[inline]
+    pub(crate) fn received_with<'a>(
+        &mut self,
+        now: Instant,
+        src: Address,
+        dest: Address,
+        id: u64,
+        body: impl FnOnce() -> Cow<'a, str>,
+    ) {
         self.traffic(src, dest).received += 1;
         if self.logging.received {
-            info!("received #{id} {src} -> {dest}");
+            log_message(now, "received", id, src, dest, &body());
         }
-        if let Some(entry) = self.entry(id) {
-            entry.received.push(now);
+
+        let Some(message) = self.index(id) else { return };
+        self.entries[message].received.push(now);
+        if !dest.is_client() {
+            self.events.push(now, EventKind::Receive { message });
         }
     }
 
     /// Records why a message, or a copy of the message, was dropped.
     pub fn dropped(&mut self, id: u64, cause: Dropped, fault: Option<usize>) {
-        if let Some(entry) = self.entry(id) {
-            entry.dropped = Some(cause);
-            entry.fault = fault;
+        if let Some(message) = self.index(id) {
+            self.entries[message].dropped = Some(cause);
+            self.entries[message].fault = fault;
         }
     }
 
-    fn entry(&mut self, id: u64) -> Option<&mut Entry> {
+    /// Like [`dropped`](Self::dropped), and records the drop as an event.
+    pub(crate) fn dropped_at(&mut self, now: Instant, id: u64, cause: Dropped, fault: Option<usize>) {
+        self.dropped(id, cause, fault);
+        if let Some(message) = self.index(id) {
+            self.events.push(now, EventKind::Drop { message, cause, fault });
+        }
+    }
+
+    fn index(&self, id: u64) -> Option<usize> {
         // The journal keeps the first messages, whose numbers start at 0.
-        self.entries.get_mut(usize::try_from(id).ok()?)
+        usize::try_from(id).ok().filter(|&index| index < self.entries.len())
     }
 
     const fn traffic(&mut self, src: Address, dest: Address) -> &mut Traffic {
@@ -188,6 +212,11 @@ impl Journal {
         transfers.truncate(range.len());
         transfers
     }
+}
+
+#[cold]
+fn log_message(now: Instant, verb: &str, id: u64, src: Address, dest: Address, body: &str) {
+    info!("{} {verb} #{id} {src} -> {dest} {}", seconds(now - Instant::START), printable(body));
 }
 
 /// Maximum characters of a body in a diagram.

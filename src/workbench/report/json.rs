@@ -23,6 +23,7 @@ pub(super) fn results(report: &Report<'_>) -> Value {
         "program": report.program,
         "cut_short": report.cut_short,
         "explanations": report.explain(),
+        "wrong_operations": wrong_operations(report),
         "failure": results.failure.as_ref().map(|failure| failure_json(report, failure)),
         "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
         "workload": {
@@ -55,6 +56,16 @@ pub(super) fn results(report: &Report<'_>) -> Value {
         "topology": settings.topology.to_string(),
         "command": report.command,
     })
+}
+
+/// Returns the operations that the verdict is about, as indices into the history.
+fn wrong_operations(report: &Report<'_>) -> Vec<usize> {
+    const LISTED_MAX: usize = 100;
+
+    if report.results.verdict == Verdict::Valid {
+        return Vec::new();
+    }
+    report.results.offending(report.world.history()).into_iter().take(LISTED_MAX).collect()
 }
 
 fn verdict_json(verdict: Verdict) -> Value {

@@ -1,12 +1,15 @@
-//! The files with the operations, the messages and the plan of a test.
+//! The files with the operations, the messages, the events and the plan of a test.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
 
 use super::files::{write_buffered, write_texts};
+use crate::workbench::events::record::{self, Record};
+use crate::workbench::events::{Event, EventKind, events};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, Invocation, write_jsonl};
+use crate::workbench::history::{CUT, Invocation, Names, write_jsonl};
 use crate::workbench::history_file::write_edn;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -29,7 +32,8 @@ const UNCHECKED_RESULTS: &str = r#"{
 }
 "#;
 
-/// Writes the recordings into an existing folder: `history.jsonl`, `history.edn`, `journal.jsonl` and `plan.json`.
+/// Writes the recordings into an existing folder: `history.jsonl`, `history.edn`, `journal.jsonl`, `events.jsonl` and
+/// `plan.json`.
 ///
 /// `results.json` says that there is no verdict, until [`Report::write`](super::Report::write) replaces it. There is no
 /// `plan.json` if the history files do not have all operations.
@@ -49,6 +53,9 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
         write_history(file, is_whole, &cut_line, |file| write_edn(&operations, world.workload(), file))
     });
     let journal = write_buffered(&folder.join("journal.jsonl"), |file| write_journal(world, file));
+    let list = events(world);
+    let events = write_buffered(&folder.join(record::FILE), |file| write_events(&list, world, file));
+    let logs = if world.journal().events.captures_log { write_node_logs(&list, folder) } else { Ok(()) };
 
     // A plan without some of the operations would be another test.
     let plan = if is_whole {
@@ -58,7 +65,7 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     };
     let results = write_texts(folder, [("results.json", UNCHECKED_RESULTS)]);
 
-    jsonl.and(edn).and(journal).and(plan).and(results)
+    jsonl.and(edn).and(journal).and(events).and(logs).and(plan).and(results)
 }
 
 /// Returns the history within [`OPERATIONS_MAX`] and [`VALUES_MAX`].
@@ -114,6 +121,31 @@ fn write_journal(world: &World, file: &mut impl Write) -> io::Result<()> {
         file.write_all(&line)?;
     }
     Ok(())
+}
+
+fn write_events(events: &[Event<'_>], world: &World, file: &mut impl Write) -> io::Result<()> {
+    let names = Names::of_clients(world.clients().clone());
+    for (index, &event) in events.iter().enumerate() {
+        let version = (index == 0).then_some(record::VERSION);
+        serde_json::to_writer(&mut *file, &Record { version, ..Record::new(event, world, &names) })?;
+        file.write_all(b"\n")?;
+    }
+    Ok(())
+}
+
+/// Writes the logs of nodes that ran inside this process.
+fn write_node_logs(events: &[Event<'_>], folder: &Path) -> io::Result<()> {
+    let mut logs = BTreeMap::<usize, Vec<&str>>::new();
+    for event in events {
+        if let EventKind::Stderr { node, text } = event.kind {
+            logs.entry(node).or_default().push(text);
+        }
+    }
+
+    logs.iter().try_for_each(|(node, lines)| {
+        let path = folder.join(format!("node-logs/n{node}.log"));
+        write_buffered(&path, |file| lines.iter().try_for_each(|line| writeln!(file, "{line}")))
+    })
 }
 
 /// A file of a limited size. Each write is a line. A line beyond the limit is an error.

@@ -1,0 +1,94 @@
+//! The operations, messages, faults and lines of stderr of a finished test, in one order.
+
+pub(crate) mod record;
+
+use std::collections::BTreeMap;
+
+use crate::time::Instant;
+pub(crate) use crate::workbench::environment::journal::{Event, EventKind};
+use crate::workbench::history::Invocation;
+use crate::workbench::world::World;
+
+/// Returns the events of a test in order. Their times never decrease.
+pub(crate) fn events(world: &World) -> Vec<Event<'_>> {
+    if world.is_recorded() {
+        return operation_events(world.history());
+    }
+
+    let failure = world.failure().map(|failure| Event {
+        at: failure.at,
+        kind: EventKind::Note { node: Some(failure.node), text: &failure.reason },
+    });
+    let entries = world.journal().entries();
+    let mut list = List::default();
+    for event in world.journal().events.iter().chain(failure) {
+        list.advance(event.at);
+        match event.kind {
+            EventKind::Receive { message } => match entries[message].dest.node() {
+                Some(node) => list.unread.entry(node).or_default().push(event.kind),
+                None => list.push(event.kind),
+            },
+            EventKind::Send { message } => list.push_output(entries[message].src.node(), event.kind),
+            EventKind::Stderr { node, .. } => list.push_output(Some(node), event.kind),
+            EventKind::Invoke { .. } | EventKind::Complete { .. } | EventKind::Drop { .. } => {
+                list.push(event.kind)
+            }
+            EventKind::FaultStart { .. } | EventKind::FaultEnd { .. } | EventKind::Note { .. } => {
+                list.push_all_unread();
+                list.push(event.kind);
+            }
+        }
+    }
+    list.push_all_unread();
+    list.events
+}
+
+/// Returns the events of a recorded history.
+fn operation_events(history: &[Invocation]) -> Vec<Event<'static>> {
+    let mut events = Vec::new();
+    for (operation, invocation) in history.iter().enumerate() {
+        events.push(Event { at: invocation.interval.invoked, kind: EventKind::Invoke { operation } });
+        if invocation.is_complete() {
+            events.push(Event { at: invocation.interval.completed, kind: EventKind::Complete { operation } });
+        }
+    }
+    events.sort_by_key(|event| event.at);
+    events
+}
+
+/// Puts the messages that a node receives directly before its output.
+///
+/// At one instant, the messages of all nodes arrive first, and then the nodes run in turn.
+#[derive(Default)]
+struct List<'a> {
+    events: Vec<Event<'a>>,
+    now: Instant,
+    /// The messages that each node has received at this instant, since its last output.
+    unread: BTreeMap<usize, Vec<EventKind<'a>>>,
+}
+
+impl<'a> List<'a> {
+    fn advance(&mut self, at: Instant) {
+        if at > self.now {
+            self.push_all_unread();
+            self.now = at;
+        }
+    }
+
+    fn push(&mut self, kind: EventKind<'a>) {
+        self.events.push(Event { at: self.now, kind });
+    }
+
+    fn push_output(&mut self, node: Option<usize>, kind: EventKind<'a>) {
+        for received in node.and_then(|node| self.unread.remove(&node)).into_iter().flatten() {
+            self.push(received);
+        }
+        self.push(kind);
+    }
+
+    fn push_all_unread(&mut self) {
+        for received in std::mem::take(&mut self.unread).into_values().flatten() {
+            self.push(received);
+        }
+    }
+}
