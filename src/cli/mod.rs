@@ -10,6 +10,7 @@ mod help;
 mod input;
 mod interrupt;
 mod lines;
+mod logs;
 mod new;
 mod node;
 mod node_program;
@@ -62,6 +63,7 @@ const EXAMPLES: &str = "Examples:
   messenger new my-node --lang python
   messenger test -w echo --bin ./my-node/node.py --time-limit 5
   messenger explore -w broadcast --planted
+  messenger logs --type stderr,fault
   messenger bench --bin ./my-node/node.py
   messenger grade gossip-glomers --bin './{name}'
 

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 
 use super::own_node::OwnNode;
-use super::{bench, check, explore, grade, test, trace};
+use super::{bench, check, explore, grade, logs, test, trace};
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
@@ -15,6 +15,8 @@ pub(super) enum WorkbenchCommand {
     Test(test::TestArgs),
     /// Run tests with many seeds, and reduce the first failure to a small test that explains it
     Explore(explore::ExploreArgs),
+    /// Print the operations, messages, faults and stderr of a test in one order
+    Logs(logs::LogsArgs),
     /// Measure the throughput, CPU time, memory and latency of one node
     Bench(bench::BenchArgs),
     /// Grade programs with a suite of tests: Gossip Glomers, a course, or your own
@@ -30,6 +32,7 @@ impl WorkbenchCommand {
         match self {
             Self::Test(args) => test::run(args, own),
             Self::Explore(args) => explore::run(args, own),
+            Self::Logs(args) => logs::run(&args).map(|()| ExitCode::SUCCESS),
             Self::Bench(args) => bench::run(&args, own),
             Self::Grade(args) => grade::run(&args, own),
             Self::Check(args) => check::run(&args),

@@ -1,0 +1,80 @@
+//! Finds the events that lead to an operation: those that happened before its completion, in Lamport's sense.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::log::Log;
+use crate::workbench::events::record::{Kind, Record};
+
+/// Returns these operations and the events that can have affected them, in order.
+///
+/// An event can affect the later events of its node, and through a message those of the receiver. A drop counts as an
+/// event of the receiver, and a fault of the network affects all nodes.
+pub(super) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a Record> {
+    let mut past = Past { log, nodes: BTreeSet::new(), messages: BTreeSet::new(), waiting: BTreeMap::new() };
+
+    let is_target = |record: &Record| record.operation.is_some_and(|number| operations.contains(&number));
+    let mut open = BTreeMap::new();
+    for record in log.records.iter().filter(|record| is_target(record)) {
+        open.insert(record.operation, record);
+    }
+    // Each event until the end of the test can lead to an operation without a completion.
+    for record in open.into_values().filter(|record| record.event == Kind::Invoke) {
+        past.add_target(record);
+    }
+
+    let mut records = Vec::new();
+    for record in log.records.iter().rev().filter(|record| record.time_us.is_some()) {
+        if is_target(record) && record.event == Kind::Invoke {
+            past.waiting.remove(&record.operation);
+        } else if is_target(record) {
+            past.add_target(record);
+        }
+        if past.add(record) {
+            records.push(record);
+        }
+    }
+    records.reverse();
+    records
+}
+
+/// The state of a walk from the last event to the first.
+struct Past<'a> {
+    log: &'a Log,
+    /// The nodes and services whose earlier events all belong to the past.
+    nodes: BTreeSet<&'a str>,
+    /// The messages that these nodes received.
+    messages: BTreeSet<usize>,
+    /// The client of each target that is open. Its response can come from any node.
+    waiting: BTreeMap<Option<usize>, &'a str>,
+}
+
+impl<'a> Past<'a> {
+    fn add_target(&mut self, record: &'a Record) {
+        self.nodes.extend(record.node.as_deref());
+        self.waiting.extend(record.client.as_deref().map(|client| (record.operation, client)));
+    }
+
+    /// Returns whether an event belongs to the past, and notes what it depends on.
+    fn add(&mut self, record: &'a Record) -> bool {
+        let Some(node) = record.node.as_deref() else {
+            let is_affected = |node: &String| self.nodes.contains(&**node);
+            return !self.nodes.is_empty()
+                && (record.nodes.is_empty() || record.nodes.iter().any(is_affected));
+        };
+
+        if record.event == Kind::Send && self.is_awaited(record) {
+            self.nodes.insert(node);
+        }
+        let is_included = self.nodes.contains(node);
+        if is_included && record.event == Kind::Receive {
+            self.messages.extend(record.message);
+        }
+        is_included
+    }
+
+    fn is_awaited(&self, send: &Record) -> bool {
+        let dest = self.log.message(send).map(|message| &*message.dest);
+        send.message.is_some_and(|id| self.messages.contains(&id))
+            || self.waiting.values().any(|&client| Some(client) == dest)
+    }
+}

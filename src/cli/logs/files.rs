@@ -1,0 +1,137 @@
+//! Reads the files of a report. Each error names its file and line.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::path::Path;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::log::Message;
+use crate::cli::lines::{Event, read_lines};
+use crate::workbench::events::record::{self, Record};
+use crate::workbench::text::format::{thousands, with_path};
+
+pub(super) const JOURNAL: &str = "journal.jsonl";
+
+/// The newest version of each file that this program reads.
+const VERSION: u32 = 1;
+
+/// Maximum bytes of a file. A test writes less than half as many.
+const BYTES_MAX: u64 = 1 << 30;
+
+/// Maximum bytes of a line, which is the limit of a whole history.
+const LINE_MAX: usize = 128 << 20;
+
+/// Maximum lines of a file. Their events take about a gigabyte of memory.
+const LINES_MAX: u64 = 4_000_000;
+
+/// The parts of `results.json` that belong to the events.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Results {
+    pub(super) faults: Vec<Fault>,
+    pub(super) wrong_operations: Vec<usize>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Fault {
+    #[serde(rename = "fault")]
+    pub(super) name: String,
+    pub(super) target: String,
+    pub(super) from_us: u64,
+    pub(super) to_us: Option<u64>,
+}
+
+#[derive(Deserialize)]
+struct Version {
+    version: Option<u32>,
+}
+
+pub(super) fn read_journal(folder: &Path) -> io::Result<Vec<Message>> {
+    read_json_lines(&folder.join(JOURNAL))
+}
+
+/// Reads `events.jsonl`, and checks that the journal has its messages.
+pub(super) fn read_events(folder: &Path, message_count: usize) -> io::Result<Vec<Record>> {
+    let path = folder.join(record::FILE);
+    let records: Vec<Record> = read_json_lines(&path)?;
+    for (number, record) in (1..).zip(&records) {
+        if let Some(id) = record.message.filter(|&id| id >= message_count) {
+            return Err(with_path(&path)(bad_line(number, &format!("{JOURNAL} has no message {id}"))));
+        }
+    }
+    Ok(records)
+}
+
+pub(super) fn read_results(folder: &Path) -> io::Result<Results> {
+    let path = folder.join("results.json");
+    if !path.exists() {
+        return Ok(Results::default());
+    }
+
+    let read = || Ok(serde_json::from_reader(io::BufReader::new(open(&path)?))?);
+    read().map_err(with_path(&path))
+}
+
+pub(super) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Vec<T>> {
+    let mut items = Vec::new();
+    for_each_line(path, |number, line| {
+        if number == 1
+            && let Ok(Version { version: Some(found) }) = serde_json::from_slice(line)
+            && found > VERSION
+        {
+            return Err(bad_line(
+                number,
+                &format!("version {found} needs a newer messenger; this one reads {VERSION}"),
+            ));
+        }
+
+        items.push(serde_json::from_slice(line).map_err(|error| bad_json(number, &error))?);
+        Ok(())
+    })?;
+    Ok(items)
+}
+
+/// Calls `on_line` with the number and the bytes of each line.
+pub(super) fn for_each_line(
+    path: &Path,
+    mut on_line: impl FnMut(u64, &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let file = open(path).map_err(with_path(path))?;
+    let result = read_lines(file, LINE_MAX, |event| match event {
+        Event::Line { number, .. } if number > LINES_MAX => Err(bad_line(
+            number,
+            &format!("too many lines: the maximum is {}", thousands(LINES_MAX as usize)),
+        )),
+        Event::Line { number, line } => on_line(number, line.bytes()),
+        Event::TooLong { number, length } => {
+            Err(bad_line(number, &format!("too long: {length} bytes, the maximum is {LINE_MAX}")))
+        }
+        Event::Drained => Ok(()),
+    });
+    result.map_err(with_path(path))
+}
+
+fn open(path: &Path) -> io::Result<io::Take<File>> {
+    // Opening a FIFO would block.
+    let metadata = path.metadata()?;
+    if !metadata.is_file() {
+        return Err(io::Error::new(ErrorKind::InvalidData, "not a regular file"));
+    }
+    if metadata.len() > BYTES_MAX {
+        let text = format!("too large: {} bytes, the maximum is {BYTES_MAX}", metadata.len());
+        return Err(io::Error::new(ErrorKind::InvalidData, text));
+    }
+    Ok(File::open(path)?.take(BYTES_MAX))
+}
+
+fn bad_json(number: u64, error: &serde_json::Error) -> io::Error {
+    // The parser has seen only this line, so its own line number is always 1.
+    let text = error.to_string();
+    bad_line(number, text.rsplit_once(" at line ").map_or(&text, |(cause, _)| cause))
+}
+
+fn bad_line(number: u64, cause: &str) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("line {number}: {cause}"))
+}

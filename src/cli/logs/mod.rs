@@ -1,0 +1,135 @@
+//! `messenger logs`: prints the operations, messages, faults and stderr of a report in one order.
+
+mod causes;
+mod files;
+mod filter;
+mod log;
+mod merge;
+mod print;
+
+use std::io::{self, BufWriter, Write as _};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use self::filter::Filter;
+use self::log::Log;
+use self::print::Bodies;
+use super::terminal::{invalid, print_note};
+use crate::workbench::events::record::{self, Kind};
+use crate::workbench::text::format::counted;
+
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(super) struct LogsArgs {
+    /// Folder of a report, or a file in it [default: the latest test in --store]
+    #[arg(conflicts_with = "store")]
+    report: Option<PathBuf>,
+    /// Folder of the reports
+    #[arg(long, value_name = "FOLDER", default_value = "store")]
+    store: PathBuf,
+    /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
+    #[arg(long, visible_alias = "operation", value_name = "NUMBER", value_parser = target)]
+    op: Option<Target>,
+    #[command(flatten)]
+    filter: Filter,
+    /// Do not shorten long bodies
+    #[arg(long)]
+    full: bool,
+    /// Print one JSON object per event
+    #[arg(long)]
+    json: bool,
+}
+
+const EXAMPLES: &str = "Examples:
+  messenger logs --type stderr,operation,fault
+  messenger logs --node n2 --from 1.5 --to 2 --hide heartbeat
+  messenger logs --op wrong
+  messenger logs store/lin-kv/latest --grep leader --json";
+
+#[derive(Clone, Copy)]
+enum Target {
+    Number(usize),
+    Wrong,
+}
+
+fn target(text: &str) -> Result<Target, &'static str> {
+    if text == "wrong" {
+        return Ok(Target::Wrong);
+    }
+    text.parse()
+        .map(Target::Number)
+        .map_err(|_| "expected the number of an operation, such as 12, or `wrong`")
+}
+
+pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
+    let log = read(&report_folder(args.report.as_deref().unwrap_or(&args.store))?)?;
+    args.filter.check(&log)?;
+
+    let mut records = match args.op {
+        Some(target) => causes::of_operations(&log, &operations(&log, target)?),
+        None => log.records.iter().collect(),
+    };
+    records.retain(|record| args.filter.matches(record, &log));
+    if records.is_empty() {
+        print_note(&format_args!("no event matches; the test has {}", counted(log.records.len(), "event")));
+    }
+
+    // A buffer in front of the stream, because the stream handles the colours of each write separately.
+    let mut stdout = BufWriter::with_capacity(64 << 10, anstream::stdout().lock());
+    if args.json {
+        print::json(&records, &log, &mut stdout)?;
+    } else {
+        print::text(&records, &log, if args.full { Bodies::Whole } else { Bodies::Short }, &mut stdout)?;
+    }
+    stdout.flush()
+}
+
+/// Returns the folder of a report. `path` is this folder, a file in it, or a folder with a link `latest`.
+fn report_folder(path: &Path) -> io::Result<PathBuf> {
+    let folder = if path.is_file() { path.parent().unwrap_or(path) } else { path };
+    let mut candidates = [folder.to_owned(), folder.join("latest")].into_iter();
+    candidates.find(|folder| folder.join(files::JOURNAL).is_file()).ok_or_else(|| {
+        let found = if path.exists() { format!("no {}", files::JOURNAL) } else { "nothing".to_owned() };
+        let path = path.display();
+        invalid(format!(
+            "{path}: expected a report of `test` or `explore`, such as store/latest; found {found}"
+        ))
+    })
+}
+
+fn read(folder: &Path) -> io::Result<Log> {
+    let messages = files::read_journal(folder)?;
+    let results = files::read_results(folder)?;
+    if folder.join(record::FILE).exists() {
+        let records = files::read_events(folder, messages.len())?;
+        return Ok(Log::new(records, messages, results.wrong_operations));
+    }
+
+    print_note(&format_args!(
+        "this report has no {}: events of the same time can be out of order, and stderr is listed last, without times",
+        record::FILE
+    ));
+    let records = merge::records(folder, &messages, &results.faults)?;
+    Ok(Log::new(records, messages, results.wrong_operations))
+}
+
+/// Returns the numbers of the operations of `--op`.
+fn operations(log: &Log, target: Target) -> io::Result<Vec<usize>> {
+    let count = log.records.iter().filter(|record| record.event == Kind::Invoke).count();
+    match target {
+        Target::Number(number) if number < count => Ok(vec![number]),
+        Target::Number(number) => Err(invalid(format!(
+            "--op {number}: the list has {}, numbered from 0",
+            counted(count, "operation")
+        ))),
+        Target::Wrong if log.wrong.is_empty() => {
+            Err(invalid("--op wrong: this report names no wrong operation; `--type operation` lists all"))
+        }
+        Target::Wrong if log.wrong.iter().all(|&number| number >= count) => Err(invalid(format!(
+            "--op wrong: the list has only the first {}; reduce the test with `explore`",
+            counted(count, "operation")
+        ))),
+        Target::Wrong => Ok(log.wrong.clone()),
+    }
+}

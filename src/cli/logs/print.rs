@@ -1,0 +1,130 @@
+//! Prints events, one per line.
+
+use std::borrow::Cow;
+use std::io::{self, Write};
+
+use anstyle::{AnsiColor, Style};
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::log::{Log, Message};
+use crate::json::text::beginning;
+use crate::time::Duration;
+use crate::workbench::events::record::{Kind, Record};
+use crate::workbench::text::format::{printable, seconds};
+
+/// Maximum characters of a short body.
+const BODY_MAX: usize = 300;
+
+#[derive(Clone, Copy)]
+pub(super) enum Bodies {
+    Short,
+    Whole,
+}
+
+/// A line of `--json`.
+#[derive(Serialize)]
+struct JsonLine<'a> {
+    #[serde(flatten)]
+    record: &'a Record,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    wrong: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    src: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dest: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body: Option<&'a RawValue>,
+}
+
+pub(super) fn json(records: &[&Record], log: &Log, out: &mut impl Write) -> io::Result<()> {
+    for record in records {
+        let message = log.message(record);
+        let line = JsonLine {
+            record,
+            wrong: log.is_wrong(record),
+            src: message.map(|message| &*message.src),
+            dest: message.map(|message| &*message.dest),
+            body: message.map(|message| &*message.body),
+        };
+        serde_json::to_writer(&mut *out, &line)?;
+        out.write_all(b"\n")?;
+    }
+    Ok(())
+}
+
+/// Prints the columns time, node, event and details.
+pub(super) fn text(records: &[&Record], log: &Log, bodies: Bodies, out: &mut impl Write) -> io::Result<()> {
+    let time =
+        |micros: Option<u64>| micros.map_or("-".to_owned(), |micros| seconds(Duration::from_micros(micros)));
+    let time_width = time(records.iter().filter_map(|record| record.time_us).max()).len();
+    let node_width = records.iter().filter_map(|record| record.node.as_ref()).map(String::len).max();
+    // A damaged file can have a name that is longer than the maximum width of a format.
+    let node_width = node_width.unwrap_or(0).min(16);
+
+    for record in records {
+        let (word, mut style) = label(record.event);
+        let mut details = details(record, log, bodies);
+        if log.is_wrong(record) {
+            details += "  <- see the verdict";
+            style = AnsiColor::Red.on_default().bold();
+        }
+
+        let node = printable(record.node.as_deref().unwrap_or_default());
+        let time = time(record.time_us);
+        writeln!(
+            out,
+            "{style}{time:>time_width$} {node:node_width$} {word:7} {}{style:#}",
+            with_tabs(&details)
+        )?;
+    }
+    Ok(())
+}
+
+const fn label(event: Kind) -> (&'static str, Style) {
+    let operation = AnsiColor::Cyan.on_default();
+    let message = Style::new().dimmed();
+    let fault = AnsiColor::Yellow.on_default();
+    match event {
+        Kind::Invoke => ("invoke", operation),
+        Kind::Ok => ("ok", operation),
+        Kind::Fail => ("fail", operation),
+        Kind::Info => ("info", operation),
+        Kind::Send => ("send", message),
+        Kind::Receive => ("receive", message),
+        Kind::Drop => ("drop", fault),
+        Kind::Fault | Kind::FaultEnd => ("fault", fault),
+        Kind::Stderr => ("stderr", Style::new()),
+        Kind::Note => ("note", Style::new().bold()),
+    }
+}
+
+fn details(record: &Record, log: &Log, bodies: Bodies) -> String {
+    let text = record.text.as_deref().unwrap_or_default();
+    if let (Some(id), Some(Message { src, dest, body, .. })) = (record.message, log.message(record)) {
+        let body = match bodies {
+            Bodies::Short => beginning(body.get(), BODY_MAX),
+            Bodies::Whole => body.get().into(),
+        };
+        return match record.event {
+            Kind::Send => format!("#{id} to {dest} {body}"),
+            Kind::Drop => format!("#{id} from {src} {body} ({text})"),
+            _ => format!("#{id} from {src} {body}"),
+        };
+    }
+
+    match (record.operation, &record.client) {
+        (Some(number), Some(client)) => format!("op {number} of {client}: {text}"),
+        (Some(number), None) => format!("op {number}: {text}"),
+        _ if record.event == Kind::FaultEnd => format!("end of {text}"),
+        _ => text.to_owned(),
+    }
+}
+
+/// Escapes control characters except tabs, which indent the lines of a stack trace.
+fn with_tabs(text: &str) -> Cow<'_, str> {
+    if !text.contains('\t') {
+        return printable(text);
+    }
+    text.split('\t').map(printable).collect::<Vec<_>>().join("\t").into()
+}
