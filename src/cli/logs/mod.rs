@@ -7,7 +7,7 @@ mod log;
 mod merge;
 mod print;
 
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -75,14 +75,11 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         print_note(&format_args!("no event matches; the test has {}", counted(log.records.len(), "event")));
     }
 
-    // A buffer in front of the stream, because the stream handles the colours of each write separately.
-    let mut stdout = BufWriter::with_capacity(64 << 10, anstream::stdout().lock());
     if args.json {
-        print::json(&records, &log, &mut stdout)?;
-    } else {
-        print::text(&records, &log, if args.full { Bodies::Whole } else { Bodies::Short }, &mut stdout)?;
+        return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
     }
-    stdout.flush()
+    let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
+    print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
 }
 
 /// Returns the folder of a report. `path` is this folder, a file in it, or a folder with a link `latest`.

@@ -37,7 +37,7 @@ struct JsonLine<'a> {
     body: Option<&'a RawValue>,
 }
 
-pub(super) fn json(records: &[&Record], log: &Log, out: &mut impl Write) -> io::Result<()> {
+pub(super) fn json(records: &[&Record], log: &Log, mut out: impl Write) -> io::Result<()> {
     for record in records {
         let message = log.message(record);
         let line = JsonLine {
@@ -47,14 +47,14 @@ pub(super) fn json(records: &[&Record], log: &Log, out: &mut impl Write) -> io::
             dest: message.map(|message| &*message.dest),
             body: message.map(|message| &*message.body),
         };
-        serde_json::to_writer(&mut *out, &line)?;
+        serde_json::to_writer(&mut out, &line)?;
         out.write_all(b"\n")?;
     }
-    Ok(())
+    out.flush()
 }
 
 /// Prints the columns time, node, event and details.
-pub(super) fn text(records: &[&Record], log: &Log, bodies: Bodies, out: &mut impl Write) -> io::Result<()> {
+pub(super) fn text(records: &[&Record], log: &Log, bodies: Bodies, mut out: impl Write) -> io::Result<()> {
     let time =
         |micros: Option<u64>| micros.map_or("-".to_owned(), |micros| seconds(Duration::from_micros(micros)));
     let time_width = time(records.iter().filter_map(|record| record.time_us).max()).len();
@@ -78,7 +78,7 @@ pub(super) fn text(records: &[&Record], log: &Log, bodies: Bodies, out: &mut imp
             with_tabs(&details)
         )?;
     }
-    Ok(())
+    out.flush()
 }
 
 const fn label(event: Kind) -> (&'static str, Style) {
