@@ -12,6 +12,8 @@ mod course;
 mod course_page;
 mod data;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod debugging_page;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod explore;
 mod formats;
 mod grade;
@@ -22,6 +24,8 @@ mod inputs;
 mod kills;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod launch;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod logs;
 mod maelstrom;
 mod new;
 mod own_nodes;
