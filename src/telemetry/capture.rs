@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 /// Maximum bytes that one call of [`capture`] returns. Later records are dropped.
+#[cfg(unix)]
 const CAPTURED_MAX: usize = 16 << 20;
 
 thread_local! {

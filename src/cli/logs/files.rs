@@ -24,7 +24,7 @@ const BYTES_MAX: u64 = 1 << 30;
 const LINE_MAX: usize = 128 << 20;
 
 /// Maximum lines of a file. Their events take about a gigabyte of memory.
-const LINES_MAX: u64 = 4_000_000;
+const LINES_MAX: usize = 4_000_000;
 
 /// The parts of `results.json` that belong to the events.
 #[derive(Default, Deserialize)]
@@ -100,10 +100,9 @@ pub(super) fn for_each_line(
 ) -> io::Result<()> {
     let file = open(path).map_err(with_path(path))?;
     let result = read_lines(file, LINE_MAX, |event| match event {
-        Event::Line { number, .. } if number > LINES_MAX => Err(bad_line(
-            number,
-            &format!("too many lines: the maximum is {}", thousands(LINES_MAX as usize)),
-        )),
+        Event::Line { number, .. } if number > LINES_MAX as u64 => {
+            Err(bad_line(number, &format!("too many lines: the maximum is {}", thousands(LINES_MAX))))
+        }
         Event::Line { number, line } => on_line(number, line.bytes()),
         Event::TooLong { number, length } => {
             Err(bad_line(number, &format!("too long: {length} bytes, the maximum is {LINE_MAX}")))

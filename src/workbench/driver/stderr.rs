@@ -1,4 +1,4 @@
-//! The stderr of a node. It is written to the node's log and to the events of the test, and searched for assertions and the last lines.
+//! The stderr of a node. It goes to the node's log and the test's events, and is searched for assertions and the last lines.
 
 use std::collections::VecDeque;
 use std::fs::File;

@@ -31,7 +31,7 @@ pub(crate) fn events(world: &World) -> Vec<Event<'_>> {
             EventKind::Send { message } => list.push_output(entries[message].src.node(), event.kind),
             EventKind::Stderr { node, .. } => list.push_output(Some(node), event.kind),
             EventKind::Invoke { .. } | EventKind::Complete { .. } | EventKind::Drop { .. } => {
-                list.push(event.kind)
+                list.push(event.kind);
             }
             EventKind::FaultStart { .. } | EventKind::FaultEnd { .. } | EventKind::Note { .. } => {
                 list.push_all_unread();

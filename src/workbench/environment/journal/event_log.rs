@@ -47,7 +47,7 @@ struct Text {
     position: usize,
     at: Instant,
     source: Source,
-    text: Box<str>,
+    line: Box<str>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -135,8 +135,8 @@ impl EventLog {
 
     pub(crate) fn note(&mut self, at: Instant, node: Option<usize>, text: &str) {
         if self.is_enabled() {
-            let note = self.text(at, Source::Note(node), text);
-            self.texts.push(note);
+            let text = self.text(at, Source::Note(node), text);
+            self.texts.push(text);
         }
     }
 
@@ -176,13 +176,13 @@ impl EventLog {
                 "later lines of its stderr are left out, except the last {LAST_LINES}: the limit was reached after {}",
                 thousands(size.lines)
             );
-            self.texts.push(Text { source: Source::Note(Some(node)), text: text.into(), ..oldest });
+            self.texts.push(Text { source: Source::Note(Some(node)), line: text.into(), ..oldest });
         }
     }
 
     fn text(&mut self, at: Instant, source: Source, text: &str) -> Text {
         self.text_count += 1;
-        Text { number: self.text_count - 1, position: self.events.len(), at, source, text: text.into() }
+        Text { number: self.text_count - 1, position: self.events.len(), at, source, line: text.into() }
     }
 
     /// Returns all events in the order in which they were recorded.
@@ -206,8 +206,8 @@ impl EventLog {
 impl Text {
     fn event(&self) -> Event<'_> {
         let kind = match self.source {
-            Source::Stderr(node) => EventKind::Stderr { node, text: &self.text },
-            Source::Note(node) => EventKind::Note { node, text: &self.text },
+            Source::Stderr(node) => EventKind::Stderr { node, text: &self.line },
+            Source::Note(node) => EventKind::Note { node, text: &self.line },
         };
         Event { at: self.at, kind }
     }
