@@ -86,6 +86,7 @@ impl Tested<'_> {
 
     fn run_nodes(&self, world: &mut World) -> Option<Output> {
         let Some(path) = &self.args.bin else {
+            world.event_log().shows_stderr = self.args.logging.log_stderr;
             self.own.simulate(world, self.args.planted);
             return None;
         };

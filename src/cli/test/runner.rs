@@ -128,6 +128,7 @@ impl Runner<'_> {
     /// Runs the nodes of a test, in this process or as processes.
     fn run_nodes(&self, own: OwnNode<'_>, world: &mut World, folder: &Path) -> io::Result<Ending> {
         if self.args.sim && self.args.bin.is_none() {
+            world.event_log().shows_stderr = self.args.logging.log_stderr;
             own.simulate(world, self.args.planted);
             return Ok(Ending::default());
         }

@@ -21,7 +21,7 @@ use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::{Agreements, FailureKind};
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
 use crate::workbench::environment::fault::{PlannedFault, Time};
-use crate::workbench::environment::journal::{Address, Journal};
+use crate::workbench::environment::journal::{Address, EventLog, Journal};
 use crate::workbench::environment::nemesis::{ProcessCommand, Window};
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
 use crate::workbench::history::{Invocation, Outcome};
@@ -284,6 +284,11 @@ impl World {
     /// Messages so far.
     pub const fn journal(&self) -> &Journal {
         &self.cluster.journal
+    }
+
+    /// The events so far, to which a driver adds the stderr of the nodes.
+    pub(crate) const fn event_log(&mut self) -> &mut EventLog {
+        &mut self.cluster.journal.events
     }
 
     /// Faults so far, the earliest first.

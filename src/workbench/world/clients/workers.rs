@@ -100,6 +100,7 @@ impl Clients {
             error: None,
         });
 
+        cluster.journal.events.invoke(cluster.now, invocation);
         self.take_step(cluster, worker, invocation, step);
     }
 
@@ -130,6 +131,7 @@ impl Clients {
     ) {
         let is_indeterminate = outcome.completion() == Completion::Info;
         self.operations.complete(worker, invocation, outcome, cluster.now);
+        cluster.journal.events.complete(cluster.now, invocation);
         if is_indeterminate {
             self.replace_client(cluster, worker);
         }
