@@ -88,11 +88,11 @@ impl Connections {
 
     /// Decides for each new peer whether it belongs to the test, whose sockets have these addresses.
     pub(super) fn locate(&mut self, own: &OwnAddresses) {
-        // The C library tries to reach a name server at most starts. Each connection costs system calls at each step of time.
-        self.0.retain(|connection| own.inodes.contains(&connection.inode));
         for Connection { peer, is_outside, .. } in &mut self.0 {
             is_outside.get_or_insert_with(|| !own.contains(peer));
         }
+        // Many programs try a socket that does not exist. Each outside connection costs calls at each step of time.
+        self.0.retain(|connection| connection.is_outside == Some(false) || own.inodes.contains(&connection.inode));
     }
 
     /// The connections that leave the test. Some may be closed.
