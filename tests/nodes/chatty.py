@@ -39,6 +39,8 @@ for line in sys.stdin:
             send(me, peer, {"type": "gossip", "element": body["element"], "padding": "x" * 400})
     if body["type"] != "gossip":
         send(me, message["src"], response)
+    if mode == "after":
+        log(f"done {message['id']}\n")
     if mode == "crash" and elements:
         log("last words")
         sys.exit(3)

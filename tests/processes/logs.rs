@@ -96,6 +96,14 @@ fn in_virtual_time_a_line_stands_between_its_cause_and_the_next_messages() {
 }
 
 #[test]
+fn a_line_follows_the_messages_that_the_node_wrote_before_it() {
+    let Some((tested, _)) = Tested::chatty("after", LOSSY, &[], "after") else { return };
+    let events = tested.events("--hide operation");
+    let add = events.iter().position(|event| event["type"] == "add").unwrap();
+    assert_eq!(sequence(&events[add..add + 6]), "receive stderr send send send stderr");
+}
+
+#[test]
 fn prints_do_not_change_a_test() {
     let journal = |mode| {
         let (tested, _) = Tested::chatty(mode, LOSSY, &[PARTITION, "kill n1 at 1s for 0.2s"], mode)?;

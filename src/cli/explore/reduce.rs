@@ -14,7 +14,7 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
 use crate::workbench::explore::shrink::trials::Parallel;
 use crate::workbench::explore::shrink::{Options, Shrunk, shrink_with};
-use crate::workbench::explore::{FoundFailure, explained, run_plan};
+use crate::workbench::explore::{FoundFailure, explained, run_plan, signature};
 use crate::workbench::text::format::counted;
 use crate::workbench::world::plan::Plan;
 
@@ -67,7 +67,7 @@ pub(super) fn reduce(
             args,
             &format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow"),
         )?;
-        print_text(args, &tested.report(&tested.run_with_logs(with_journal(&plan)))?)?;
+        print_text(args, &tested.report(&tested.run_for_report(with_journal(&plan)))?)?;
         return Ok(Verdict::Invalid);
     }
 
@@ -150,7 +150,7 @@ fn shrink(tested: &Tested<'_>, plan: Plan, expected: &str, has_time: &(dyn Fn() 
 
 /// Whether a plan fails with the signature `expected`. In real time, two of three runs must fail.
 fn fails(tested: &Tested<'_>, plan: &Plan, expected: &str) -> bool {
-    let try_once = || tested.reproduce(plan, expected, 1).is_some();
+    let try_once = || signature(&tested.run_with_logs(plan.clone()).results).as_deref() == Some(expected);
     if tested.is_virtual {
         return try_once();
     }

@@ -79,8 +79,20 @@ impl Tested<'_> {
 
     /// Runs a plan, and keeps the stderr of its nodes for a report.
     pub(super) fn run_with_logs(&self, plan: Plan) -> Run {
+        self.run_prepared(plan, |_| {})
+    }
+
+    /// Like [`run_with_logs`](Self::run_with_logs), but slower: stderr has its exact place among the messages.
+    pub(super) fn run_for_report(&self, plan: Plan) -> Run {
+        self.run_prepared(plan, |world| world.event_log().is_exact = true)
+    }
+
+    fn run_prepared(&self, plan: Plan, prepare: fn(&mut World)) -> Run {
         let output = Cell::new(None);
-        let (world, results) = run_plan(plan, |world| output.set(self.run_nodes(world)));
+        let (world, results) = run_plan(plan, |world| {
+            prepare(world);
+            output.set(self.run_nodes(world));
+        });
         Run { world, results, output: output.take() }
     }
 
@@ -142,7 +154,7 @@ impl Tested<'_> {
 
     /// Runs the plan until it fails with the signature `expected`, at most `attempts` times.
     pub(super) fn reproduce(&self, plan: &Plan, expected: &str, attempts: usize) -> Option<Run> {
-        let mut runs = (0..attempts).map(|_| self.run_with_logs(plan.clone()));
+        let mut runs = (0..attempts).map(|_| self.run_for_report(plan.clone()));
         runs.find(|run| signature(&run.results).as_deref() == Some(expected))
     }
 

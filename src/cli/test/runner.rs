@@ -136,6 +136,7 @@ impl Runner<'_> {
         let program = self.program(own, world, folder)?;
         let mut progress = Progress::new(world.settings().time_limit);
         if self.args.sim {
+            world.event_log().is_exact = true;
             let mut stopwatch = Stopwatch::start();
             let ending = progress.with_lines(|progress| {
                 traced::run(world, &program, |world, now| {

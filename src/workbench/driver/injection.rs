@@ -66,6 +66,12 @@ pub(super) fn update(node: &mut Node, number: usize, world: &World) {
 }
 
 /// Returns the calls that the tracer has to see in a test.
-pub(super) fn scope(settings: &Settings) -> Scope {
-    if settings.has_fault(|fault| fault == Fault::Stall) { Scope::AllWrites } else { Scope::Time }
+pub(super) fn scope(world: &World) -> Scope {
+    if world.settings().has_fault(|fault| fault == Fault::Stall) {
+        Scope::AllWrites
+    } else if world.journal().events.is_exact {
+        Scope::Stderr
+    } else {
+        Scope::Time
+    }
 }

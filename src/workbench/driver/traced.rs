@@ -91,7 +91,7 @@ pub fn run(
     let mut test = Test {
         program,
         seed: world.settings().seed,
-        tracer: Tracer::new(nodes.end, world.settings().seed, injection::scope(world.settings()))?,
+        tracer: Tracer::new(nodes.end, world.settings().seed, injection::scope(world))?,
         environment: Environment::new(program),
         injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
@@ -296,19 +296,21 @@ impl Test<'_> {
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         let output = self.outputs.get_mut(&number).expect("each node has one");
-        output.stderr.handle_output(self.now, &node.pipes.err, world)?;
-        let line_count = output.handle_stdout(&node.pipes.out, |line| {
-            if let NextLine::Line(line) = &line {
-                self.flood.count(number, line.bytes());
-            }
-            world.handle_line(self.now, number, line);
-        });
+        let mut line_count = 0;
+        for (stderr, stdout) in node.pipes.parts() {
+            output.stderr.handle_output(self.now, stderr, world)?;
+            line_count += output.handle_stdout(stdout, |line| {
+                if let NextLine::Line(line) = &line {
+                    self.flood.count(number, line.bytes());
+                }
+                world.handle_line(self.now, number, line);
+            });
+        }
         let end = if node.is_preempted() { TurnEnd::Preempted } else { TurnEnd::Waiting };
         self.flood.end_turn(world, number, line_count, end);
 
         let is_busy = fed > 0 || !node.pipes.out.is_empty();
-        node.pipes.out.clear();
-        node.pipes.err.clear();
+        node.pipes.clear();
 
         if let Some(feature) = &node.unsupported {
             let text = format!(

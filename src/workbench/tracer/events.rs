@@ -8,7 +8,7 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-use super::arch::{CLONE_CHILD_TID, Call, to_arg};
+use super::arch::{CLONE_CHILD_TID, Call, int, to_arg};
 use super::memory;
 use super::node::{Node, ignore_killed};
 use super::procfs::state_letter;
@@ -27,6 +27,18 @@ impl Node {
 
         self.pipes.has_output = true;
         self.idle_until = None;
+        ignore_killed(self.react(index, stop))
+    }
+
+    fn react(&mut self, index: usize, stop: Stop) -> io::Result<()> {
+        let tid = self.threads[index].tid;
+        let call = if matches!(stop, Stop::Call) { Some(Call::read(tid)?) } else { None };
+        if let Some(call) = &call
+            && self.pass_log_write(index, call)?
+        {
+            return Ok(());
+        }
+
         let activity = &mut self.threads[index].activity;
         activity.busy_since = None;
         // Any stop cancels an interrupt.
@@ -39,8 +51,8 @@ impl Node {
             self.note_change();
         }
 
-        ignore_killed(match stop {
-            Stop::Call => self.handle_call(index),
+        match stop {
+            Stop::Call => self.handle_call(index, &call.expect("it was read for this stop")),
             Stop::CallEdge => self.handle_call_edge(index),
             Stop::Child { is_vfork } => self.handle_child(index, is_vfork),
             Stop::VforkDone => self.handle_vfork_done(index),
@@ -54,7 +66,30 @@ impl Node {
             Stop::Interrupted => self.handle_interrupted(index, interrupted),
             Stop::Signal(signal) => self.handle_signal(index, signal),
             Stop::Ended(status) => self.handle_end(index, status),
-        })
+        }
+    }
+
+    /// Marks a write to stderr. Returns whether the thread was resumed, because it had stopped only for the mark.
+    ///
+    /// Such a stop has no other effect, so a test is the same in each [`Scope`](super::Scope) without stalls.
+    fn pass_log_write(&mut self, index: usize, call: &Call) -> io::Result<bool> {
+        let [fd, _buffer, count, ..] = call.args();
+        if !matches!(call.number(), libc::SYS_write | libc::SYS_writev) || int(fd) != libc::STDERR_FILENO {
+            return Ok(false);
+        }
+        self.pipes.mark();
+
+        let Thread { tid, progress, activity, .. } = &self.threads[index];
+        let is_short = call.number() == libc::SYS_write && count <= libc::PIPE_BUF as u64;
+        if !is_short || self.faults.may_stall || progress.untraced.is_some() || progress.is_repeated {
+            return Ok(false);
+        }
+        // The stop has cancelled the interrupt.
+        if activity.interrupted.is_some() {
+            ptrace::interrupt(*tid)?;
+        }
+        ptrace::cont(*tid, None)?;
+        Ok(true)
     }
 
     /// Handles a thread that has started a thread or process.

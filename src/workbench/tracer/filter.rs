@@ -99,6 +99,8 @@ const TRACED: &[i64] = &[
 pub(crate) enum Scope {
     /// Those that virtual time needs.
     Time,
+    /// Also short writes to stderr, to find their places among the writes to stdout.
+    Stderr,
     /// Also short writes to stdout and stderr, at which a thread can stall.
     AllWrites,
 }
@@ -131,8 +133,10 @@ fn compile(scope: Scope) -> Result<BpfProgram, BackendError> {
     for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
         rules.insert(call, condition.rules()?);
     }
-    if scope == Scope::AllWrites {
-        rules.insert(libc::SYS_write, Vec::new());
+    match scope {
+        Scope::Time => {}
+        Scope::Stderr => rules.entry(libc::SYS_write).or_default().push(rule(0, SeccompCmpOp::Eq, STDERR)?),
+        Scope::AllWrites => drop(rules.insert(libc::SYS_write, Vec::new())),
     }
 
     assemble(rules)

@@ -22,11 +22,20 @@ pub(crate) struct Pipes {
     stderr: ChildStderr,
     /// The node's output to stdout and stderr that the driver has not taken.
     pub(crate) out: Vec<u8>,
-    pub(crate) err: Vec<u8>,
+    err: Vec<u8>,
+    /// The places in this output at which a write to stderr follows a write to stdout.
+    marks: Vec<Mark>,
     /// Whether the node's stdout is closed.
     pub(crate) is_closed: bool,
     /// Whether the pipes may have more output.
     pub(super) has_output: bool,
+}
+
+/// Numbers of bytes that a node had written at one moment.
+#[derive(Clone, Copy, Default)]
+struct Mark {
+    out: usize,
+    err: usize,
 }
 
 impl Pipes {
@@ -38,6 +47,7 @@ impl Pipes {
             stderr: nonblocking(child.stderr.take())?,
             out: Vec::new(),
             err: Vec::new(),
+            marks: Vec::new(),
             is_closed: false,
             has_output: true,
         })
@@ -62,6 +72,33 @@ impl Pipes {
         rustix::io::ioctl_fionread(&self.stdin).unwrap_or(0)
     }
 
+    /// Notes that the node is about to write to stderr.
+    pub(super) fn mark(&mut self) {
+        let out = self.out.len() + unread(&self.stdout);
+        if out > self.marks.last().map_or(0, |mark| mark.out) {
+            self.marks.push(Mark { out, err: self.err.len() + unread(&self.stderr) });
+        }
+    }
+
+    /// Splits the output into pairs: a part of stderr, and the part of stdout that was written after it.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let end = Mark { out: self.out.len(), err: self.err.len() };
+        self.marks.iter().copied().chain([end]).scan(Mark::default(), move |start, mark| {
+            // At the limit of the output, a mark can be in the part that is still in the pipe.
+            let mark =
+                Mark { out: mark.out.clamp(start.out, end.out), err: mark.err.clamp(start.err, end.err) };
+            let Mark { out, err } = std::mem::replace(start, mark);
+            Some((&self.err[err..mark.err], &self.out[out..mark.out]))
+        })
+    }
+
+    /// Removes the output that the driver has taken.
+    pub(crate) fn clear(&mut self) {
+        self.out.clear();
+        self.err.clear();
+        self.marks.clear();
+    }
+
     /// Reads the node's stdout and stderr. Returns the number of new bytes.
     pub(super) fn drain(&mut self) -> usize {
         let before = self.out.len() + self.err.len();
@@ -71,6 +108,10 @@ impl Pipes {
         self.has_output = self.out.len().max(self.err.len()) >= OUTPUT_MAX;
         self.out.len() + self.err.len() - before
     }
+}
+
+fn unread(pipe: impl AsFd) -> usize {
+    rustix::io::ioctl_fionread(pipe).unwrap_or(0) as usize
 }
 
 fn nonblocking<P: AsFd>(pipe: Option<P>) -> io::Result<P> {

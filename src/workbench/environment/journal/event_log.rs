@@ -36,6 +36,9 @@ pub(crate) struct EventLog {
     pub(crate) shows_stderr: bool,
     /// Whether the log records of nodes in this process count as their stderr.
     pub(crate) captures_log: bool,
+    /// Whether a process in virtual time is stopped at each write to stderr, which takes time. Otherwise, its lines of
+    /// one turn stand before all its messages of that turn.
+    pub(crate) is_exact: bool,
 }
 
 /// A line of stderr or a note.
@@ -92,6 +95,7 @@ impl EventLog {
             by_node: BTreeMap::new(),
             shows_stderr: false,
             captures_log: false,
+            is_exact: false,
         }
     }
 
