@@ -133,11 +133,13 @@ impl CounterResults {
             return sentences;
         };
 
-        let expected = format!(
-            "expected {}: the sum of the acknowledged adds and any of the {} indeterminate adds",
-            any_of(acceptable),
-            self.indefinite
-        );
+        let indeterminate = match self.indefinite {
+            0 => String::new(),
+            1 => ", with or without the indeterminate add".to_owned(),
+            count => format!(" and any of the {count} indeterminate adds"),
+        };
+        let expected =
+            format!("expected {}: the sum of the acknowledged adds{indeterminate}", any_of(acceptable));
         self.wrong.explain(&mut sentences, |read| {
             let place = self.names.place(read.response());
             format!("the final read of {place} returned {}, {expected}", read.value)
@@ -256,6 +258,13 @@ mod tests {
                  and any of the 3 indeterminate adds"
             ]
         );
+    }
+
+    #[test]
+    fn only_existing_indeterminate_adds_are_mentioned() {
+        let explained = |adds: &[Add]| check(adds, &[read(7)]).explain().remove(0);
+        assert!(explained(&[]).ends_with("expected 0: the sum of the acknowledged adds"));
+        assert!(explained(&[add(1, Completion::Info)]).ends_with("with or without the indeterminate add"));
     }
 
     #[test]

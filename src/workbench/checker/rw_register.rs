@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn a_write_replaces_the_value_that_its_transaction_read() {
         let history = ["w 9 1", "r 9 1, w 9 2, w 8 3", "r 9 1, r 8 3"];
-        let sentence = "read skew (G-single): c2 read 1 from key 9 and missed 2 of c1 (c1 read 1 first), and c2 read 3 of \
+        let sentence = "read skew (G-single): c2 read 1 from key 9 and missed the write of 2 by c1 (c1 read 1 first), and c2 read 3 of \
                         c1 from key 8";
         assert_eq!(anomalies(Assumptions::default(), &history), [sentence]);
         assert!(anomalies(NOTHING, &history).is_empty());

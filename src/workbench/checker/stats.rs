@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Completion, Interval, Quantiles, Verdict};
 use crate::time::{Duration, Instant};
+use crate::workbench::text::format::{counted, thousands};
 
 /// An operation of any kind.
 #[doc(hidden)]
@@ -48,6 +49,8 @@ pub enum Availability {
 /// If no operation of a kind succeeds and this many fail because of the data, the verdict is invalid. In a `lin-kv` test, one
 /// of five `cas` requests expects the right value.
 const REFUSALS_MAX: usize = 100;
+
+const INVALID_IN_MAELSTROM: &str = ". Maelstrom reports this as invalid";
 
 /// The result of the check.
 #[derive(Clone, Debug, PartialEq)]
@@ -177,17 +180,21 @@ impl Counts {
 impl Stats {
     /// Explains why the verdict is not valid.
     pub fn explain(&self) -> Vec<String> {
+        self.explain_with_remark(INVALID_IN_MAELSTROM)
+    }
+
+    /// Explains why the verdict is not valid. `remark` ends each sentence about failures that a correct node can cause.
+    pub(crate) fn explain_with_remark(&self, remark: &str) -> Vec<String> {
         let mut sentences = Vec::new();
         for (kind, verdict) in &self.without_success {
             let Counts { fail, info, .. } = &self.kinds[kind];
             let meaning = match verdict {
-                Verdict::Unknown => {
-                    "a correct node can fail these requests. Maelstrom reports this as invalid"
-                }
+                Verdict::Unknown => &format!("a correct node can fail these requests{remark}"),
                 _ => "at least one has to succeed",
             };
+            let are = if *info == 1 { "is" } else { "are" };
             sentences
-                .push(format!("no {kind} succeeded: {fail} failed, {info} are indeterminate; {meaning}"));
+                .push(format!("no {kind} succeeded: {fail} failed, {info} {are} indeterminate; {meaning}"));
         }
 
         if !self.is_available {
@@ -196,9 +203,9 @@ impl Stats {
                 _ => "all".to_owned(),
             };
             sentences.push(format!(
-                "{} of {} operations succeeded ({:.2} %), expected {expected}",
-                self.all.ok,
-                self.all.total(),
+                "{} of {} succeeded ({:.2} %), expected {expected}",
+                thousands(self.all.ok),
+                counted(self.all.total(), "operation"),
                 100.0 * self.all.ok_fraction()
             ));
         }
@@ -273,7 +280,7 @@ mod tests {
     fn each_kind_needs_its_own_success() {
         let operations = [operation("read", 0, 1, Completion::Ok), operation("add", 2, 3, Completion::Info)];
         let report = check(&operations, Availability::None);
-        let sentence = "no add succeeded: 0 failed, 1 are indeterminate; at least one has to succeed";
+        let sentence = "no add succeeded: 0 failed, 1 is indeterminate; at least one has to succeed";
         assert_eq!((report.verdict, report.explain()), (Verdict::Invalid, vec![sentence.to_owned()]));
     }
 

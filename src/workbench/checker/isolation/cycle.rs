@@ -189,7 +189,9 @@ impl Link<'_> {
         let wrote = versions.history.write_verb();
         Some(match self.kind {
             kind::RW => {
-                format!("{from_name} read {older} from key {key} and missed {newer} of {to_name}{reason}")
+                format!(
+                    "{from_name} read {older} from key {key} and missed the write of {newer} by {to_name}{reason}"
+                )
             }
             _ => format!("{from_name} {wrote} {older} to key {key} before {to_name} {wrote} {newer}{reason}"),
         })

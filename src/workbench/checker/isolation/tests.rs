@@ -142,7 +142,7 @@ fn g1c_is_a_cycle_of_writes_and_reads() {
 #[test]
 fn g_single_has_one_anti_dependency() {
     let history = ["w 8 1, w 9 2", "r 8 1, r 9"];
-    let sentence = "read skew (G-single): c1 read no value from key 9 and missed 2 of c0, and c1 read 1 of c0 from key 8";
+    let sentence = "read skew (G-single): c1 read no value from key 9 and missed the write of 2 by c0, and c1 read 1 of c0 from key 8";
     assert_anomaly(&registers(SnapshotIsolation, &history), "G-single-item", sentence);
     assert_valid(&registers(ReadCommitted, &history));
     assert_valid(&registers(SnapshotIsolation, &["w 8 1, w 9 2", "r 8, r 9"]));
@@ -151,8 +151,8 @@ fn g_single_has_one_anti_dependency() {
 #[test]
 fn g_nonadjacent_has_anti_dependencies_with_other_edges_between_them() {
     let results = registers(SnapshotIsolation, &["w 8 1", "w 9 2", "r 8 1, r 9", "r 8, r 9 2"]);
-    let sentences = "long fork (G-nonadjacent) among c2, c1, c3 and c0\nproof: c2 read no value from key 9 and missed 2 \
-                     of c1; c3 read 2 of c1 from key 9; c3 read no value from key 8 and missed 1 of c0; c2 read 1 of c0 \
+    let sentences = "long fork (G-nonadjacent) among c2, c1, c3 and c0\nproof: c2 read no value from key 9 and missed the write of 2 \
+                     by c1; c3 read 2 of c1 from key 9; c3 read no value from key 8 and missed the write of 1 by c0; c2 read 1 of c0 \
                      from key 8";
     assert_anomaly(&results, "G-nonadjacent-item", sentences);
     assert_valid(&registers(SnapshotIsolation, &["w 8 1", "w 9 2", "r 8 1, r 9", "r 8 1, r 9 2"]));
@@ -161,8 +161,8 @@ fn g_nonadjacent_has_anti_dependencies_with_other_edges_between_them() {
 #[test]
 fn g2_item_has_adjacent_anti_dependencies() {
     let history = ["r 8, w 9 1", "r 9, w 8 2"];
-    let sentence = "write skew (G2): c0 read no value from key 8 and missed 2 of c1, and c1 read no value from key 9 \
-                    and missed 1 of c0";
+    let sentence = "write skew (G2): c0 read no value from key 8 and missed the write of 2 by c1, and c1 read no value from key 9 \
+                    and missed the write of 1 by c0";
     assert_anomaly(&registers(Serializable, &history), "G2-item", sentence);
     assert_valid(&registers(SnapshotIsolation, &history));
     assert_valid(&registers(Serializable, &["r 8, w 9 1", "r 9 1, w 8 2"]));
@@ -171,7 +171,7 @@ fn g2_item_has_adjacent_anti_dependencies() {
 #[test]
 fn a_client_sees_its_own_earlier_transaction() {
     let history = ["c0 0-1: w 9 1", "c0 2-3: r 9"];
-    let sentence = "stale read: c0 at 0.002 s read no value from key 9 and missed 1 of c0 at 0.000 s, and c0 at 0.000 s \
+    let sentence = "stale read: c0 at 0.002 s read no value from key 9 and missed the write of 1 by c0 at 0.000 s, and c0 at 0.000 s \
                     precedes c0 at 0.002 s, by the same client";
     assert_anomaly(&registers(StrongSessionSerializable, &history), "G-single-item-process", sentence);
     assert_valid(&registers(Serializable, &history));
@@ -181,7 +181,7 @@ fn a_client_sees_its_own_earlier_transaction() {
 #[test]
 fn a_transaction_sees_those_that_completed_before_it_began() {
     let results = registers(StrictSerializable, &["0-1: w 9 1", "1-2: r 8", "3-4: r 9"]);
-    let sentence = "stale read: c2 read no value from key 9 and missed 1 of c0, and c0 completed 0.002 s before c2 was \
+    let sentence = "stale read: c2 read no value from key 9 and missed the write of 1 by c0, and c0 completed 0.002 s before c2 was \
                     invoked";
     assert_anomaly(&results, "G-single-item-realtime", sentence);
     assert_valid(&registers(StrictSerializable, &["0-3: w 9 1", "3-4: r 9"]));
@@ -200,8 +200,7 @@ fn writes_of_unknown_order_can_have_any_order_that_real_time_allows() {
     assert_valid(&registers(StrictSerializable, &["0-2: w 9 1", "1-3: w 9 2", "4-5: r 9 1"]));
 
     let results = registers(StrictSerializable, &["0-1: w 9 1", "2-3: w 9 2", "4-5: r 9 1"]);
-    let sentence =
-        "stale read: c2 read 1 from key 9 and missed 2 of c1, and c1 completed 0.001 s before c2 was invoked";
+    let sentence = "stale read: c2 read 1 from key 9 and missed the write of 2 by c1, and c1 completed 0.001 s before c2 was invoked";
     assert_anomaly(&results, "G-single-item-realtime", sentence);
 }
 
@@ -291,7 +290,7 @@ fn texts_have_the_names_of_clients_keys_and_lines() {
     let results = list_append::check(&mut transactions, &[StrictSerializable]);
     let garbage = "garbage read: c12 at line 9 read [2] from key c0ffee, but no transaction appended 2";
     assert_anomaly(&results, "garbage-read", garbage);
-    let stale = "stale read: c2 read no value from key c0ffee and missed 1 of c12 (no read returned it), and c12 \
+    let stale = "stale read: c2 read no value from key c0ffee and missed the write of 1 by c12 (no read returned it), and c12 \
                  completed before c2 was invoked";
     assert_anomaly(&results, "G-single-item-realtime", stale);
     assert_eq!(results.cycle().unwrap().1.members[0].ops, ["append c0ffee 1"]);

@@ -98,12 +98,11 @@ impl KafkaResults {
             sentences.push(self.explain_unrecorded());
         }
         if self.commits > 0 && self.commits_ok == 0 {
-            sentences.push(format!("none of {} commit_offsets succeeded", self.commits));
+            sentences.push(none_succeeded(self.commits, "commit_offsets"));
         }
         if let (lists @ 1.., 0) = self.lists {
-            sentences.push(format!(
-                "none of {lists} list_committed_offsets succeeded, so committed offsets were not checked"
-            ));
+            let failed = none_succeeded(lists, "list_committed_offsets");
+            sentences.push(format!("{failed}, so committed offsets were not checked"));
         }
         sentences
     }
@@ -118,6 +117,13 @@ impl KafkaResults {
             count => format!(", and no other poll returned {count} of the acknowledged messages"),
         };
         format!("the file lacks the messages of {polls}{consequence}; Maelstrom's history.txt has them")
+    }
+}
+
+fn none_succeeded(count: usize, request: &str) -> String {
+    match count {
+        1 => format!("the only {request} did not succeed"),
+        _ => format!("none of {count} {request} succeeded"),
     }
 }
 

@@ -115,9 +115,9 @@ fn describe_missing(missing: usize, indeterminate: usize) -> Option<String> {
 /// The reason why a history without an anomaly is not sufficient. `remaining` elements can still be in the queue.
 fn lack_of_evidence(remaining: usize, dequeues: &[Dequeue]) -> Option<String> {
     if remaining > 0 {
-        return Some(format!(
-            "{remaining} acknowledged elements were never dequeued, and can still be in the queue"
-        ));
+        let elements = counted(remaining, "acknowledged element");
+        let were = if remaining == 1 { "was" } else { "were" };
+        return Some(format!("{elements} {were} never dequeued, and can still be in the queue"));
     }
     let has_result = |dequeue: &Dequeue| dequeue.is_empty || !dequeue.elements.is_empty();
     (!dequeues.iter().any(has_result)).then(|| "no dequeue succeeded, so nothing was checked".to_owned())

@@ -163,7 +163,7 @@ fn an_element_is_not_lost_until_a_later_dequeue_finds_the_queue_empty() {
     assert_eq!(results.verdict, Verdict::Unknown);
     assert_eq!(
         results.explain(),
-        ["1 acknowledged elements were never dequeued, and can still be in the queue"]
+        ["1 acknowledged element was never dequeued, and can still be in the queue"]
     );
 
     assert_eq!(check_queue(&enqueues, &[dequeue(None, 20, 30, Ok)]).verdict, Verdict::Unknown);

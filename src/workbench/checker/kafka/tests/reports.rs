@@ -163,8 +163,8 @@ fn requests_that_never_succeeded_are_reported() {
     assert_eq!(
         script.explain(),
         [
-            "none of 1 commit_offsets succeeded",
-            "none of 1 list_committed_offsets succeeded, so committed offsets were not checked"
+            "the only commit_offsets did not succeed",
+            "the only list_committed_offsets did not succeed, so committed offsets were not checked"
         ]
     );
 
