@@ -5,9 +5,9 @@ use std::fmt::{Display, Write as _};
 use anstyle::AnsiColor;
 
 use crate::workbench::checker::Verdict;
-use crate::workbench::text::format::printable;
+use crate::workbench::text::format::{printable, printable_with_tabs};
 
-/// Whole lines, whose only control characters are their line breaks and the colours of verdicts.
+/// Whole lines, whose only control characters are their line breaks, tabs and the colours of verdicts.
 #[derive(Clone, Default)]
 pub(super) struct Text(String);
 
@@ -31,6 +31,11 @@ impl Text {
     /// Appends a line.
     pub(super) fn push(&mut self, line: impl Display) {
         let _ = writeln!(self.0, "{}", printable(&line.to_string()));
+    }
+
+    /// Appends a line that a node wrote. Its tabs are kept, because they indent stack traces.
+    pub(super) fn push_output(&mut self, line: impl Display) {
+        let _ = writeln!(self.0, "{}", printable_with_tabs(&line.to_string()));
     }
 
     /// Returns the rest of the last line that starts with `prefix`.

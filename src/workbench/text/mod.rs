@@ -2,5 +2,6 @@
 
 pub(crate) mod chart;
 pub(crate) mod format;
+pub(crate) mod stack_trace;
 pub(crate) mod svg;
 pub(crate) mod text_file;
