@@ -372,6 +372,25 @@ def only_duplicates(run, count, kind, src, dest, time):
             and (twice[0]["body"]["type"], twice[0]["src"], twice[0]["dest"]) == (kind, src, dest) and sent_at(twice[0], time))
 
 
+def delivered_twice(run, kind, src, dest, first, second):
+    return [of for of in run.sent(0, NEVER, src, dest)
+            if of["body"]["type"] == kind and list(map(seconds, of["received_us"][:2])) == [first, second]]
+
+
+def duplicate_before_other_faults(run, *message):
+    def is_first_effect(duplicate):
+        faults = {fault["fault"] for fault in run.faults if fault["from_us"] <= duplicate["received_us"][1]}
+        return faults <= {"duplicate", "partition", "loss"} and not any("dropped" in of for of in run.sent(0, duplicate["sent_us"]))
+
+    return any(map(is_first_effect, delivered_twice(run, *message)))
+
+
+def duplicate_before_failure(run, kind, src, dest, first, second, node):
+    last_sent = max(of["sent_us"] for of in run.messages if of["src"] == node)
+    return node == dest == run.results["failure"]["node"] and any(
+        of["received_us"][1] >= last_sent for of in delivered_twice(run, kind, src, dest, first, second))
+
+
 def received(run, node, value, key, once, origins):
     """Checks who sent a node a message of a log before its log first had two offsets for the message."""
     offsets, end = set(), NEVER
@@ -441,7 +460,7 @@ def final_reads(run, node=None):
     return [(read, missing) for read, missing in amounts if missing]
 
 
-def stale_sum(run, node, key, service, time, got, newest, writer, written, others, difference):
+def stale_read(run, node, key, service, time, got, newest, writer, written):
     def is_described(call):
         write, value = run.stored(call)
         returned = call.response["body"].get("value")
@@ -449,11 +468,20 @@ def stale_sum(run, node, key, service, time, got, newest, writer, written, other
         return (got in descriptions and newest in ("a newer value", str(value)) and value != returned
                 and write.request["src"] == writer and sent_at(write.request, written))
 
-    reads = [call for call in run.calls if (call.request["src"], call.request["dest"]) == (node, service)
-             and call.request["body"]["type"] == "read" and call.response]
-    if not any(sent_at(call.request, time) and call.request["body"]["key"] == json.loads(key) and is_described(call) for call in reads):
+    return any(sent_at(call.request, time) and call.request["body"]["key"] == json.loads(key) and is_described(call)
+               for call in service_reads(run, node, service))
+
+
+def service_reads(run, node, service):
+    return [call for call in run.calls if (call.request["src"], call.request["dest"]) == (node, service)
+            and call.request["body"]["type"] == "read" and call.response]
+
+
+def stale_sum(run, node, key, service, time, got, newest, writer, written, others, difference):
+    if not stale_read(run, node, key, service, time, got, newest, writer, written):
         return False
 
+    reads = service_reads(run, node, service)
     for read, missing in final_reads(run, node):
         last = {str(call.request["body"]["key"]): call for call in reads if arrival(call.response) <= arrival(read.response)}
         stale = list(filter(run.is_stale, last.values()))
@@ -461,6 +489,22 @@ def stale_sum(run, node, key, service, time, got, newest, writer, written, other
         if len(stale) > int(others or 0) and (difference is None or lag == missing == int(difference)):
             return True
     return False
+
+
+def lost_update(run, node, seen, key, service, value, time, lost, writer, written):
+    calls = [call for call in run.calls if call.request["dest"] == service and call.response
+             and call.request["body"]["key"] == json.loads(key)]
+
+    def is_described(write):
+        reads = [call for call in calls if call.request["src"] == node and call.request["body"]["type"] == "read"
+                 and call.response["id"] < write.response["id"]]
+        last = max(reads, key=lambda call: call.response["id"], default=None)
+        replaced, stored = run.stored(write)
+        return (last and str(last.response["body"].get("value", "no value")) == seen and str(stored) == lost != seen
+                and replaced.request["src"] == writer != node and sent_at(replaced.request, written))
+
+    return any(is_described(call) for call in calls if call.request["src"] == node and sent_at(call.request, time)
+               and (call.request["body"]["type"], call.request["body"].get("value")) == ("write", int(value)))
 
 
 def duplicated_adds(run, count, dest, src, time, excess):
@@ -546,7 +590,14 @@ def idle(run, node, kind, client, time, activity):
 OWN_ADDS = r", from adds that n\d+ itself acknowledged(?:; it was killed at <time>)?"
 REQUEST = r"<name> of (c\d+) at <time>"
 TRANSACTION = r"(c\d+) \(<node>, <time> to <time>\)"
+STALE_READ = r"<node> read key <text> from <name> at <time> and got <text>, although \3 had stored <text>, which <node> sent at <time>"
+TWICE = "possibly the fault `duplicate`: the network delivered <name> from <name> to <name> twice, at <time> and at <time>"
 REASONS = [
+    ("possibly a lost update: <node> read <text> from key <text> of <name>, and wrote <int> at <time> without compare-and-set; "
+     "this replaced <int>, which <node> sent at <time>", lost_update),
+    (f"possibly a stale read: {STALE_READ}", stale_read),
+    (f"{TWICE}, and no other fault had an effect before the wrong result", duplicate_before_other_faults),
+    (f"{TWICE}, just before <node> failed", duplicate_before_failure),
     ("<name> of <node> at <time> misses <text>, which <node> (acknowledged|received) at <time>: <text>", missed_write),
     ("the network duplicated the message with message <int> of key <name> that <node> sent to <name> at <time>: "
      "it arrived at <time> and at <time>", duplicated),
@@ -557,8 +608,7 @@ REASONS = [
     (r"<node> assigned <text> at <time>, and <node> assigned \2 at <time>: no message from \1 had reached \4 in between, "
      "directly or through others", assigned_apart),
     (f"{TRANSACTION} and {TRANSACTION} overlapped and were both acknowledged, though each had read before the other wrote", crossed),
-    (r"<node> read key <text> from <name> at <time> and got <text>, although \3 had stored <text>, which <node> sent at <time>"
-     "(?:; it also got old values of <int> other keys?)?(?:; the difference, <int>, is the missing amount)?", stale_sum),
+    (STALE_READ + "(?:; it also got old values of <int> other keys?)?(?:; the difference, <int>, is the missing amount)?", stale_sum),
     ("the network duplicated <int> messages? with an add to <name>, first one that <node> sent at <time>; their sum, <int>, "
      "is the excess", duplicated_adds),
     ("no message of another node reached <node>, so <int> is missing" + OWN_ADDS, lost_own_adds),

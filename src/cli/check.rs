@@ -174,7 +174,8 @@ fn summary(checked: &Checked, history_count: usize, names: &Names) -> Text {
     let Checked { key, history, judgement } = checked;
 
     let word = if judgement.verdict == Verdict::Invalid { "INVALID" } else { judgement.verdict.name() };
-    let mut size = format!(": {} operations", history.len());
+    let plural = if history.len() == 1 { "" } else { "s" };
+    let mut size = format!(": {} operation{plural}", history.len());
     if let Some(key) = key {
         let _ = write!(size, " of key {}, one of {history_count} keys", names.value(*key));
     }

@@ -154,8 +154,27 @@ pub(super) fn options_in_plan() -> Vec<Id> {
     command.get_arguments().map(|arg| arg.get_id().clone()).chain(nodes).collect()
 }
 
-/// Reads the file of `--plan`.
+/// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.
+pub(super) fn plan_file(path: &Path) -> PathBuf {
+    if path.is_dir() {
+        path.join("plan.json")
+    } else if path.ends_with("index.html") {
+        path.with_file_name("plan.json")
+    } else {
+        path.to_owned()
+    }
+}
+
+/// Reads the plan of `--plan`.
 pub(super) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
+    if path.is_dir() && !plan_file(path).exists() {
+        return Err(invalid(format!(
+            "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
+            path.display()
+        )));
+    }
+
+    let path = &plan_file(path);
     let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
     Plan::of_workloads(workloads, &text).map_err(|error| invalid(format!("{}: {error}", path.display())))
 }

@@ -13,7 +13,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
 use crate::workbench::report::junit::{self, Case};
 use crate::workbench::report::{Report, runs};
-use crate::workbench::text::format::with_path;
+use crate::workbench::text::format::{brief, with_path};
 use crate::workbench::verdict::Results;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -79,24 +79,28 @@ pub(super) fn write_junit(path: &Path, suite: &str, cases: &[Case]) -> io::Resul
 pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     let Report { world, results, last_words, command, .. } = *report;
 
-    let mut lines = report.explain();
-    if !last_words.is_empty() {
-        lines.push("last lines of its stderr:".to_owned());
-        lines.extend(last_words.iter().map(|line| format!("  {line}")));
+    let is_valid = results.verdict == Verdict::Valid && report.cut_short.is_none();
+    let word = if is_valid { report.verdict().to_owned() } else { report.verdict().to_uppercase() };
+    let mut text = Text::from_verdict(&format!("{}: ", world.workload().name()), results.verdict, &word, "");
+    for sentence in report.explain() {
+        text.push(format_args!("  {sentence}"));
     }
-    lines.extend(statistics(world, results));
+
+    if !last_words.is_empty() {
+        text.push("  last lines of its stderr:");
+    }
+    for line in last_words {
+        text.push_output(format_args!("    {line}"));
+    }
+
+    for line in statistics(world, results) {
+        text.push(format_args!("  {line}"));
+    }
     if let Some(command) = command
         && is_repeatable
         && results.verdict != Verdict::Valid
     {
-        lines.push(format!("repeat with: {command}"));
-    }
-
-    let is_valid = results.verdict == Verdict::Valid && report.cut_short.is_none();
-    let word = if is_valid { report.verdict().to_owned() } else { report.verdict().to_uppercase() };
-    let mut text = Text::from_verdict(&format!("{}: ", world.workload().name()), results.verdict, &word, "");
-    for line in lines {
-        text.push(format_args!("  {line}"));
+        text.push(format_args!("  repeat with: {command}"));
     }
     text
 }
@@ -112,9 +116,14 @@ fn statistics(world: &World, results: &Results) -> Vec<String> {
         lines.push(line);
     }
 
+    // With another verdict, the errors are among the reasons.
+    if results.verdict == Verdict::Valid {
+        lines.extend_from_slice(&results.errors);
+    }
+
     // A shorter test gives no meaningful rate.
-    if !world.history().is_empty() && world.run_time() >= Duration::from_secs(1) {
-        lines.push(format!("{:.0} operations a second", results.operations_per_second));
+    if results.operations_per_second > 0.0 && world.run_time() >= Duration::from_secs(1) {
+        lines.push(describe_rate(results.operations_per_second));
     }
     lines.extend(results.finding.summary());
     lines.push(format!(
@@ -135,12 +144,26 @@ fn statistics(world: &World, results: &Results) -> Vec<String> {
     lines
 }
 
+fn describe_rate(per_second: f64) -> String {
+    if per_second < 1.5 {
+        format!("{} operations a second", brief(per_second))
+    } else {
+        format!("{per_second:.0} operations a second")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
     use crate::workbench::workload::echo::Echo;
+
+    #[test]
+    fn a_low_rate_has_decimals() {
+        let expected = ["0.200", "1.00", "5"].map(|rate| format!("{rate} operations a second"));
+        assert_eq!([0.2, 1.0, 5.2].map(describe_rate), expected);
+    }
 
     #[test]
     fn tests_of_the_same_millisecond_have_different_folders() {

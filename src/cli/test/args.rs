@@ -46,13 +46,14 @@ pub(crate) struct TestArgs {
     /// With --sim: test an example node with a known bug
     #[arg(long, requires = "sim", conflicts_with = "bin")]
     pub(super) planted: bool,
-    /// Repeat a test: the plan.json of its report, or a plan written by hand; at most 256 MiB
-    #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan())]
+    /// Repeat a test: the folder of its report, or a plan.json of at most 256 MiB
+    #[arg(long, value_name = "PATH", conflicts_with_all = options_in_plan())]
     pub(super) plan: Option<PathBuf>,
     /// Print the results as JSON, one test per line
     #[arg(long)]
     pub(super) json: bool,
-    /// Write the verdicts to this file as `JUnit` XML
+    /// Write the verdicts to this file as JUnit XML
+    #[expect(clippy::doc_markdown, reason = "the comment is the text of --help")]
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
     /// Folder of the reports

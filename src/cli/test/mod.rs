@@ -2,6 +2,7 @@
 
 mod args;
 mod progress;
+mod replay;
 mod runner;
 
 use std::cell::RefCell;

@@ -4,6 +4,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::progress::with_progress_lines;
 use crate::time::{Duration, Instant};
+use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
 
 /// Minimum time between two updates of the bar in one phase, because each update costs time.
@@ -38,6 +39,7 @@ impl Progress {
 
         let phase = if self.is_recovering { ", waiting for recovery" } else { "" };
         self.bar.set_position(elapsed_ms);
-        self.bar.set_message(format!("{} s, {} operations{phase}", elapsed_ms / 1000, world.history().len()));
+        let operations = counted(world.history().len(), "operation");
+        self.bar.set_message(format!("{} s, {operations}{phase}", elapsed_ms / 1000));
     }
 }

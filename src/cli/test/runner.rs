@@ -2,12 +2,13 @@
 
 use std::cell::RefCell;
 use std::ffi::OsString;
-use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use std::{io, iter};
 
 use super::args::TestArgs;
 use super::progress::Progress;
+use super::replay::{Origin, Replay};
 use crate::cli::interrupt::{Guard, Interrupts};
 use crate::cli::outcome::{REPORT_LABEL, create_folder, link, publish, summary};
 use crate::cli::own_node::OwnNode;
@@ -36,12 +37,19 @@ pub(super) struct Runner<'a> {
 impl Runner<'_> {
     /// Runs tests until one is not valid, and returns the last exit status. Adds each test to `cases`.
     pub(super) fn run_all(&self, cases: &mut Vec<Case>) -> io::Result<u8> {
-        let default_seed = fastrand::u64(..1 << 32);
-        for number in 0..self.args.test_count {
-            let mut plan = self.args.to_plan(self.own.workloads, default_seed)?;
+        // The plan is read once, because each test changes `store/latest`.
+        let first = self.args.to_plan(self.own.workloads, fastrand::u64(..1 << 32))?;
+        let origin = self.args.plan.as_deref().and_then(Origin::read);
+        self.check_replay(&first, origin.as_ref())?;
+
+        // The repetition of an unknown test is no regression test, so it keeps its verdict.
+        let is_regression_test = !origin.is_some_and(|origin| origin.is_unknown());
+        let planned_operations = first.operations.as_ref().map(Vec::len).filter(|_| is_regression_test);
+
+        for (number, mut plan) in (0..self.args.test_count).zip(iter::repeat(first)) {
             plan.settings.seed = plan.settings.seed.wrapping_add(number);
 
-            let status = self.run_one(plan, cases)?;
+            let status = self.run_one(plan, planned_operations, cases)?;
             if status != 0 {
                 return Ok(status);
             }
@@ -50,7 +58,12 @@ impl Runner<'_> {
     }
 
     /// Runs one test, and returns its exit status.
-    fn run_one(&self, plan: Plan, cases: &mut Vec<Case>) -> io::Result<u8> {
+    fn run_one(
+        &self,
+        plan: Plan,
+        planned_operations: Option<usize>,
+        cases: &mut Vec<Case>,
+    ) -> io::Result<u8> {
         let args = self.args;
         let started = Instant::now();
         let workload = plan.workload;
@@ -59,7 +72,7 @@ impl Runner<'_> {
         self.check_nodes(workload.name())?;
 
         let own = self.own.for_test(workload.name(), world.settings());
-        let tested = own.describe(args.bin.as_deref(), &args.args, workload.name(), args.planted, args.sim);
+        let tested = self.describe_nodes(own, workload.name());
         if !args.json {
             print_styled(&heading(&world, &tested))?;
         }
@@ -71,7 +84,7 @@ impl Runner<'_> {
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let guard = self.exit_on_signal(&folder)?;
         let recorded = report::write_recordings(&world, &folder);
-        let results = check(&world);
+        let results = check(&world, planned_operations);
         let command = command_line(std::env::args_os(), world.settings().seed);
         let report = Report {
             cut_short: ending.cut_short.as_deref(),
@@ -106,6 +119,27 @@ impl Runner<'_> {
 
         let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
+    }
+
+    fn describe_nodes(&self, own: OwnNode<'_>, workload: &str) -> String {
+        let args = self.args;
+        own.describe(args.bin.as_deref(), &args.args, workload, args.planted, args.sim)
+    }
+
+    /// Compares the options with the report that the plan of `--plan` belongs to.
+    fn check_replay(&self, plan: &Plan, origin: Option<&Origin>) -> io::Result<()> {
+        let args = self.args;
+        let Some(path) = &args.plan else { return Ok(()) };
+
+        let workload = plan.workload.name();
+        let replay = Replay {
+            plan: path,
+            origin,
+            tested: &self.describe_nodes(self.own.for_test(workload, &plan.settings), workload),
+            selects_nodes: args.bin.is_some() || args.planted || self.own.other.is_some(),
+            is_virtual: args.sim,
+        };
+        replay.check(self.own)
     }
 
     /// Checks that the options select nodes that can run this workload.
@@ -187,8 +221,12 @@ impl Runner<'_> {
     }
 }
 
-fn check(world: &World) -> Results {
+/// Checks a test. `planned_operations` is the number of operations of its plan, if it is a regression test.
+fn check(world: &World, planned_operations: Option<usize>) -> Results {
     let mut results = Results::of(world);
+    if let Some(operations) = planned_operations {
+        results.accept_short_plan(world, operations);
+    }
     if is_idle(world, &results) {
         results.verdict = Verdict::Valid;
     }

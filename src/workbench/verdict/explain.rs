@@ -4,6 +4,7 @@ use super::{Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::{Verdict, kafka};
 use crate::workbench::text::format::{Seconds, counted};
+use crate::workbench::workload::is_in_maelstrom;
 use crate::workbench::world::{Failure, UnexpectedReplies};
 
 impl Results {
@@ -12,9 +13,12 @@ impl Results {
         let mut sentences = Vec::new();
         self.explain_failure(&mut sentences);
         self.explain_protocol_errors(&mut sentences);
+        self.explain_debugger(&mut sentences);
         if self.failure.is_some() {
             self.explain_swapped(&mut sentences);
+            sentences.extend(self.describe_causes());
             sentences.extend_from_slice(&self.losses);
+            sentences.extend_from_slice(&self.errors);
             // The test is incomplete, so the results of the checkers are not reliable.
             return sentences;
         }
@@ -28,9 +32,7 @@ impl Results {
         self.explain_unread(&mut sentences);
         self.explain_finding(&mut sentences);
         sentences.extend_from_slice(&self.losses);
-        if self.is_test {
-            sentences.extend(self.stats.explain());
-        }
+        self.explain_stats(&mut sentences);
 
         sentences.extend(self.excuse.clone().filter(|_| !is_excused));
         sentences.extend(self.notes.iter().cloned());
@@ -41,9 +43,11 @@ impl Results {
         sentences
     }
 
-    /// Whether the checks that Maelstrom also has found nothing.
+    /// Whether Maelstrom has the workload, and its checks found nothing.
     fn is_valid_in_maelstrom(&self) -> bool {
-        self.is_run_valid() && (self.finding.verdict() == Verdict::Valid || self.has_only_wrong_commits())
+        is_in_maelstrom(self.workload)
+            && self.is_run_valid()
+            && (self.finding.verdict() == Verdict::Valid || self.has_only_wrong_commits())
     }
 
     /// Whether the test ran to its end, and enough operations succeeded.
@@ -81,6 +85,22 @@ impl Results {
             {
                 sentences.push(format!("Maelstrom does not report this: {instead}"));
             }
+        }
+    }
+
+    fn explain_debugger(&self, sentences: &mut Vec<String>) {
+        if self
+            .failure
+            .iter()
+            .chain(&self.breaches)
+            .filter_map(|failure| failure.line.as_deref())
+            .any(is_from_pdb)
+        {
+            sentences.push(
+                "this line is from Python's debugger, which needs the node's stdin and stdout: replace breakpoint() with \
+                 prints to stderr, and repeat the test with --sim and the same --seed"
+                    .to_owned(),
+            );
         }
     }
 
@@ -133,8 +153,30 @@ impl Results {
             }
         }
 
-        sentences.extend(self.describe_anomalies());
-        sentences.extend(self.why.iter().map(|why| format!("why: {}", why.sentence)));
+        // The list of anomalies can be long, so the causes follow its first sentence.
+        let mut anomalies = self.describe_anomalies().into_iter();
+        sentences.extend(anomalies.next());
+        sentences.extend(self.describe_causes());
+        sentences.extend(anomalies);
+    }
+
+    fn describe_causes(&self) -> impl Iterator<Item = String> {
+        self.why.iter().map(|why| format!("why: {}", why.sentence))
+    }
+
+    /// Adds the kinds of operations without enough successes, and the errors.
+    fn explain_stats(&self, sentences: &mut Vec<String>) {
+        if !self.is_test {
+            return;
+        }
+        if is_in_maelstrom(self.workload) {
+            sentences.extend(self.stats.explain());
+        } else {
+            sentences.extend(self.stats.explain_with_remark(""));
+        }
+        if self.verdict != Verdict::Valid {
+            sentences.extend_from_slice(&self.errors);
+        }
     }
 
     /// The sentences of the workload's checker. They say that Maelstrom passes the test only if all its checks do.
@@ -208,6 +250,12 @@ impl Results {
         };
         sentences.push(format!("no client sent a request to {}: {reason}", nodes.join(" ")));
     }
+}
+
+/// Whether a line is a prompt of `pdb`, or the place at which it stopped: `> /home/ann/node.py(12)main()`.
+fn is_from_pdb(line: &str) -> bool {
+    let is_place = line.starts_with("> ") && line.contains(".py(");
+    is_place || ["(Pdb)", "--Call--", "--Return--"].iter().any(|start| line.starts_with(start))
 }
 
 /// The sentence about unexpected messages of one kind, if there were any.

@@ -1,9 +1,11 @@
 //! The verdict of a test, and its reasons.
 
+mod errors;
 mod evidence;
 mod explain;
 mod faults;
 mod order;
+mod short_plan;
 pub(crate) mod silence;
 #[doc(hidden)]
 pub mod why;
@@ -11,7 +13,7 @@ pub mod why;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use self::why::Why;
+use self::why::{Symptoms, Why};
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::stats::{self, Excuse};
@@ -80,8 +82,12 @@ pub struct Results {
     pub(crate) stuck: Vec<String>,
     /// What files lost in the power losses of an invalid test, as sentences.
     losses: Vec<String>,
+    /// The error messages by code and text, as sentences.
+    pub(crate) errors: Vec<String>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
+    /// The workload's name.
+    workload: &'static str,
     /// For each unresponsive node in virtual time, what its threads do.
     threads: BTreeMap<usize, String>,
     /// Why virtual time can be the cause of missing responses.
@@ -341,7 +347,7 @@ impl Results {
     pub(crate) fn from_judgement(world: &World, judgement: Judgement) -> Self {
         let history = world.history();
         let settings = world.settings();
-        let Judgement { mut verdict, finding, mut stats, mut notes, names, .. } = judgement;
+        let Judgement { mut verdict, finding, mut stats, mut notes, names, workload, .. } = judgement;
 
         notes.extend(world.left_out());
         // A correct node that lacks processor time can miss every timeout.
@@ -379,8 +385,10 @@ impl Results {
             polling: world.polling().clone(),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
+            errors: errors::describe(world.journal(), &names),
             names,
             is_test: !world.is_recorded(),
+            workload,
             threads: world.waits().threads.clone(),
             excuse: None,
         };
@@ -390,11 +398,9 @@ impl Results {
         results.verdict = results.overall_verdict();
         if results.verdict == Verdict::Invalid {
             results.losses = faults::losses(world);
+            results.why = results.find_causes(world);
         } else {
             results.notes.extend(faults::missing_recovery(world));
-        }
-        if results.verdict == Verdict::Invalid && results.failure.is_none() {
-            results.why = results.find_causes(world);
         }
         results
     }
@@ -455,9 +461,16 @@ impl Results {
     }
 
     fn find_causes(&self, world: &World) -> Vec<Why> {
-        let unresponsive: Vec<_> = self.silent.iter().map(|silent| (silent.node, silent.since)).collect();
-        let questions = self.finding.questions(world.history());
-        why::answer_with_names(world, &unresponsive, &questions, &self.names)
+        if let Some(failure) = &self.failure {
+            return Vec::from_iter(why::failed(world, failure, &self.names));
+        }
+
+        let symptoms = Symptoms {
+            unresponsive: &self.silent.iter().map(|silent| (silent.node, silent.since)).collect::<Vec<_>>(),
+            questions: &self.finding.questions(world.history()),
+            offending: &self.finding.offending(world.history()),
+        };
+        why::find_causes(world, symptoms, &self.names)
     }
 
     /// Returns the indexes of the wrong operations in the history, the most important first. They are requests that an

@@ -208,6 +208,12 @@ pub trait Finding: fmt::Debug {
     /// Explanations, the most severe first.
     fn explain(&self) -> Vec<String>;
 
+    /// Why the verdict is unknown, if it is.
+    #[doc(hidden)]
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::Undecided
+    }
+
     /// Names of the anomalies, the most severe first.
     fn anomalies(&self) -> Vec<String> {
         Vec::new()
@@ -258,6 +264,21 @@ pub trait Finding: fmt::Debug {
     /// Pictures for the report.
     fn pictures(&self, _: &[Invocation]) -> Vec<Picture> {
         Vec::new()
+    }
+}
+
+/// Why the verdict of a checker is unknown. The type is not exported, so only checkers of this crate return it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnknownCause {
+    /// The history has no results that could be wrong.
+    NothingToCheck,
+    /// Results may be wrong: for example, a search reached its limit.
+    Undecided,
+}
+
+impl UnknownCause {
+    pub(super) const fn undecided_if(may_be_wrong: bool) -> Self {
+        if may_be_wrong { Self::Undecided } else { Self::NothingToCheck }
     }
 }
 

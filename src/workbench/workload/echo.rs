@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
+use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
 use crate::workbench::checker::{Verdict, echo};
@@ -84,6 +84,10 @@ impl Generator for Requests {
 impl Finding for echo::EchoResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::NothingToCheck
     }
 
     fn explain(&self) -> Vec<String> {

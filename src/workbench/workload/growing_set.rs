@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, Picture};
+use super::contract::{Detail, Finding, Generator, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
@@ -12,6 +12,7 @@ use crate::workbench::checker::{Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, answered_at};
+use crate::workbench::text::format::{counted, millis};
 
 /// Range of the first element, which is random.
 ///
@@ -75,6 +76,10 @@ impl Finding for set_full::SetFullResults {
         self.verdict
     }
 
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::NothingToCheck
+    }
+
     fn explain(&self) -> Vec<String> {
         self.explain()
     }
@@ -124,10 +129,17 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn summary(&self) -> Vec<String> {
-        match self.stable_latencies {
-            Some(latencies) if is_complete(self) => vec![format!("visible on all nodes after {latencies}")],
-            _ => Vec::new(),
-        }
+        let Some(Quantiles { median, p99, max, .. }) = self.stable_latencies else { return Vec::new() };
+
+        // Rounded seconds cannot be compared with the limits of the exercises.
+        let [median, p99, max] = [median, p99, max].map(|span| format!("{:.1} ms", millis(span)));
+        let lost = match self.lost.total {
+            0 => String::new(),
+            count => format!(", without {}", counted(count, "lost value")),
+        };
+        vec![format!(
+            "stable latency{lost}: visible on all nodes after {median} median, {p99} at 99 %, {max} at most"
+        )]
     }
 }
 
@@ -166,6 +178,16 @@ mod tests {
     use crate::time::Instant;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
+    use crate::workbench::workload::GeneratorContext;
+
+    #[test]
+    fn elements_count_up_from_a_large_number() {
+        let mut generator = generator("add", &Settings::default());
+        let mut cx =
+            GeneratorContext { rng: &mut fastrand::Rng::with_seed(1), now: Instant::START, process: 0 };
+        let elements: Vec<_> = (0..100).filter_map(|_| generator.next(0, &mut cx).value.as_int()).collect();
+        assert!(elements[0] >= 100_000 && elements[1] == elements[0] + 1, "{elements:?}");
+    }
 
     #[test]
     fn a_read_that_takes_time_is_offending() {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::contract::{
-    CallFailure, Client, Detail, Finding, Generator, GeneratorContext, Picture, Step, Workload,
+    CallFailure, Client, CompletedTest, Detail, Finding, Generator, GeneratorContext, Picture, Step,
+    UnknownCause, Workload,
 };
 use super::pictures;
 use super::rpc::Shape::{Integer, Nullable};
@@ -116,6 +117,13 @@ impl Workload for LinKv {
             None => linearizable::check_with_names(&operations, STEPS_MAX, names),
             initial => linearizable::check_from(initial, &operations, STEPS_MAX, names),
         })
+    }
+
+    /// Suggests no initial value, because the registers of a test start without one.
+    #[expect(private_interfaces, reason = "see the trait")]
+    fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
+        let operations: Vec<_> = test.history.iter().filter_map(register_operation).collect();
+        Box::new(linearizable::check_from(test.settings.initial.register, &operations, STEPS_MAX, test.names))
     }
 }
 
@@ -366,6 +374,10 @@ fn longest_order(anomaly: &Anomaly, names: &Names) -> serde_json::Value {
 impl Finding for linearizable::LinearizableResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::undecided_if(!self.undecided.is_empty())
     }
 
     fn explain(&self) -> Vec<String> {

@@ -45,11 +45,11 @@ mod transactions;
 pub mod unique_ids;
 mod untested;
 
-pub(crate) use self::contract::CompletedTest;
 pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,
 };
+pub(crate) use self::contract::{CompletedTest, UnknownCause};
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};
@@ -74,6 +74,14 @@ pub static ALL: [&dyn Workload; 13] = [
 /// The workloads whose recorded histories can be checked: these, and those that have no tests.
 pub(crate) fn checkable(tested: &[&'static dyn Workload]) -> Vec<&'static dyn Workload> {
     [tested, &[&mutex::Mutex, &append::Append]].concat()
+}
+
+/// Whether Maelstrom has a workload with this name.
+pub(crate) fn is_in_maelstrom(name: &str) -> bool {
+    ALL.iter()
+        .map(|workload| workload.name())
+        .take_while(|&own| own != bank::Bank.name())
+        .any(|own| own == name)
 }
 
 /// The workload with this name or alias.

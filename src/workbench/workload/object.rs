@@ -1,6 +1,6 @@
 //! The report of `bank`, `queue` and `counter`.
 
-use super::contract::{Detail, Finding};
+use super::contract::{Detail, Finding, UnknownCause};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::object::ObjectResults;
 use crate::workbench::history::Invocation;
@@ -8,6 +8,10 @@ use crate::workbench::history::Invocation;
 impl Finding for ObjectResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::undecided_if(self.checked > 0)
     }
 
     fn explain(&self) -> Vec<String> {

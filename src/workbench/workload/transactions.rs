@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::contract::{Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Picture, Step};
+use super::contract::{
+    Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Picture, Step, UnknownCause,
+};
 use super::key_pool::KeyPool;
 use super::pictures;
 use super::rpc::{MalformedReply, Reply, RequestBody, Rpc};
@@ -399,6 +401,10 @@ fn finding_json(finding: &isolation::Finding) -> serde_json::Value {
 impl Finding for IsolationResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::undecided_if(!self.undecided.is_empty())
     }
 
     fn explain(&self) -> Vec<String> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::contract::{Detail, Finding, Generator, GeneratorContext, Workload};
+use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
@@ -62,6 +62,10 @@ impl Generator for Requests {
 impl Finding for unique_ids::UniqueIdsResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::NothingToCheck
     }
 
     fn explain(&self) -> Vec<String> {

@@ -2,11 +2,16 @@
 
 use super::evidence::{Evidence, arrivals, has_arrived, header};
 use super::reason::Why;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::checker::question::Mark;
+use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::counted;
+
+/// Maximum time from a message to the exit that it causes. In real time, a runtime first prints its trace.
+const EXIT_DELAY_MAX: Duration = Duration::from_millis(200);
 
 /// Explains why a node has the value of one write twice.
 pub(super) fn shown_twice(
@@ -93,6 +98,59 @@ pub(super) fn only_fault(evidence: Evidence<'_>) -> Option<Why> {
         evidence.time(first.sent)
     );
     Some(Why::new(sentence, &[first], &[]))
+}
+
+/// Names the last duplicate before a wrong operation, if no other fault had an effect until then.
+pub(super) fn before(evidence: Evidence<'_>, operation: usize) -> Option<Why> {
+    let responded = evidence.responded(evidence.operation(operation)?);
+    let has_dropped =
+        evidence.between_servers(Instant::START, responded).any(|entry| entry.dropped.is_some());
+    let is_harmless = |window: &Window| {
+        window.from > responded || matches!(window.fault, Fault::Duplicate | Fault::Partition | Fault::Loss)
+    };
+    if has_dropped || !evidence.world.faults().iter().all(is_harmless) {
+        return None;
+    }
+
+    let last = evidence
+        .between_servers(Instant::START, responded)
+        .filter(|entry| arrivals(entry, responded) > 1)
+        .last()?;
+    let sentence = format!(
+        "{}, and no other fault had an effect before the wrong result",
+        describe_duplicate(evidence, last)
+    );
+    Some(Why::new(sentence, &[last], &[]))
+}
+
+/// Names a message whose second copy was among the last input of a node that crashed or failed an assertion.
+pub(super) fn before_failure(evidence: Evidence<'_>, failure: &Failure) -> Option<Why> {
+    if !matches!(failure.kind, FailureKind::Crash | FailureKind::Panic(_) | FailureKind::Assertion(_)) {
+        return None;
+    }
+
+    // A node that failed an assertion can still respond in the same instant.
+    let node = Address::Node(failure.node);
+    let messages = evidence.sent(Instant::START, failure.at);
+    let last_sent = messages.iter().rfind(|entry| entry.src == node)?.sent;
+    let duplicate = messages
+        .iter()
+        .filter(|entry| entry.dest == node && entry.received.get(1).is_some_and(|again| *again >= last_sent))
+        .max_by_key(|entry| entry.received[1])
+        .filter(|entry| failure.at.saturating_since(entry.received[1]) <= EXIT_DELAY_MAX)?;
+
+    let sentence = format!("{}, just before {node} failed", describe_duplicate(evidence, duplicate));
+    Some(Why::new(sentence, &[duplicate], &[]))
+}
+
+fn describe_duplicate(evidence: Evidence<'_>, entry: &Entry) -> String {
+    let [one, two] = [entry.received[0], entry.received[1]].map(|at| evidence.time(at));
+    format!(
+        "possibly the fault `duplicate`: the network delivered {} from {} to {} twice, at {one} and at {two}",
+        header(entry).kind,
+        entry.src,
+        entry.dest
+    )
 }
 
 /// Explains why two operations got the same result, although only one of them may get it.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
 use super::carried::has_value;
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
@@ -234,4 +236,9 @@ pub(super) fn arrivals(entry: &Entry, by: Instant) -> usize {
 /// The `type`, `msg_id` and `in_reply_to` of a message.
 pub(super) fn header(entry: &Entry) -> BodyHeader {
     serde_json::from_str(&entry.body).unwrap_or_default()
+}
+
+/// A member of the body of a message.
+pub(super) fn field(entry: &Entry, name: &str) -> Option<Value> {
+    serde_json::from_str::<Value>(&entry.body).ok()?.get_mut(name).map(Value::take)
 }

@@ -8,6 +8,7 @@ mod carried;
 mod doubled;
 mod evidence;
 mod missed;
+mod overwritten;
 mod reason;
 mod stale;
 mod sum;
@@ -18,29 +19,40 @@ use std::collections::BTreeSet;
 use self::evidence::Evidence;
 pub use self::reason::Why;
 use crate::time::Instant;
-use crate::workbench::checker::question::Question;
+use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
 use crate::workbench::history::Names;
-use crate::workbench::world::World;
+use crate::workbench::world::{Failure, World};
 
 /// Maximum number of unresponsive nodes that are explained.
 const UNRESPONSIVE_MAX: usize = 3;
 
 /// Answers the questions for which the journal proves an answer. Returns each answer once.
 ///
-/// Without such an answer, duplicated messages are a possible cause.
+/// Without such an answer, stale reads of a service and duplicated messages are possible causes.
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
-    answer_with_names(world, silent, questions, &Names::default())
+    find_causes(world, Symptoms { unresponsive: silent, questions, offending: &[] }, &Names::default())
+}
+
+/// What is wrong in a test that ran to its end.
+#[derive(Clone, Copy)]
+pub(super) struct Symptoms<'a> {
+    /// Nodes that stopped responding, with the time of the first request without a response.
+    pub(super) unresponsive: &'a [(usize, Instant)],
+    pub(super) questions: &'a [Question],
+    /// The indexes of the wrong operations.
+    pub(super) offending: &'a [usize],
+}
+
+/// Returns a possible cause of the failure that ended a test.
+pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<Why> {
+    doubled::before_failure(Evidence::new(world, names)?, failure)
 }
 
 /// Like [`answer`], with the names that the checker's sentences use.
-pub(super) fn answer_with_names(
-    world: &World,
-    unresponsive: &[(usize, Instant)],
-    questions: &[Question],
-    names: &Names,
-) -> Vec<Why> {
+pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
+    let Symptoms { unresponsive, questions, offending } = symptoms;
     let Some(evidence) = Evidence::new(world, names) else { return Vec::new() };
 
     let mut causes = Vec::new();
@@ -52,7 +64,12 @@ pub(super) fn answer_with_names(
     }
 
     if causes.is_empty() {
-        causes.extend(doubled::only_fault(evidence));
+        let mut wrong = offending.iter().take(QUESTIONS_MAX);
+        causes.extend(wrong.clone().find_map(|&operation| stale::during(evidence, operation)));
+        causes.extend(
+            doubled::only_fault(evidence)
+                .or_else(|| wrong.find_map(|&operation| doubled::before(evidence, operation))),
+        );
     }
 
     let mut seen = BTreeSet::new();

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::evidence::{Call, Evidence, has_arrived, header};
+use super::evidence::{Call, Evidence, field, has_arrived, header};
+use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::address::Service;
 
 /// Maximum number of keys of a node that are examined. Each key takes one pass over the journal.
 const KEYS_MAX: usize = 32;
@@ -84,6 +86,38 @@ impl<'a> StaleRead<'a> {
     }
 }
 
+/// Finds a stale read during a wrong operation: of its node, or of a node that sent its node a message after that read.
+pub(super) fn during(evidence: Evidence<'_>, operation: usize) -> Option<Why> {
+    let invocation = evidence.operation(operation)?;
+    let node = Address::Node(invocation.node);
+    let (invoked, responded) = (invocation.interval.invoked, evidence.responded(invocation));
+
+    // Each reader with the last time at which a result can reach the response.
+    let mut readers = BTreeMap::from([(node, responded)]);
+    for entry in evidence.between_servers(invoked, responded) {
+        if entry.dest == node
+            && entry.src != node
+            && entry.src.node().is_some()
+            && has_arrived(entry, responded)
+        {
+            readers.insert(entry.src, entry.sent);
+        }
+    }
+
+    let calls = readers.into_iter().flat_map(|(reader, until)| {
+        evidence.calls(reader, invoked, until).into_iter().filter_map(move |Call { request, response }| {
+            Some((request, response.filter(|response| has_arrived(response, until))?))
+        })
+    });
+    let stale = calls
+        .filter(|(request, _)| matches!(request.dest, Address::Service(Service::SeqKv | Service::LwwKv)))
+        .take(KEYS_MAX)
+        .find_map(|(request, response)| StaleRead::find(evidence, request, response))?;
+
+    let sentence = format!("possibly a stale read: {}", stale.describe(evidence));
+    Some(Why::new(sentence, &[stale.write, stale.request, stale.response], &[operation]))
+}
+
 /// The request of the last write to a key that a service acknowledged before one of its responses.
 fn last_write<'a>(evidence: Evidence<'a>, key: &Value, before: &Entry) -> Option<&'a Entry> {
     let service = before.src;
@@ -104,8 +138,4 @@ fn last_write<'a>(evidence: Evidence<'a>, key: &Value, before: &Entry) -> Option
         }
     }
     last
-}
-
-fn field(entry: &Entry, name: &str) -> Option<Value> {
-    serde_json::from_str::<Value>(&entry.body).ok()?.get_mut(name).map(Value::take)
 }

@@ -1,9 +1,10 @@
-//! Explains a wrong sum: a service returned an old value, adds arrived twice, or adds cannot have reached the node.
+//! Explains a wrong sum: a service returned an old value, an update was lost, adds arrived twice, or adds cannot have reached the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use super::evidence::{Evidence, arrival, arrivals, has_arrived};
+use super::overwritten;
 use super::reason::Why;
 use super::stale::StaleRead;
 use crate::time::Instant;
@@ -28,29 +29,31 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
     if evidence.are_names_borrowed() {
         return None;
     }
-    stale_reads(evidence, read, missing)
+    let invocation = evidence.operation(read)?;
+
+    let stale = StaleRead::last_of_node(evidence, invocation.node, invocation.interval.completed);
+    let difference = stale.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
+    if difference == Some(missing) {
+        let mut why = stale_reads(evidence, read, &stale)?;
+        why.sentence = format!("{}; the difference, {missing}, is the missing amount", why.sentence);
+        return Some(why);
+    }
+
+    // Nothing shows that the node used the result of an earlier read.
+    let recent: Vec<_> =
+        stale.into_iter().filter(|stale| stale.request.sent >= invocation.interval.invoked).collect();
+    overwritten::why(evidence, read)
+        .or_else(|| stale_reads(evidence, read, &recent))
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))
 }
 
 /// Explains a sum with the old values that a service returned to the node.
-fn stale_reads(evidence: Evidence<'_>, read: usize, missing: i64) -> Option<Why> {
-    let invocation = evidence.operation(read)?;
-    let mut stale = StaleRead::last_of_node(evidence, invocation.node, invocation.interval.completed);
-    let difference = stale.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
-    let is_exact = difference == Some(missing);
-    if !is_exact {
-        // Nothing shows that the node used the result of an earlier read.
-        stale.retain(|stale| stale.request.sent >= invocation.interval.invoked);
-    }
-
+fn stale_reads(evidence: Evidence<'_>, read: usize, stale: &[StaleRead<'_>]) -> Option<Why> {
     let (first, others) = stale.split_first()?;
     let mut clauses = vec![first.describe(evidence)];
     if !others.is_empty() {
         clauses.push(format!("it also got old values of {}", counted(others.len(), "other key")));
-    }
-    if is_exact {
-        clauses.push(format!("the difference, {missing}, is the missing amount"));
     }
     Some(Why::new(clauses.join("; "), &[first.write, first.request, first.response], &[read]))
 }

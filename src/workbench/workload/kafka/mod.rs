@@ -34,7 +34,7 @@ use self::generator::Logs;
 use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
 use self::value::{assign, expected_form, keys_of};
-use super::contract::{Client, Detail, Finding, Generator, Picture, Workload};
+use super::contract::{Client, Detail, Finding, Generator, Picture, UnknownCause, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
 use crate::time::Duration;
@@ -162,6 +162,10 @@ fn questions(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> 
 impl Finding for kafka::KafkaResults {
     fn verdict(&self) -> Verdict {
         self.verdict
+    }
+
+    fn unknown_cause(&self) -> UnknownCause {
+        UnknownCause::undecided_if(!self.anomalies.is_empty() || !self.blind.is_empty())
     }
 
     fn explain(&self) -> Vec<String> {

@@ -1,0 +1,291 @@
+//! The error messages of a test, grouped by their route, code and text.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Write as _};
+
+use memchr::memmem::Finder;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::json::text::beginning;
+use crate::wire::error::ErrorCode;
+use crate::workbench::environment::journal::{Address, BodyHeader, Entry, Journal};
+use crate::workbench::history::Names;
+use crate::workbench::text::format::{counted, list};
+
+/// Maximum number of groups that are described. The errors of the others are counted.
+const LISTED_MAX: usize = 5;
+
+/// Maximum number of texts that are told apart. Beyond it, the errors of a route and code are one group.
+const TEXTS_MAX: usize = 100;
+
+/// Maximum characters of a text.
+const TEXT_LENGTH_MAX: usize = 200;
+
+/// Number of errors of a group whose requests are looked up.
+const SAMPLES_MAX: usize = 50;
+
+/// Maximum messages of a link that are searched for the request of an error.
+const SEARCHED_MAX: usize = 200;
+
+/// Returns a sentence for each group of errors, the most suspicious group first.
+pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
+    let entries = journal.entries();
+    let mut groups = group(entries);
+    groups.sort_by_key(|group| (is_routine(group.error.code), Reverse(group.count), group.first().id));
+
+    // Each route and code is listed once before any is listed with a second text.
+    let mut ranks = BTreeMap::new();
+    groups.sort_by_cached_key(|group| {
+        *ranks.entry((Route::of(group.first()), group.error.code)).and_modify(|rank| *rank += 1).or_insert(0)
+    });
+
+    let (listed, others) = groups.split_at(groups.len().min(LISTED_MAX));
+    let mut sentences: Vec<_> = listed.iter().map(|group| group.describe(entries, names)).collect();
+    if !others.is_empty() {
+        let count = others.iter().map(|group| group.count).sum();
+        sentences.push(format!("… and {}", counted(count, "other error")));
+    }
+    if !groups.is_empty() && (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
+        sentences.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
+    }
+    sentences
+}
+
+fn group(entries: &[Entry]) -> Vec<Group<'_>> {
+    let error_type = Finder::new("\"error\"");
+    let mut groups = BTreeMap::new();
+    for entry in entries.iter().filter(|entry| error_type.find(entry.body.as_bytes()).is_some()) {
+        let Some(error) = Error::parse(&entry.body) else { continue };
+
+        // Texts often differ only in a key, a value or a node.
+        let pattern = error.text.replace(|c: char| c.is_ascii_digit() || c == '-', "");
+        let mut key = (Route::of(entry), error.code, Some(pattern));
+        if groups.len() >= TEXTS_MAX && !groups.contains_key(&key) {
+            key.2 = None;
+        }
+
+        groups
+            .entry(key)
+            .and_modify(|group: &mut Group<'_>| group.add(entry, &error))
+            .or_insert_with(|| Group::new(entry, error));
+    }
+    groups.into_values().collect()
+}
+
+/// Whether correct nodes and services send this code because of the data or a fault.
+const fn is_routine(code: Option<ErrorCode>) -> bool {
+    matches!(
+        code,
+        Some(
+            ErrorCode::TIMEOUT
+                | ErrorCode::TEMPORARILY_UNAVAILABLE
+                | ErrorCode::KEY_DOES_NOT_EXIST
+                | ErrorCode::KEY_ALREADY_EXISTS
+                | ErrorCode::PRECONDITION_FAILED
+                | ErrorCode::TXN_CONFLICT
+        )
+    )
+}
+
+struct Group<'a> {
+    /// The first [`SAMPLES_MAX`] messages.
+    samples: Vec<&'a Entry>,
+    /// The error of the first message.
+    error: Error,
+    count: usize,
+    has_other_texts: bool,
+}
+
+impl<'a> Group<'a> {
+    fn new(first: &'a Entry, error: Error) -> Self {
+        Self { samples: vec![first], error, count: 1, has_other_texts: false }
+    }
+
+    fn add(&mut self, entry: &'a Entry, error: &Error) {
+        self.count += 1;
+        self.has_other_texts |= self.error.text != error.text;
+        if self.samples.len() < SAMPLES_MAX {
+            self.samples.push(entry);
+        }
+    }
+
+    fn first(&self) -> &'a Entry {
+        self.samples[0]
+    }
+
+    fn describe(&self, entries: &[Entry], names: &Names) -> String {
+        let Self { samples, error, count, has_other_texts } = self;
+        let first = self.first();
+        let mut sentence = format!("error {} {}", error.describe_code(), Route::of(first));
+
+        let requests: BTreeSet<_> =
+            samples.iter().filter_map(|sample| request_type(sample, entries)).collect();
+        if !requests.is_empty() {
+            let _ = write!(sentence, " for {}", beginning(&list(requests), TEXT_LENGTH_MAX));
+        }
+        let _ = write!(sentence, ", {}", times(*count));
+        if !error.text.is_empty() {
+            let similar = if *has_other_texts { " and similar" } else { "" };
+            let _ = write!(sentence, ": \"{}\"{similar}", error.text);
+        }
+        format!("{sentence}; first from {} to {} at {}", first.src, first.dest, names.time(first.sent))
+    }
+}
+
+fn times(count: usize) -> String {
+    if count == 1 { "once".to_owned() } else { counted(count, "time") }
+}
+
+/// Returns the type of the request that a message responds to.
+fn request_type(response: &Entry, entries: &[Entry]) -> Option<String> {
+    let header = |entry: &Entry| serde_json::from_str::<BodyHeader>(&entry.body).ok();
+    let msg_id = header(response)?.in_reply_to?;
+
+    let earlier = entries[..entries.partition_point(|entry| entry.id < response.id)].iter().rev();
+    let requests = earlier.filter(|entry| (entry.src, entry.dest) == (response.dest, response.src));
+    let request =
+        requests.take(SEARCHED_MAX).filter_map(header).find(|request| request.msg_id == Some(msg_id))?;
+    Some(request.kind).filter(|kind| !kind.is_empty())
+}
+
+#[derive(Clone)]
+struct Error {
+    code: Option<ErrorCode>,
+    text: String,
+}
+
+impl Error {
+    /// Returns `None` if the body has another type.
+    fn parse(body: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Body {
+            #[serde(rename = "type")]
+            kind: String,
+            #[serde(default)]
+            code: Value,
+            #[serde(default)]
+            text: Value,
+        }
+
+        let Body { code, text, .. } =
+            serde_json::from_str(body).ok().filter(|body: &Body| body.kind == "error")?;
+        let text = match text {
+            Value::Null => String::new(),
+            Value::String(text) => text,
+            other => other.to_string(),
+        };
+        Some(Self { code: code.as_i64().map(ErrorCode), text: shortened(text.trim()) })
+    }
+
+    fn describe_code(&self) -> String {
+        match self.code.map(|code| (code.0, code.name())) {
+            Some((code, Some(name))) => format!("{code} ({name})"),
+            Some((code, None)) => code.to_string(),
+            None => "without a code".to_owned(),
+        }
+    }
+}
+
+/// Removes the middle of a long text. The text can be a stack trace, which names its error at either end.
+fn shortened(text: &str) -> String {
+    let length = text.chars().count();
+    if length <= TEXT_LENGTH_MAX {
+        return text.to_owned();
+    }
+    let end: String = text.chars().skip(length - TEXT_LENGTH_MAX / 2).collect();
+    format!("{}{end}", beginning(text, TEXT_LENGTH_MAX / 2))
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Route {
+    ToClients,
+    BetweenNodes,
+    FromService(Address),
+    ToService(Address),
+}
+
+impl Route {
+    const fn of(entry: &Entry) -> Self {
+        match (entry.src, entry.dest) {
+            (_, Address::Client(_)) => Self::ToClients,
+            (service @ Address::Service(_), _) => Self::FromService(service),
+            (_, service @ Address::Service(_)) => Self::ToService(service),
+            _ => Self::BetweenNodes,
+        }
+    }
+}
+
+impl fmt::Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ToClients => f.write_str("to clients"),
+            Self::BetweenNodes => f.write_str("between nodes"),
+            Self::FromService(service) => write!(f, "from {service}"),
+            Self::ToService(service) => write!(f, "to {service}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::time::Instant;
+    use crate::workbench::environment::journal::Logging;
+
+    fn sentences(messages_max: usize, messages: &[(&str, &str, Value)]) -> Vec<String> {
+        let mut journal = Journal::new(messages_max, usize::MAX, Logging::default());
+        for (src, dest, body) in messages {
+            let [src, dest] = [src, dest].map(|name| Address::parse(name).unwrap());
+            journal.sent(Instant::START, src, dest, &body.to_string());
+        }
+        describe(&journal, &Names::default())
+    }
+
+    fn error(code: i64, text: &str) -> Value {
+        json!({"type": "error", "in_reply_to": 1, "code": code, "text": text})
+    }
+
+    #[test]
+    fn errors_are_grouped_by_route_code_and_text() {
+        let messages = [
+            ("n0", "seq-kv", json!({"type": "cas", "msg_id": 1})),
+            ("seq-kv", "n0", error(22, "expected 1")),
+            ("seq-kv", "n1", error(22, "expected -20")),
+            ("n1", "n0", error(1000, "no term")),
+            ("n0", "c1", json!({"type": "error"})),
+            ("n0", "c1", json!({"type": "echo_ok", "echo": "error"})),
+        ];
+        let expected = [
+            r#"error 1000 between nodes, once: "no term"; first from n1 to n0 at 0.000 s"#,
+            "error without a code to clients, once; first from n0 to c1 at 0.000 s",
+            "error 22 (precondition-failed) from seq-kv for cas, 2 times: \"expected 1\" and similar; first from seq-kv \
+             to n0 at 0.000 s",
+        ];
+        assert_eq!(sentences(6, &messages), expected);
+        assert_eq!(sentences(5, &messages)[3], "errors are counted in the first 5 messages");
+    }
+
+    #[test]
+    fn many_texts_of_one_code_hide_no_other_code() {
+        let mut messages: Vec<_> =
+            (1..=TEXTS_MAX + 20).map(|length| ("n0", "c1", error(13, &"x".repeat(length)))).collect();
+        messages.push(("lin-kv", "n0", error(20, "key does not exist")));
+
+        let sentences = sentences(usize::MAX, &messages);
+        assert!(sentences[0].starts_with("error 13 (crash) to clients, 20 times"), "{sentences:?}");
+        assert!(sentences[1].starts_with("error 20 (key-does-not-exist) from lin-kv"), "{sentences:?}");
+        assert_eq!(sentences[LISTED_MAX..], ["… and 97 other errors"]);
+    }
+
+    #[test]
+    fn a_long_text_keeps_both_ends() {
+        assert_eq!(shortened(&"é".repeat(TEXT_LENGTH_MAX)), "é".repeat(TEXT_LENGTH_MAX));
+        let text = shortened(&format!("Traceback{}KeyError", "é".repeat(TEXT_LENGTH_MAX)));
+        assert!(text.starts_with("Traceback") && text.ends_with("KeyError"), "{text}");
+        assert_eq!(text.chars().count(), TEXT_LENGTH_MAX + 1);
+    }
+}
