@@ -133,6 +133,23 @@ def handle(message, body):
 }
 
 #[test]
+fn errors_on_stderr_are_shown_if_the_node_runs_on() {
+    let handle = "import threading\ndef handle(*_): threading.Thread(target=lambda: {}['total']).start()";
+    let Some(project) = Project::new("thread", handle) else { return };
+    let output = project.test_node("-w echo --node-count 1 --time-limit 1", 1);
+    assert_in_order(&output, &["stopped responding", "on stderr, ", ": KeyError: 'total'\n"]);
+
+    let handle = r#"
+def handle(message, _):
+    for length in [*range(101), *[100] * 5, 99]: print("messenger: warn: no " + "x" * length, file=sys.stderr)
+    sys.stdin.read()
+"#;
+    let output = Project::new("warnings", handle).unwrap().test_node("-w echo --node-count 1", 1);
+    let line = format!("on stderr, 2 times, first of n0 at 0.000 s: no {}\n", "x".repeat(99));
+    assert!(output.contains(&line) && output.matches("on stderr").count() == 3, "{output}");
+}
+
+#[test]
 fn a_stale_read_of_a_service_is_named_before_the_list_of_anomalies() {
     let store = r#"{"type": "cas", "from": old, "to": new, "create_if_not_exists": True}"#;
     let Some(project) = Project::new("stale", &COUNTER.replace("STORE", store)) else { return };

@@ -181,7 +181,7 @@ fn bugs_in_messages_are_reported() {
 #[test]
 fn a_node_that_exits_is_reported_with_its_stderr() {
     let by = "    1 / 0\n    body =";
-    let words = ["it ended while the test was running (exit status: 1)", "ZeroDivisionError"];
+    let words = ["it exited (exit status: 1)", "ZeroDivisionError"];
     assert_fails("crash", "    body =", by, 255, &words);
 }
 
@@ -230,7 +230,7 @@ fn all_runs_of_a_node_share_the_limit_of_its_log() {
 #[test]
 fn an_exit_is_noticed_while_a_child_process_has_the_pipes_open() {
     let by = "    if body['msg_id'] == 5: import os, subprocess; subprocess.Popen(['sleep', '60']); os._exit(3)\n    print";
-    let words = ["it ended while the test was running (exit status: 3)"];
+    let words = ["it exited (exit status: 3)"];
     assert_fails("child", "    print", by, 255, &words);
 }
 
@@ -238,8 +238,7 @@ fn an_exit_is_noticed_while_a_child_process_has_the_pipes_open() {
 #[test]
 fn stderr_is_read_until_a_node_exits() {
     let by = "flush=True)\n    if body['msg_id'] == 5: sys.stderr.write('fire'); sys.stderr.flush(); import os; os._exit(3)";
-    let words =
-        ["it ended while the test was running (exit status: 3)", "last lines of its stderr:\n    fire"];
+    let words = ["it exited (exit status: 3)", "last lines of its stderr:\n    fire"];
     for _ in 0..3 {
         assert_fails("exit", "flush=True)", by, 255, &words);
     }

@@ -10,6 +10,8 @@ mod init_hint;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod injection;
 #[cfg(unix)]
+mod last_lines;
+#[cfg(unix)]
 mod load;
 #[cfg(unix)]
 pub mod processes;

@@ -487,7 +487,7 @@ impl Process {
 /// Describes that a process has exited or closed its stdout.
 pub(super) fn describe_exit(status: Option<ExitStatus>) -> String {
     let what = match status {
-        Some(status) => format!("it ended while the test was running ({status})"),
+        Some(status) => format!("it exited ({status})"),
         None => "it closed its stdout".to_owned(),
     };
     what + "; a node must run until it is killed"

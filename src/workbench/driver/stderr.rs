@@ -1,11 +1,11 @@
 //! The stderr of a node. It goes to the node's log and the test's events, and is searched for assertions and the last lines.
 
-use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 
+use super::last_lines::LastLines;
 use super::program::Program;
 use super::storage::{Storage, WriteError};
 use crate::assertions::{Told, parse_value};
@@ -16,9 +16,6 @@ use crate::workbench::world::World;
 /// Maximum bytes of a line. Longer lines are cut.
 const LINE_MAX: usize = 64 * 1024;
 
-/// Number of last lines that are kept for an explanation.
-const LAST_LINES: usize = 10;
-
 /// Maximum bytes of a node's log in a test. If the output is longer, the log ends with a note.
 const LOG_MAX: u64 = 64 * 1024 * 1024;
 
@@ -28,7 +25,7 @@ pub(crate) struct Stderr {
     is_shown: bool,
     partial: PartialLine,
     log: Log,
-    last_lines: VecDeque<String>,
+    last_lines: LastLines,
     /// The last error of a write that a line reported.
     write_error: Option<WriteError>,
 }
@@ -48,7 +45,7 @@ impl Stderr {
             is_shown,
             partial: PartialLine::default(),
             log,
-            last_lines: VecDeque::new(),
+            last_lines: LastLines::default(),
             write_error: None,
         })
     }
@@ -67,7 +64,7 @@ impl Stderr {
         if let Some(text) = self.partial.take_unfinished() {
             world.event_log().stderr(now, self.node, &text);
             self.write_error = WriteError::find(&text).or(self.write_error);
-            keep_last(&mut self.last_lines, text);
+            self.last_lines.push(text);
         }
     }
 
@@ -89,7 +86,7 @@ impl Stderr {
                 // The reader may have closed the pipe.
                 let _ = writeln!(io::stderr(), "n{}: {}", self.node, printable(&line.text));
             }
-            keep_last(&mut self.last_lines, line.text);
+            self.last_lines.push(line.text);
         }
         Ok(())
     }
@@ -102,9 +99,9 @@ impl Stderr {
     /// Takes the last lines, including a line without a newline.
     pub(crate) fn last_lines(&mut self) -> Vec<String> {
         if let Some(text) = self.partial.take_unfinished() {
-            keep_last(&mut self.last_lines, text);
+            self.last_lines.push(text);
         }
-        self.last_lines.drain(..).collect()
+        self.last_lines.take()
     }
 }
 
@@ -119,13 +116,6 @@ fn read_assertion(line: &Line, node: usize, world: &mut World) {
         }
         _ => {}
     }
-}
-
-fn keep_last(last_lines: &mut VecDeque<String>, line: String) {
-    if last_lines.len() == LAST_LINES {
-        last_lines.pop_front();
-    }
-    last_lines.push_back(line);
 }
 
 /// A line without its newline, at most [`LINE_MAX`] bytes long.

@@ -6,7 +6,7 @@
 
 use maud::{Markup, PreEscaped, html};
 
-use crate::workbench::text::format::printable;
+use crate::workbench::text::format::{printable, printable_with_tabs};
 use crate::workbench::workload::Picture;
 
 const STYLE: &str = include_str!("assets/page.css");
@@ -48,7 +48,7 @@ pub(crate) fn output_lines(lines: &[String]) -> Markup {
     html! {
         pre {
             @for line in lines {
-                (printable(line)) "\n"
+                (printable_with_tabs(line)) "\n"
             }
         }
     }

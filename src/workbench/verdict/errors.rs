@@ -59,9 +59,7 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
     for entry in entries.iter().filter(|entry| error_type.find(entry.body.as_bytes()).is_some()) {
         let Some(error) = Error::parse(&entry.body) else { continue };
 
-        // Texts often differ only in a key, a value or a node.
-        let pattern = error.text.replace(|c: char| c.is_ascii_digit() || c == '-', "");
-        let mut key = (Route::of(entry), error.code, Some(pattern));
+        let mut key = (Route::of(entry), error.code, Some(pattern(&error.text)));
         if groups.len() >= TEXTS_MAX && !groups.contains_key(&key) {
             key.2 = None;
         }
@@ -72,6 +70,11 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
             .or_insert_with(|| Group::new(entry, error));
     }
     groups.into_values().collect()
+}
+
+/// Removes the numbers of a text. Texts often differ only in a key, a value or a node.
+pub(super) fn pattern(text: &str) -> String {
+    text.replace(|c: char| c.is_ascii_digit() || c == '-', "")
 }
 
 /// Whether correct nodes and services send this code because of the data or a fault.
@@ -134,7 +137,7 @@ impl<'a> Group<'a> {
     }
 }
 
-fn times(count: usize) -> String {
+pub(super) fn times(count: usize) -> String {
     if count == 1 { "once".to_owned() } else { counted(count, "time") }
 }
 
@@ -189,7 +192,7 @@ impl Error {
 }
 
 /// Removes the middle of a long text. The text can be a stack trace, which names its error at either end.
-fn shortened(text: &str) -> String {
+pub(super) fn shortened(text: &str) -> String {
     let length = text.chars().count();
     if length <= TEXT_LENGTH_MAX {
         return text.to_owned();

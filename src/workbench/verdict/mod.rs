@@ -4,6 +4,7 @@ mod errors;
 mod evidence;
 mod explain;
 mod faults;
+mod logged;
 mod order;
 mod short_plan;
 pub(crate) mod silence;
@@ -396,6 +397,9 @@ impl Results {
         results.excuse_failure(world);
         results.excuse_silence(world);
         results.verdict = results.overall_verdict();
+        if results.verdict != Verdict::Valid {
+            results.errors.extend(logged::describe(world, &results.names));
+        }
         if results.verdict == Verdict::Invalid {
             results.losses = faults::losses(world);
             results.why = results.find_causes(world);
