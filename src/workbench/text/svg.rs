@@ -15,6 +15,14 @@ pub(crate) const WRONG: &str = "#dc2626";
 /// Colour of the background, and of text on a dark shape.
 pub(crate) const WHITE: &str = "#ffffff";
 
+/// Class of the element that a page scrolls into view if the picture does not fit.
+pub(crate) const FOCUS: &str = "focus";
+
+/// Returns a width that suffices for a text in the usual fonts.
+pub(crate) fn text_width(text: &str) -> usize {
+    7 * text.chars().count() + 4
+}
+
 /// A picture that is being drawn. It escapes all texts and attributes, and closes all elements.
 pub(crate) struct Svg {
     markup: String,

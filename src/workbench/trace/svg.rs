@@ -6,18 +6,24 @@
 //! The time scale is not linear: each message has a row for its label, the height of a pause depends on its
 //! logarithm, and a very long pause is cut and shows its length.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use super::transfer::{Event, Transfer, events};
 use crate::json::text::beginning;
 use crate::time::{Duration, Instant};
 use crate::workbench::text::format::{counted, printable, seconds, thousands};
-use crate::workbench::text::svg::{Anchor, Svg};
+use crate::workbench::text::svg::{Anchor, FOCUS, Svg};
 
 /// Draws the first `limit` messages, and writes the number of the other messages below. Times are seconds from `start`.
 pub fn diagram(transfers: &[Transfer], start: Instant, limit: usize) -> String {
     let (drawn, rest) = transfers.split_at(limit.min(transfers.len()));
     Diagram::new(drawn, start, rest.len()).draw()
+}
+
+/// Draws all messages, and highlights the message with this index.
+pub(crate) fn highlighted_diagram(transfers: &[Transfer], highlighted: Option<usize>) -> String {
+    Diagram { highlighted, ..Diagram::new(transfers, Instant::START, 0) }.draw()
 }
 
 // All lengths are in pixels.
@@ -36,6 +42,10 @@ const WIDTH_MIN: usize = 860;
 const ROW_HEIGHT: usize = 20;
 /// Minimum distance between two events if the second event has a label above it.
 const LABEL_HEIGHT: usize = 18;
+/// Width of the band behind a highlighted label.
+const LABEL_WIDTH: usize = 160;
+/// Distance from the cross of a lost message to the lifeline of its receiver.
+const CROSS_DISTANCE: usize = 14;
 const STEP_MIN: usize = 8;
 const STEP_MAX: usize = 40;
 const BREAK_HEIGHT: usize = 52;
@@ -49,6 +59,7 @@ struct Diagram<'a> {
     start: Instant,
     /// Number of messages beyond the limit.
     omitted: usize,
+    highlighted: Option<usize>,
     /// The x of each participant's lifeline.
     columns: BTreeMap<Participant<'a>, usize>,
     column_width: usize,
@@ -76,7 +87,7 @@ impl<'a> Diagram<'a> {
         for (index, x) in columns.values_mut().enumerate() {
             *x = left + index * column_width;
         }
-        Self { transfers, start, omitted, columns, column_width, width, rows: Rows::new(transfers) }
+        Self { transfers, start, omitted, highlighted: None, columns, column_width, width, rows: Rows::new(transfers) }
     }
 
     fn draw(&self) -> String {
@@ -87,6 +98,7 @@ impl<'a> Diagram<'a> {
             self.draw_title(svg);
             self.draw_legend(svg);
             self.draw_breaks(svg);
+            self.draw_highlight(svg);
             for (participant, &x) in &self.columns {
                 svg.element("g").children(|svg| self.draw_lifeline(svg, participant.name, x));
                 svg.newline();
@@ -150,6 +162,20 @@ impl<'a> Diagram<'a> {
             svg.element("text").class("pause").at(TIMES_WIDTH - 10, top + 12).text(&label);
             svg.newline();
         }
+    }
+
+    /// Draws a band behind the label and the start of the highlighted message.
+    fn draw_highlight(&self, svg: &mut Svg) {
+        let Some(index) = self.highlighted else { return };
+        let Some(y) = self.rows.arrows[index].sent else { return };
+        let Transfer { src, dest, .. } = &self.transfers[index];
+        let [from, to] = [src, dest].map(|name| self.columns[&Participant::new(name)]);
+
+        // The focus is the part with the label, because the whole arrow may be wider than a screen.
+        let width = LABEL_WIDTH.min(from.abs_diff(to));
+        let left = if to < from { from - width } else { from };
+        svg.element("g").class(FOCUS).children(|svg| svg.rectangle(left, y - LABEL_HEIGHT, width, ROW_HEIGHT + 4, "#fde68a"));
+        svg.newline();
     }
 
     /// Draws a vertical line with the participant's name at both ends.
@@ -262,9 +288,13 @@ fn label_suffix(transfer: &Transfer) -> String {
     }
 }
 
-/// Draws half an arrow that ends in a cross.
+/// Draws a line that ends in a cross just before the receiver.
 fn draw_lost(svg: &mut Svg, from: Point, to_x: usize) {
-    let x = if from.x == to_x { from.x + 24 } else { from.x.midpoint(to_x) };
+    let x = match from.x.cmp(&to_x) {
+        Ordering::Less => to_x - CROSS_DISTANCE,
+        Ordering::Equal => to_x + LOOP_WIDTH,
+        Ordering::Greater => to_x + CROSS_DISTANCE,
+    };
     let y = from.y + 10;
     let path = format!("M{} {}L{x} {y}m-5-5l10 10m0-10l-10 10", from.x, from.y);
 

@@ -1,4 +1,7 @@
 //! The picture of a cycle: a box for each transaction, a cell for each micro-operation, an arrow for each dependency.
+//!
+//! Nothing overlaps a text: each box has its own column, and each arrow has its own horizontal track in a gutter between
+//! the lanes. The label of an arrow is on its track, between two columns.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +9,18 @@ use crate::workbench::checker::Completion;
 use crate::workbench::checker::isolation::{Cycle, Member, Step, meaning};
 use crate::workbench::checker::models::Anomaly;
 use crate::workbench::history::Names;
-use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, text_width};
 use crate::workbench::workload::contract::Picture;
 
 // All lengths are in pixels.
 const MARGIN: usize = 24;
-const LANE_HEIGHT: usize = 128;
 const LANE_NAME_WIDTH: usize = 110;
 const BOX_HEIGHT: usize = 46;
-const BOX_WIDTH_MIN: usize = 90;
-const BOX_GAP: usize = 56;
 const CELL_PADDING: usize = 7;
-const CHAR_WIDTH: usize = 7;
 const LINE_HEIGHT: usize = 20;
-/// Vertical distance from an end of an arrow to its control point.
-const ARROW_RISE: usize = 34;
+const TRACK_HEIGHT: usize = 24;
+/// Horizontal distance from the middle of a cell to an arrow, so that two arrows of a cell are apart.
+const ARROW_OFFSET: usize = 7;
 
 /// Maximum micro-operations that are drawn for a transaction, in addition to the micro-operations of the cycle.
 const CELLS_MAX: usize = 12;
@@ -41,18 +41,22 @@ pub(crate) fn draw(anomaly: Anomaly, cycle: &Cycle, names: &Names) -> Picture {
 struct Drawing<'a> {
     anomaly: Anomaly,
     cycle: &'a Cycle,
-    names: &'a Names,
     /// One for each member of the cycle.
     boxes: Vec<TransactionBox>,
     lane_names: Vec<String>,
+    /// The gutter of each arrow. Gutter `n` is above lane `n`.
+    gutters: Vec<usize>,
+    /// The distance between two columns.
+    gap: usize,
     width: usize,
 }
 
 #[derive(Clone, Default)]
 struct TransactionBox {
     x: usize,
-    y: usize,
+    lane: usize,
     width: usize,
+    title: String,
     cells: Vec<Cell>,
 }
 
@@ -66,7 +70,7 @@ struct Cell {
 
 impl TransactionBox {
     /// Lays out the first micro-operations of a member, and all that belong to the cycle.
-    fn new(cycle: &Cycle, member: usize, x: usize, y: usize) -> Self {
+    fn new(cycle: &Cycle, member: usize, x: usize, lane: usize, names: &Names) -> Self {
         let mut cells = Vec::new();
         let mut right = x;
         for (op, text) in cycle.members[member].ops.iter().enumerate() {
@@ -76,7 +80,17 @@ impl TransactionBox {
                 right += width;
             }
         }
-        Self { x, y, width: (right - x).max(BOX_WIDTH_MIN), cells }
+
+        let Member { interval, completion, .. } = cycle.members[member];
+        let result = if completion == Completion::Ok { "" } else { " info" };
+        let title = format!("T{} {}{result}", member + 1, names.time(interval.invoked));
+        Self { x, lane, width: (right - x).max(text_width(&title) + 2 * CELL_PADDING), title, cells }
+    }
+
+    /// Returns the gutter for an arrow to another box. In one lane, arrows to the right are above the boxes.
+    fn gutter_to(&self, other: &Self) -> usize {
+        let is_above = other.lane < self.lane || (other.lane == self.lane && self.x < other.x);
+        if is_above { self.lane } else { self.lane + 1 }
     }
 
     /// The x at which an arrow of this micro-operation touches the box.
@@ -89,7 +103,7 @@ impl TransactionBox {
 }
 
 impl<'a> Drawing<'a> {
-    fn new(anomaly: Anomaly, cycle: &'a Cycle, names: &'a Names) -> Self {
+    fn new(anomaly: Anomaly, cycle: &'a Cycle, names: &Names) -> Self {
         let members = &cycle.members;
         let mut lanes: BTreeMap<Option<usize>, String> = BTreeMap::new();
         for member in members {
@@ -99,24 +113,27 @@ impl<'a> Drawing<'a> {
         let mut by_time: Vec<usize> = (0..members.len()).collect();
         by_time.sort_by_key(|&index| members[index].interval.invoked);
 
+        let labels = cycle.steps.iter().enumerate().map(|(index, step)| label(index, step));
+        let gap = labels.map(|label| text_width(&label)).max().unwrap_or(0) + 2 * CELL_PADDING;
         let mut boxes = vec![TransactionBox::default(); members.len()];
         let mut x = MARGIN + LANE_NAME_WIDTH;
         for index in by_time {
             let lane = lanes.range(..members[index].process).count();
-            boxes[index] = TransactionBox::new(cycle, index, x, lane_top(lane));
-            x += boxes[index].width + BOX_GAP;
+            boxes[index] = TransactionBox::new(cycle, index, x, lane, names);
+            x += boxes[index].width + gap;
         }
 
-        let legend_width = cycle.steps.iter().map(|step| text_width(&step.proof) + 220).max().unwrap_or(0);
-        let width = x.max(MARGIN + legend_width) + MARGIN;
-        Self { anomaly, cycle, names, boxes, lane_names: lanes.into_values().collect(), width }
+        let gutters = boxes.iter().zip(boxes.iter().cycle().skip(1)).map(|(from, to)| from.gutter_to(to)).collect();
+        let proofs = (0..cycle.steps.len()).map(|index| text_width(&proof(cycle, index)));
+        let width = (x - gap).max(MARGIN + proofs.max().unwrap_or(0)) + MARGIN;
+        Self { anomaly, cycle, boxes, lane_names: lanes.into_values().collect(), gutters, gap, width }
     }
 
     fn draw(&self) -> String {
-        let height = self.legend_y(self.cycle.steps.len()) + MARGIN;
+        let height = self.legend_y(self.cycle.steps.len());
         let mut svg = Svg::new(self.width, height);
 
-        let group = svg.element("g").with("font-family", "ui-monospace, monospace").with("font-size", 12);
+        let group = svg.element("g").with("font-family", "ui-monospace, monospace").with("font-size", 11.5);
         group.children(|svg| {
             svg.element("defs").children(|svg| self.define_arrowheads(svg));
             self.draw_lanes(svg);
@@ -125,7 +142,7 @@ impl<'a> Drawing<'a> {
             }
             for (index, step) in self.cycle.steps.iter().enumerate() {
                 self.draw_arrow(svg, index, step);
-                self.draw_proof(svg, index, step);
+                svg.text(MARGIN, self.legend_y(index), colour(step.kind), Anchor::Start, &proof(self.cycle, index));
             }
         });
         svg.finish()
@@ -138,8 +155,8 @@ impl<'a> Drawing<'a> {
                 .with("viewBox", "0 0 8 8")
                 .with("refX", 7)
                 .with("refY", 4)
-                .with("markerWidth", 8)
-                .with("markerHeight", 8)
+                .with("markerWidth", 5)
+                .with("markerHeight", 5)
                 .with("orient", "auto")
                 .children(|svg| {
                     svg.element("path").with("d", "M0,0 L8,4 L0,8 z").with("fill", colour(kind)).empty();
@@ -149,7 +166,7 @@ impl<'a> Drawing<'a> {
 
     fn draw_lanes(&self, svg: &mut Svg) {
         for (lane, name) in self.lane_names.iter().enumerate() {
-            let y = lane_top(lane) + BOX_HEIGHT / 2;
+            let y = self.lane_top(lane) + BOX_HEIGHT / 2;
             svg.rectangle(MARGIN, y, self.width - 2 * MARGIN, 1, LINE);
             svg.text(MARGIN, y - 6, FAINT, Anchor::Start, name);
         }
@@ -157,15 +174,15 @@ impl<'a> Drawing<'a> {
 
     fn draw_box(&self, svg: &mut Svg, index: usize) {
         let member = &self.cycle.members[index];
-        let TransactionBox { x, y, width, ref cells } = self.boxes[index];
-        let (ink, fill, result) = match member.completion {
-            Completion::Ok => (INK, "#f1f5f9", ""),
-            _ => ("#b45309", "#fef3c7", " info"),
+        let TransactionBox { x, lane, width, ref title, ref cells } = self.boxes[index];
+        let (ink, fill) = match member.completion {
+            Completion::Ok => (INK, "#f1f5f9"),
+            _ => ("#b45309", "#fef3c7"),
         };
 
-        let title = format!("T{} {}{result}", index + 1, self.names.time(member.interval.invoked));
+        let y = self.lane_top(lane);
         svg.rectangle(x, y, width, BOX_HEIGHT, fill);
-        svg.text(x + CELL_PADDING, y + 15, ink, Anchor::Start, &title);
+        svg.text(x + CELL_PADDING, y + 15, ink, Anchor::Start, title);
 
         for cell in cells {
             let ink = if is_in_cycle(self.cycle, index, cell.op) { INK } else { FAINT };
@@ -174,22 +191,21 @@ impl<'a> Drawing<'a> {
         }
     }
 
-    /// Draws an arrow between two boxes: above them if it leads to the right, else below them.
+    /// Draws an arrow from a box to its track, along the track, and to the next box.
     fn draw_arrow(&self, svg: &mut Svg, index: usize, step: &Step) {
         let from = &self.boxes[index];
         let to = &self.boxes[(index + 1) % self.boxes.len()];
-        let x1 = from.arrow_x(step.from_op);
-        let x2 = to.arrow_x(step.to_op);
+        let x1 = from.arrow_x(step.from_op) + ARROW_OFFSET;
+        let x2 = to.arrow_x(step.to_op) - ARROW_OFFSET;
 
-        let is_above = x1 <= x2;
-        let [y1, y2] = [from.y, to.y].map(|top| if is_above { top } else { top + BOX_HEIGHT });
-        let [control1, control2] =
-            [y1, y2].map(|y| if is_above { y.saturating_sub(ARROW_RISE) } else { y + ARROW_RISE });
+        let track = self.track_y(index);
+        let tops = [from.lane, to.lane].map(|lane| self.lane_top(lane));
+        let [y1, y2] = tops.map(|top| if track < top { top } else { top + BOX_HEIGHT });
 
         let kind = step.kind;
         let dashes = if matches!(kind, "process" | "realtime") { "5 3" } else { "none" };
         svg.element("path")
-            .with("d", format_args!("M{x1},{y1} C{x1},{control1} {x2},{control2} {x2},{y2}"))
+            .with("d", format_args!("M{x1},{y1} V{track} H{x2} V{y2}"))
             .with("fill", "none")
             .with("stroke", colour(kind))
             .with("stroke-width", 2)
@@ -197,23 +213,40 @@ impl<'a> Drawing<'a> {
             .with("marker-end", format_args!("url(#{}-{kind})", self.anomaly))
             .empty();
 
-        // The label is at the middle of the curve.
-        let middle_y = (y1 + 3 * control1 + 3 * control2 + y2) / 8;
-        let label_y = if is_above { middle_y - 3 } else { middle_y + 13 };
-        svg.text(x1.midpoint(x2), label_y, colour(kind), Anchor::Middle, &format!("{} {kind}", index + 1));
+        let label_x = if from.x < to.x { from.x + from.width + self.gap / 2 } else { from.x - self.gap / 2 };
+        svg.text(label_x, track - 6, colour(kind), Anchor::Middle, &label(index, step));
     }
 
-    /// Draws the line of the legend that explains an arrow.
-    fn draw_proof(&self, svg: &mut Svg, index: usize, step: &Step) {
-        let number = index + 1;
-        let next = number % self.cycle.steps.len() + 1;
-        let proof = format!("{number}. T{number} → T{next} {}: {}", step.kind, step.proof);
-        svg.text(MARGIN, self.legend_y(index), colour(step.kind), Anchor::Start, &proof);
+    fn gutter_top(&self, gutter: usize) -> usize {
+        let tracks_above = self.gutters.iter().filter(|other| **other < gutter).count();
+        gutter * (TRACK_HEIGHT + BOX_HEIGHT) + tracks_above * TRACK_HEIGHT
+    }
+
+    fn track_y(&self, arrow: usize) -> usize {
+        let gutter = self.gutters[arrow];
+        let tracks_above = self.gutters[..arrow].iter().filter(|other| **other == gutter).count();
+        self.gutter_top(gutter) + (tracks_above + 1) * TRACK_HEIGHT
+    }
+
+    fn lane_top(&self, lane: usize) -> usize {
+        self.gutter_top(lane + 1) - BOX_HEIGHT
     }
 
     fn legend_y(&self, line: usize) -> usize {
-        lane_top(self.lane_names.len()) + (line + 1) * LINE_HEIGHT
+        self.lane_top(self.lane_names.len()) + (line + 1) * LINE_HEIGHT
     }
+}
+
+fn label(index: usize, step: &Step) -> String {
+    format!("{} {}", index + 1, step.kind)
+}
+
+/// Returns the line of the legend that explains an arrow.
+fn proof(cycle: &Cycle, index: usize) -> String {
+    let Step { kind, proof, .. } = &cycle.steps[index];
+    let number = index + 1;
+    let next = number % cycle.steps.len() + 1;
+    format!("{number}. T{number} → T{next} {kind}: {proof}")
 }
 
 /// Whether an arrow starts or ends at this micro-operation of a member.
@@ -222,20 +255,12 @@ fn is_in_cycle(cycle: &Cycle, member: usize, op: usize) -> bool {
     cycle.steps[member].from_op == Some(op) || cycle.steps[previous].to_op == Some(op)
 }
 
-const fn lane_top(lane: usize) -> usize {
-    MARGIN + 40 + lane * LANE_HEIGHT
-}
-
 fn lane_name(member: &Member, names: &Names) -> String {
     let client = member.process.map_or_else(|| "a client".to_owned(), |process| names.client(process));
     match member.node {
         Some(node) => format!("{client} · n{node}"),
         None => client,
     }
-}
-
-fn text_width(text: &str) -> usize {
-    text.chars().count() * CHAR_WIDTH + 4
 }
 
 /// The colours that Elle gives to kinds of edges.

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::workbench::checker::isolation::Orders;
 use crate::workbench::history::Names;
-use crate::workbench::text::svg::{Anchor, FAINT, INK, Svg, WHITE, WRONG};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, Svg, WHITE, WRONG, text_width};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum elements in the picture before the first difference, and from the first difference on.
@@ -12,10 +12,9 @@ const BEFORE: usize = 3;
 const AFTER: usize = 14;
 
 // All lengths are in pixels.
-const CELL_WIDTH: usize = 44;
+const CELL_WIDTH_MIN: usize = 44;
 const ROW_HEIGHT: usize = 24;
 const TOP: usize = 44;
-const CHAR_WIDTH: usize = 6;
 
 const COLOURS: [&str; 8] =
     ["#bfdbfe", "#fecaca", "#bbf7d0", "#fde68a", "#ddd6fe", "#a5f3fc", "#fbcfe8", "#d9f99d"];
@@ -40,6 +39,7 @@ struct Grid<'a> {
     /// The positions that have a column.
     positions: Range<usize>,
     labels_width: usize,
+    cell_width: usize,
 }
 
 impl<'a> Grid<'a> {
@@ -48,21 +48,23 @@ impl<'a> Grid<'a> {
         let longest = lists.max_by_key(|list| list.len()).unwrap_or_default();
         let positions = orders.agree.saturating_sub(BEFORE)..longest.len().min(orders.agree + AFTER);
 
-        let label_length = orders.reads.iter().map(|(client, _)| client.chars().count()).max().unwrap_or(0);
-        Self { orders, names, longest, positions, labels_width: label_length * CHAR_WIDTH + 16 }
+        let label_width = orders.reads.iter().map(|(client, _)| text_width(client)).max().unwrap_or(0);
+        let drawn = orders.reads.iter().flat_map(|(_, list)| positions.clone().filter_map(|position| list.get(position)));
+        let cell_width = drawn.map(|element| text_width(&names.value(*element))).fold(CELL_WIDTH_MIN, usize::max);
+        Self { orders, names, longest, positions, labels_width: label_width + 16, cell_width }
     }
 
     fn draw(&self) -> String {
         let Orders { key, agree, ref reads, .. } = *self.orders;
-        let width = self.labels_width + CELL_WIDTH * self.positions.len() + 24;
-        let mut svg = Svg::new(width.max(420), TOP + ROW_HEIGHT * reads.len() + 12);
-
         let title = format!("key {}: from element {} on, the reads differ", self.names.value(key), agree + 1);
+        let width = self.x(self.positions.end).max(text_width(&title)) + 16;
+        let mut svg = Svg::new(width, TOP + ROW_HEIGHT * reads.len() + 12);
+
         svg.text(8, 16, INK, Anchor::Start, &title);
         for position in self.positions.clone() {
             let colour = if position == agree { WRONG } else { FAINT };
             svg.text(
-                self.x(position) + CELL_WIDTH / 2,
+                self.x(position) + self.cell_width / 2,
                 36,
                 colour,
                 Anchor::Middle,
@@ -81,13 +83,13 @@ impl<'a> Grid<'a> {
         for position in self.positions.clone() {
             let Some(&element) = list.get(position) else { break };
             let x = self.x(position);
-            svg.rectangle(x + 1, y + 1, CELL_WIDTH - 2, ROW_HEIGHT - 2, self.colour(element));
-            svg.text(x + CELL_WIDTH / 2, y + 16, INK, Anchor::Middle, &self.names.value(element));
+            svg.rectangle(x + 1, y + 1, self.cell_width - 2, ROW_HEIGHT - 2, self.colour(element));
+            svg.text(x + self.cell_width / 2, y + 16, INK, Anchor::Middle, &self.names.value(element));
         }
     }
 
     const fn x(&self, position: usize) -> usize {
-        self.labels_width + CELL_WIDTH * (position - self.positions.start)
+        self.labels_width + self.cell_width * (position - self.positions.start)
     }
 
     fn colour(&self, element: i64) -> &'static str {

@@ -6,7 +6,7 @@ use crate::time::Instant;
 use crate::workbench::checker::linearizable::{Action, Anomaly, RegisterOperation};
 use crate::workbench::checker::{Completion, UNKNOWN_NODE};
 use crate::workbench::history::Names;
-use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, WRONG};
+use crate::workbench::text::svg::{Anchor, FAINT, FOCUS, INK, LINE, Svg, WHITE, WRONG, text_width};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum number of operations in the picture. It shows the last operations of the order.
@@ -16,11 +16,13 @@ const OPERATIONS_MAX: usize = 16;
 const VALUES_MAX: usize = 8;
 
 // All lengths are in pixels.
-const LABELS_WIDTH: usize = 130;
-const COLUMN_WIDTH: usize = 44;
+const LABELS_WIDTH: usize = 100;
+const COLUMN_WIDTH_MIN: usize = 24;
 const LANE_HEIGHT: usize = 40;
 const BAR_HEIGHT: usize = 24;
 const TOP: usize = 40;
+/// A wider picture may need scrolling, so it repeats the names of the lanes beside the wrong operation.
+const NARROW_MAX: usize = 600;
 
 /// Draws the last operations of a key's order. `locate` returns an operation's index in the history, and its node.
 pub(crate) fn draw(
@@ -123,21 +125,36 @@ struct Drawing<'a> {
     /// Each process has a lane.
     processes: BTreeSet<u64>,
     columns: usize,
+    column_width: usize,
 }
 
 impl<'a> Drawing<'a> {
     fn new(anomaly: &'a Anomaly, names: &'a Names, mut bars: Vec<Bar<'a>>) -> Self {
         let columns = assign_columns(&mut bars);
         let processes = bars.iter().map(|bar| bar.operation.process).collect();
-        Self { anomaly, names, bars, processes, columns }
+
+        // Each bar is wide enough for its label.
+        let needed_widths = bars.iter().map(|bar| {
+            let spanned = bar.response_column.unwrap_or(columns) - bar.request_column;
+            text_width(&label(bar.operation.action, names)).div_ceil(spanned)
+        });
+        let column_width = needed_widths.fold(COLUMN_WIDTH_MIN, usize::max);
+        Self { anomaly, names, bars, processes, columns, column_width }
     }
 
     /// `value` is the value of the key before the first bar.
     fn draw(&self, mut value: Option<i64>) -> String {
         let (wrong, ordered) = self.bars.split_last().expect("the wrong operation has a bar");
-        let mut svg = Svg::new(self.width(), self.bottom() + 70);
-
         let title = format!("key {}: the longest valid order", self.names.value(wrong.operation.key));
+        let reasons = [
+            format!("{} has no place in the order:", label(wrong.operation.action, self.names)),
+            format!("the key could only hold {}", possible_values(self.anomaly, self.names)),
+        ];
+        let names_width = if self.is_wide() { LABELS_WIDTH } else { 0 };
+        let texts = reasons.iter().chain([&title]).map(|text| text_width(text));
+        let width = texts.fold(self.right() + names_width, usize::max) + 16;
+
+        let mut svg = Svg::new(width, self.bottom() + 76);
         svg.text(8, 20, INK, Anchor::Start, &title);
         for &process in &self.processes {
             self.draw_lane(&mut svg, process);
@@ -152,17 +169,16 @@ impl<'a> Drawing<'a> {
             let previous = value;
             value = bar.operation.writes().or(previous);
             let ink = if value == previous { FAINT } else { INK };
-            let x = column_x(bar.effect_column);
+            let x = self.column_x(bar.effect_column);
             svg.text(x, self.bottom() + 22, ink, Anchor::Middle, &value_name(value, self.names));
         }
 
-        self.draw_bar(&mut svg, wrong, WRONG, WHITE);
-        let reason = format!(
-            "{} has no place in the order: the key could only hold {}",
-            label(wrong.operation.action, self.names),
-            possible_values(self.anomaly, self.names)
-        );
-        svg.text(LABELS_WIDTH, self.bottom() + 50, WRONG, Anchor::Start, &reason);
+        svg.element("g").class(FOCUS).children(|svg| {
+            self.draw_bar(svg, wrong, WRONG, WHITE);
+            for (line, reason) in reasons.iter().enumerate() {
+                svg.text(width - 8, self.bottom() + 48 + 16 * line, WRONG, Anchor::End, reason);
+            }
+        });
         svg.finish()
     }
 
@@ -175,12 +191,15 @@ impl<'a> Drawing<'a> {
 
         let y = self.lane_top(process);
         svg.text(LABELS_WIDTH - 8, y + LANE_HEIGHT / 2 + 4, FAINT, Anchor::End, &name);
-        svg.rectangle(LABELS_WIDTH, y + LANE_HEIGHT - 1, self.width() - LABELS_WIDTH, 1, LINE);
+        svg.rectangle(LABELS_WIDTH, y + LANE_HEIGHT - 1, self.right() - LABELS_WIDTH, 1, LINE);
+        if self.is_wide() {
+            svg.text(self.right() + 8, y + LANE_HEIGHT / 2 + 4, FAINT, Anchor::Start, &name);
+        }
     }
 
     fn draw_bar(&self, svg: &mut Svg, bar: &Bar<'_>, fill: &str, ink: &str) {
-        let left = column_x(bar.request_column);
-        let right = column_x(bar.response_column.unwrap_or(self.columns));
+        let left = self.column_x(bar.request_column);
+        let right = self.column_x(bar.response_column.unwrap_or(self.columns));
         let y = self.bar_top(bar);
 
         let draw = |svg: &mut Svg| {
@@ -195,7 +214,7 @@ impl<'a> Drawing<'a> {
 
     /// Draws a numbered dot where the operation takes effect, and a line from there to the row of values.
     fn draw_effect(&self, svg: &mut Svg, bar: &Bar<'_>, number: usize) {
-        let x = column_x(bar.effect_column);
+        let x = self.column_x(bar.effect_column);
         let y = self.bar_top(bar) + BAR_HEIGHT;
 
         let line =
@@ -205,8 +224,17 @@ impl<'a> Drawing<'a> {
         svg.text(x, y + 4, WHITE, Anchor::Middle, &number.to_string());
     }
 
-    const fn width(&self) -> usize {
-        LABELS_WIDTH + COLUMN_WIDTH * (self.columns + 1) + 40
+    const fn column_x(&self, column: usize) -> usize {
+        LABELS_WIDTH + self.column_width * column + self.column_width / 2
+    }
+
+    /// The x at which the lanes end.
+    const fn right(&self) -> usize {
+        self.column_x(self.columns)
+    }
+
+    const fn is_wide(&self) -> bool {
+        self.right() > NARROW_MAX
     }
 
     /// The y below the last lane.
@@ -221,10 +249,6 @@ impl<'a> Drawing<'a> {
     fn bar_top(&self, bar: &Bar<'_>) -> usize {
         self.lane_top(bar.operation.process) + 4
     }
-}
-
-const fn column_x(column: usize) -> usize {
-    LABELS_WIDTH + COLUMN_WIDTH * column + COLUMN_WIDTH / 2
 }
 
 fn label(action: Action, names: &Names) -> String {

@@ -7,7 +7,7 @@ use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::set_full::{Missing, SetFullResults};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names};
-use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, WRONG};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE, WRONG, text_width};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum numbers of elements and reads in a picture. The last element can add up to 8 more reads.
@@ -18,13 +18,14 @@ const COLUMNS_MAX: usize = 24;
 const AROUND: usize = 2;
 
 // All lengths are in pixels.
-const LABELS_WIDTH: usize = 150;
 const CELL_WIDTH: usize = 44;
 const ROW_HEIGHT: usize = 22;
 const TOP: usize = 52;
 
 /// Colour of an element that a read contains.
 const PRESENT: &str = "#bbf7d0";
+
+const TITLE: &str = "which element was missing (red) from which read";
 
 const CAPTION: &str = "A row is an element with the time from which reads must have it; a column is a read with its node and \
                        time. Green: present. Red: missing. Grey: not acknowledged yet. Reads without a change are left out";
@@ -39,16 +40,19 @@ pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Nam
         return None;
     }
 
-    let width = LABELS_WIDTH + CELL_WIDTH * columns.len() + 16;
-    let mut svg = Svg::new(width.max(420), row_top(rows.len()) + 12);
-    svg.text(8, 16, INK, Anchor::Start, "which element was missing (red) from which read");
-    for (row, missing) in rows.iter().enumerate() {
-        let label = format!("{}, from {} on", names.value(missing.element), names.time(missing.known));
-        svg.text(LABELS_WIDTH - 8, row_top(row) + 15, INK, Anchor::End, &label);
+    let label = |missing: &&Missing| format!("{}, from {} on", names.value(missing.element), names.time(missing.known));
+    let labels: Vec<_> = rows.iter().map(label).collect();
+    let labels_width = labels.iter().map(|label| text_width(label)).max().unwrap_or(0) + 8;
+
+    let width = (labels_width + CELL_WIDTH * columns.len()).max(text_width(TITLE)) + 16;
+    let mut svg = Svg::new(width, row_top(rows.len()) + 12);
+    svg.text(8, 16, INK, Anchor::Start, TITLE);
+    for (row, label) in labels.iter().enumerate() {
+        svg.text(labels_width - 8, row_top(row) + 15, INK, Anchor::End, label);
     }
 
     for (column, read) in columns.into_iter().enumerate() {
-        let x = LABELS_WIDTH + CELL_WIDTH * column;
+        let x = labels_width + CELL_WIDTH * column;
         svg.link(read.history_index, |svg| {
             draw_heading(svg, x, read, names);
             for (row, missing) in rows.iter().enumerate() {
