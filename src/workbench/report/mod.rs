@@ -5,6 +5,7 @@
 mod edn;
 pub(super) mod files;
 mod finished;
+mod focus;
 mod header;
 pub(super) mod html;
 mod json;

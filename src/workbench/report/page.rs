@@ -192,6 +192,7 @@ fn files(world: &World, logs: &[String]) -> Markup {
         ("results.json", "these results as JSON"),
         ("history.jsonl", "every operation, up to a million"),
         ("journal.jsonl", &journal_contents),
+        ("events.jsonl", "the list of events, which messenger logs prints"),
     ];
 
     html! {

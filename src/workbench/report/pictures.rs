@@ -3,10 +3,11 @@
 use std::ops::Range;
 
 use super::finished::Report;
+use super::focus::Focus;
 use super::over_time;
-use crate::time::Instant;
+use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, thousands};
-use crate::workbench::trace::svg::diagram;
+use crate::workbench::trace::svg::highlighted_diagram;
 use crate::workbench::workload::Picture;
 
 /// Maximum number of drawn messages.
@@ -14,6 +15,9 @@ const MESSAGES_MAX: usize = 300;
 
 /// Maximum number of drawn messages that were sent before the first fault.
 const MESSAGES_BEFORE_FAULT: usize = 50;
+
+/// Maximum number of drawn messages that were sent before the request of the wrong operation.
+const MESSAGES_BEFORE_REQUEST: usize = 200;
 
 pub(super) struct Pictures {
     /// Pictures of what the checker found.
@@ -40,39 +44,56 @@ impl Pictures {
 }
 
 fn draw_messages(report: &Report<'_>) -> Option<Picture> {
-    let (range, description) = select_messages(report);
+    let request = wrong_request(report);
+    let (range, description) = select_messages(report, request);
     if range.is_empty() {
         return None;
     }
 
     let journal = report.world.journal();
     let sent = usize::try_from(journal.clients.sent + journal.servers.sent).unwrap_or(usize::MAX);
+    let highlighted = request.filter(|index| range.contains(index)).map(|index| index - range.start);
     Some(Picture {
         file: "messages.svg".to_owned(),
         caption: format!("{} of {}, {description}", counted(range.len(), "message"), thousands(sent)),
-        svg: diagram(&journal.transfers(range), Instant::START, MESSAGES_MAX),
+        svg: highlighted_diagram(&journal.transfers(range), highlighted),
     })
 }
 
+/// Returns the index of the wrong operation's first request in the journal.
+fn wrong_request(report: &Report<'_>) -> Option<usize> {
+    let world = report.world;
+    let invocation = &world.history()[Focus::of(world, report.results)?.operation?];
+    let client = report.results.names.client(invocation.process);
+    let client = Address::parse(&client)?;
+
+    let is_request = |entry: &Entry| entry.src == client && entry.sent >= invocation.interval.invoked;
+    world.journal().entries().iter().position(is_request)
+}
+
 /// Returns the messages to draw, and their description: the last messages if a node ended the test, or else the messages
-/// around the first fault. If there are operations, messages before the first operation are left out.
-fn select_messages(report: &Report<'_>) -> (Range<usize>, &'static str) {
+/// around the wrong operation's request or the first fault. If there are operations, messages before the first operation are
+/// left out.
+fn select_messages(report: &Report<'_>, request: Option<usize>) -> (Range<usize>, &'static str) {
     let world = report.world;
     let entries = world.journal().entries();
     let first_after = |at| entries.partition_point(|entry| entry.sent <= at);
     let first_in_fault = world.faults().first().map(|window| first_after(window.from));
 
-    let (mut start, description) = match first_in_fault {
+    let (mut start, description) = match (request, first_in_fault) {
         _ if report.results.failure.is_some() => {
             (entries.len().saturating_sub(MESSAGES_MAX), "up to the end of the test")
         }
-        Some(index) if index < entries.len() => {
+        (Some(index), _) => {
+            (index.saturating_sub(MESSAGES_BEFORE_REQUEST), "around the request of the wrong operation (yellow)")
+        }
+        (_, Some(index)) if index < entries.len() => {
             (index.saturating_sub(MESSAGES_BEFORE_FAULT), "around the beginning of the first fault")
         }
         _ => (0, "from the first operation on"),
     };
     if !world.history().is_empty() {
-        start = start.max(first_after(world.started()));
+        start = start.max(first_after(world.started())).min(request.unwrap_or(usize::MAX));
     }
     (start..entries.len().min(start + MESSAGES_MAX), description)
 }

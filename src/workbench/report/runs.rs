@@ -24,6 +24,13 @@ const PROGRAM_MAX: usize = 80;
 /// Maximum bytes of a `results.json`. A test with a larger file is listed without its results.
 const RESULTS_MAX: u64 = 4 << 20;
 
+const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(
+    r#"<input id="find" type="search" placeholder="filter: kafka invalid" aria-label="filter"/>"#,
+);
+
+/// The script in a CDATA section, which keeps the page well-formed XML.
+const SCRIPT: PreEscaped<&str> = PreEscaped(concat!("\n//<![CDATA[\n", include_str!("assets/runs.js"), "//]]>\n"));
+
 const LINE_BREAK: PreEscaped<&str> = PreEscaped("<br/>");
 
 /// Writes the list of tests in a store. A store has a folder for each workload, which has a folder for each test. The name of a
@@ -109,13 +116,11 @@ fn settings(results: &Value) -> String {
         parts.push(kind.to_owned());
     }
 
-    for (key, divisor, unit) in [
-        ("nodes", 1.0, "nodes"),
-        ("concurrency", 1.0, "clients"),
-        ("rate", 1.0, "a second"),
-        ("time_limit_ms", 1e3, "s"),
-        ("latency_ms", 1.0, "ms latency"),
-    ] {
+    for (key, noun) in [("nodes", "node"), ("concurrency", "client")] {
+        let count = results[key].as_u64().and_then(|count| usize::try_from(count).ok());
+        parts.extend(count.filter(|count| *count > 0).map(|count| counted(count, noun)));
+    }
+    for (key, divisor, unit) in [("rate", 1.0, "a second"), ("time_limit_ms", 1e3, "s"), ("latency_ms", 1.0, "ms latency")] {
         let value = results[key].as_f64().unwrap_or_default() / divisor;
         if value > 0.0 {
             let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
@@ -144,7 +149,9 @@ fn page(rows: &[Markup], unlisted: usize) -> Markup {
                 main.runs {
                     h1 { "Runs" }
                     p.note { (counted(rows.len(), "run")) ", the newest first." }
+                    (SEARCH_FIELD)
                     (table(rows))
+                    script { (SCRIPT) }
                     @if unlisted > 0 {
                         p.note { "Up to " (thousands(unlisted)) " older runs are not listed." }
                     }

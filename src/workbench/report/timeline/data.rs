@@ -9,11 +9,12 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 
 use super::lanes::Lanes;
+use super::opening::opening;
 use crate::json::text::beginning;
 use crate::json::value::Value;
 use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
-use crate::workbench::checker::Completion;
+use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::data::Data;
@@ -23,7 +24,7 @@ use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
 
 /// Maximum number of operations in the timeline.
-const OPERATIONS_MAX: usize = 200_000;
+pub(super) const OPERATIONS_MAX: usize = 200_000;
 
 /// Maximum characters of one result in the timeline.
 const RESULT_MAX: usize = 2_000;
@@ -38,7 +39,7 @@ const BODIES_MAX: usize = 32 << 20;
 /// Maximum characters of a message that is cut.
 const BODY_MAX: usize = 500;
 
-/// Returns an object with all data but the operations and the messages.
+/// Returns an object with all data but the operations, the messages and the events.
 pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
     let world = report.world;
     let history = world.history();
@@ -46,7 +47,8 @@ pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
     let first_node = world.settings().first_node;
     let faults: Vec<_> = world.faults().iter().map(|window| fault(window, first_node)).collect();
 
-    let mut offending = report.results.offending(history);
+    let is_valid = report.results.verdict == Verdict::Valid;
+    let mut offending = if is_valid { Vec::new() } else { report.results.offending(history) };
     offending.retain(|index| *index < OPERATIONS_MAX);
 
     let mut written_once: BTreeSet<_> = history.iter().map(|invocation| invocation.operation.f).collect();
@@ -61,7 +63,7 @@ pub(super) fn overview(report: &Report<'_>, lanes: &Lanes) -> String {
         "once": written_once,
         "from": 0,
         "to": lanes.end.as_micros(),
-        "cause": cause(report, lanes.end),
+        "opening": opening(report, lanes.end),
         "lines": line_numbers(&report.results.names),
         "operations": history.len(),
     })
@@ -97,34 +99,6 @@ fn line_numbers(names: &Names) -> Option<Vec<u64>> {
     Some(names.events.iter().map(|(line, _)| *line).collect())
 }
 
-/// Returns the message or operation that the first cause names, and the time span to show.
-fn cause(report: &Report<'_>, end: Instant) -> Option<Json> {
-    let world = report.world;
-    let why = report.results.why.first()?;
-
-    if let Some(id) = why.messages.first()
-        && let Some(entry) = world.journal().entries().iter().find(|entry| entry.id == *id)
-    {
-        let mut from = entry.sent;
-        let mut to = entry.received.iter().copied().max().unwrap_or(entry.sent);
-        if let Some(window) = dropping_fault(world, entry) {
-            from = from.min(window.from);
-            to = to.max(window.to.unwrap_or(end));
-        }
-        return Some(view(&format!("msg={id}"), from, to));
-    }
-
-    let index = *why.operations.first()?;
-    let interval = world.history().get(index)?.interval;
-    Some(view(&format!("op={index}"), interval.invoked, interval.completed.min(end)))
-}
-
-/// Returns a selection with its span of time, which has a margin on both sides.
-fn view(address: &str, from: Instant, to: Instant) -> Json {
-    let margin = ((to - from).as_micros() / 4).max(50_000);
-    json!({"address": address, "from": from.as_micros().saturating_sub(margin), "to": to.as_micros() + margin})
-}
-
 fn dropping_fault<'a>(world: &'a World, entry: &Entry) -> Option<&'a Window> {
     world.faults().get(entry.fault?)
 }
@@ -135,7 +109,9 @@ pub(super) fn operations(world: &World, lanes: &Lanes) -> impl Iterator<Item = S
     world.history().iter().take(count).map(move |invocation| operation(invocation, lanes, length_max))
 }
 
-/// Returns `[client, lane, node, invoked, completed, type, f, request, result, final]`.
+/// Returns `[client, lane, node, invoked, completed, type, f, request, final, result]`.
+///
+/// A result that is equal to the request is left out.
 fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> String {
     let Invocation { process, node, operation, interval, outcome, is_final, .. } = invocation;
     let client = &lanes.clients[process];
@@ -148,13 +124,13 @@ fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> Strin
 
     let request = shortened(&operation.value, length_max);
     let result = match outcome {
-        Outcome::Ok(value) if *value == operation.value => "null".to_owned(),
-        Outcome::Ok(value) => shortened(value, length_max),
-        Outcome::Fail(reason) | Outcome::Info(reason) => to_json(&**reason),
-        Outcome::Silence { .. } => to_json("no response in time"),
+        Outcome::Ok(value) if *value == operation.value => None,
+        Outcome::Ok(value) => Some(shortened(value, length_max)),
+        Outcome::Fail(reason) | Outcome::Info(reason) => Some(to_json(&**reason)),
+        Outcome::Silence { .. } => Some(to_json("no response in time")),
     };
 
-    array(&[
+    let mut row = array(&[
         &client.name,
         &client.lane,
         &node,
@@ -163,9 +139,13 @@ fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> Strin
         &completion,
         &operation.f,
         &Raw(request.as_bytes()),
-        &Raw(result.as_bytes()),
         is_final,
-    ])
+    ]);
+    if let Some(result) = result {
+        row.pop();
+        row.extend([",", &result, "]"]);
+    }
+    row
 }
 
 /// Returns a value as JSON. For a long value, returns a string with the beginning of the JSON.

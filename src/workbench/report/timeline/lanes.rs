@@ -28,7 +28,7 @@ pub(super) struct Client {
 impl Lanes {
     /// Assigns the lanes. In a test, a client shares its lane with the clients that replace it after indeterminate results. In
     /// a recorded history, each client has its own lane. Clients after the first [`LANES_MAX`] use lanes that are free.
-    pub(super) fn new(world: &World, names: &Names) -> Self {
+    pub(super) fn new(world: &World, names: &Names, last_event: Instant) -> Self {
         let last_completions = last_completions(world.history());
         let mut clients = BTreeMap::new();
         let mut busy_until: Vec<Instant> = Vec::new();
@@ -48,7 +48,7 @@ impl Lanes {
             }
             busy_until[client.lane] = last_completions[&process];
         }
-        Self { clients, count: busy_until.len(), nodes: nodes(world), end: last_event(world) }
+        Self { clients, count: busy_until.len(), nodes: nodes(world), end: last_recorded(world).max(last_event) }
     }
 }
 
@@ -81,7 +81,7 @@ fn free_lane(busy_until: &[Instant], start: Instant) -> usize {
 }
 
 /// Returns the time of the last invocation, completion or sent message.
-fn last_event(world: &World) -> Instant {
+fn last_recorded(world: &World) -> Instant {
     let intervals = world.history().iter().map(|invocation| invocation.interval);
     let operations = intervals.flat_map(|interval| [interval.invoked, interval.completed]);
     let messages = world.journal().entries().iter().map(|entry| entry.sent);

@@ -1,28 +1,53 @@
-//! The timeline of the page: its controls, its data, and the script that draws it.
+//! The timeline of the page and its lists of events and operations: their controls, their data, and their script.
 
 mod data;
+mod events;
 mod lanes;
+mod opening;
 
 use maud::{Markup, PreEscaped, html};
 
 use self::lanes::Lanes;
 use super::finished::Report;
 use super::html::figure;
+use crate::time::Instant;
+use crate::workbench::events::events;
+use crate::workbench::text::format::counted;
 use crate::workbench::workload::Picture;
 
 /// The styles of the timeline, for the style sheet of the page.
 pub(super) const STYLE: &str = include_str!("../assets/timeline.css");
 
-/// The script in a CDATA section, which keeps the page well-formed XML.
-const SCRIPT: PreEscaped<&str> =
-    PreEscaped(concat!("\n//<![CDATA[\n", include_str!("../assets/timeline.js"), "//]]>\n"));
+/// The script in a CDATA section, which keeps the page well-formed XML. Its files share one scope.
+const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
+    "\n//<![CDATA[\n(() => {\n\"use strict\";\n",
+    include_str!("../assets/timeline/support.js"),
+    include_str!("../assets/timeline/data.js"),
+    include_str!("../assets/timeline/events.js"),
+    include_str!("../assets/timeline/caused.js"),
+    include_str!("../assets/timeline/state.js"),
+    include_str!("../assets/timeline/lanes.js"),
+    include_str!("../assets/timeline/draw.js"),
+    include_str!("../assets/timeline/detail.js"),
+    include_str!("../assets/timeline/event-list.js"),
+    include_str!("../assets/timeline/operation-list.js"),
+    include_str!("../assets/timeline/input.js"),
+    include_str!("../assets/timeline/main.js"),
+    "})();\n//]]>\n",
+));
+
+/// Maximum visible pictures of findings. The reader can unfold the others.
+const PICTURES_MAX: usize = 2;
+
+const EVENT_SEARCH_FIELD: PreEscaped<&str> =
+    PreEscaped(r#"<input id="events-find" type="search" placeholder="search events" aria-label="search events"/>"#);
 
 const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(r#"<input id="timeline-find" size="12"/>"#);
 
 const CANVAS_LABEL: &str = "The operations of each client, and the messages and faults of each node, over time. \
-                            The list below has the operations as text.";
+                            The list of events has the same data as text.";
 
-/// The lanes, the pictures of what the checker found, and the list of operations.
+/// The lanes, the list of events, the pictures of what the checker found, and the list of operations.
 ///
 /// There is no section if there were no operations and no messages.
 pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
@@ -31,19 +56,36 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
         return Markup::default();
     }
 
-    let lanes = Lanes::new(world, &report.results.names);
+    let events = events(world);
+    let last_event = events.last().map_or(Instant::START, |event| event.at);
+    let lanes = Lanes::new(world, &report.results.names, last_event);
+    let (visible, folded) = found.split_at(found.len().min(PICTURES_MAX));
     html! {
         section #timeline {
             h2 { "What happened" }
             noscript { p { "The timeline needs JavaScript. The files below have the same data." } }
-            (canvas())
+            div #timeline-panes {
+                (canvas())
+                (event_list())
+                div #timeline-detail aria-live="polite" {}
+            }
 
             script #timeline-data type="application/json" { (json_lines([data::overview(report, &lanes)])) }
             script #timeline-operations type="text/plain" { (json_lines(data::operations(world, &lanes))) }
             script #timeline-messages type="text/plain" { (json_lines(data::messages(world))) }
+            script #timeline-events type="text/plain" { (json_lines(events::rows(&events))) }
+            script #timeline-texts type="text/plain" { (json_lines(events::texts(&events))) }
 
-            @for picture in found {
+            @for picture in visible {
                 (figure(picture))
+            }
+            @if !folded.is_empty() {
+                details {
+                    summary { (counted(folded.len(), "more picture")) }
+                    @for picture in folded {
+                        (figure(picture))
+                    }
+                }
             }
             (operation_list())
             script { (SCRIPT) }
@@ -53,21 +95,46 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
 
 fn canvas() -> Markup {
     html! {
-        div.tools {
-            button #timeline-in type="button" { "zoom in" }
-            button #timeline-out type="button" { "zoom out" }
-            button #timeline-all type="button" { "show all" }
+        div #timeline-chart {
+            div.tools {
+                button #timeline-in type="button" { "zoom in" }
+                button #timeline-out type="button" { "zoom out" }
+                button #timeline-all type="button" { "show all" }
+                button #timeline-lanes type="button" aria-pressed="false" { "tall lanes" }
+            }
+            div.lanes {
+                canvas #timeline-canvas tabindex="0" role="img" aria-label=(CANVAS_LABEL) {}
+            }
             span #timeline-note .note {}
         }
-        div.lanes {
-            canvas #timeline-canvas tabindex="0" role="img" aria-label=(CANVAS_LABEL) {}
+    }
+}
+
+fn event_list() -> Markup {
+    html! {
+        div #events {
+            div.tools {
+                (EVENT_SEARCH_FIELD)
+                select #events-node aria-label="node" { option value="" { "all nodes" } }
+                select #events-kind aria-label="kind of event" {
+                    option value="" { "all kinds" }
+                    @for kind in ["operations", "messages", "dropped", "stderr", "faults"] {
+                        option { (kind) }
+                    }
+                }
+                button #events-related type="button" aria-pressed="false" { "only selection" }
+            }
+            div #events-list tabindex="0" role="listbox" aria-label="events" {
+                div #events-space { div #events-rows {} }
+            }
+            span #events-note .note {}
         }
-        div #timeline-detail aria-live="polite" {}
     }
 }
 
 fn operation_list() -> Markup {
     html! {
+        h2 { "List of operations" }
         div.tools {
             label {
                 "show "
@@ -99,7 +166,8 @@ fn operation_list() -> Markup {
 
 /// Returns JSON values, one per line, as the content of a `script` element.
 ///
-/// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON.
+/// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON. So does
+/// the end of `]]>`, which XML forbids.
 fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
     let mut content = String::from("\n");
     for line in lines {
@@ -110,6 +178,9 @@ fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
     if memchr::memchr2(b'&', b'<', content.as_bytes()).is_some() {
         content = content.replace('&', "\\u0026").replace('<', "\\u003c");
     }
+    if memchr::memmem::find(content.as_bytes(), b"]]>").is_some() {
+        content = content.replace("]]>", "]]\\u003e");
+    }
     PreEscaped(content)
 }
 
@@ -119,7 +190,7 @@ mod tests {
 
     #[test]
     fn json_cannot_end_its_script_element() {
-        let content = json_lines([r#"["</script>&"]"#.to_owned(), "1".to_owned()]);
-        assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026\"]\n1\n");
+        let content = json_lines([r#"["</script>&]]>"]"#.to_owned(), "1".to_owned()]);
+        assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026]]\\u003e\"]\n1\n");
     }
 }

@@ -19,7 +19,7 @@ const BOX_HEIGHT: usize = 46;
 const CELL_PADDING: usize = 7;
 const LINE_HEIGHT: usize = 20;
 const TRACK_HEIGHT: usize = 24;
-/// Horizontal distance from the middle of a cell to an arrow, so that two arrows of a cell are apart.
+/// Horizontal distance of an arrow from the middle of its cell, or from the side of its box.
 const ARROW_OFFSET: usize = 7;
 
 /// Maximum micro-operations that are drawn for a transaction, in addition to the micro-operations of the cycle.
@@ -93,12 +93,17 @@ impl TransactionBox {
         if is_above { self.lane } else { self.lane + 1 }
     }
 
-    /// The x at which an arrow of this micro-operation touches the box.
-    fn arrow_x(&self, op: Option<usize>) -> usize {
-        match self.cells.iter().find(|cell| Some(cell.op) == op) {
-            Some(cell) => cell.x + cell.width / 2,
-            None => self.x + self.width / 2,
-        }
+    /// The x at which an arrow leaves a micro-operation, or the whole transaction.
+    fn exit_x(&self, op: Option<usize>) -> usize {
+        self.middle_x(op).map_or(self.x + self.width - ARROW_OFFSET, |x| x + ARROW_OFFSET)
+    }
+
+    fn entry_x(&self, op: Option<usize>) -> usize {
+        self.middle_x(op).map_or(self.x + ARROW_OFFSET, |x| x - ARROW_OFFSET)
+    }
+
+    fn middle_x(&self, op: Option<usize>) -> Option<usize> {
+        self.cells.iter().find(|cell| Some(cell.op) == op).map(|cell| cell.x + cell.width / 2)
     }
 }
 
@@ -195,8 +200,8 @@ impl<'a> Drawing<'a> {
     fn draw_arrow(&self, svg: &mut Svg, index: usize, step: &Step) {
         let from = &self.boxes[index];
         let to = &self.boxes[(index + 1) % self.boxes.len()];
-        let x1 = from.arrow_x(step.from_op) + ARROW_OFFSET;
-        let x2 = to.arrow_x(step.to_op) - ARROW_OFFSET;
+        let x1 = from.exit_x(step.from_op);
+        let x2 = to.entry_x(step.to_op);
 
         let track = self.track_y(index);
         let tops = [from.lane, to.lane].map(|lane| self.lane_top(lane));

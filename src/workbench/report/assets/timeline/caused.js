@@ -1,0 +1,77 @@
+// The messages and events that belong to an operation or a message.
+
+// Maximum number of messages that are listed for an operation.
+const CAUSED_MAX = 20000;
+
+const clientOf = (message) => [message.src, message.dest].find((name) => /^c\d+$/.test(name));
+
+// Returns the operation of a client's request or response, or null.
+const operationOf = (message) => {
+  const list = byClient.get(clientOf(message)) ?? [];
+  const operation = list[lowerBound(list, message.at + 0.5, (operation) => operation.invoked) - 1];
+  return operation && message.at <= operation.completed ? operation : null;
+};
+
+// Returns the values that only this operation writes. If a message contains these values, the operation caused it.
+const valuesOf = (operation) => {
+  if (!data.once.includes(operation.f)) return [];
+  let value = operation.request;
+  while (Array.isArray(value)) value = value[value.length - 1];
+  return ["number", "string"].includes(typeof value) ? [value] : [];
+};
+
+// Returns the messages of an operation's client, and the calls of its node with their responses.
+const exchangedFor = (operation) => {
+  const { client, invoked, completed } = operation, node = data.nodes[operation.node];
+  // The calls of the node belong to this operation if the node has no other operation at the same time.
+  const isAlone = !operations.some((other) =>
+    other !== operation && other.node === operation.node && other.invoked <= completed && other.completed >= invoked);
+
+  const places = [], calls = new Set();
+  for (let place = lowerBound(sent, invoked); sent[place] <= completed; place++) {
+    if (!isAlone && !messageLines[place].includes('"' + client + '"')) continue;
+    const { src, dest, body } = message(place);
+    const isCall = isAlone && src === node && body.msg_id !== undefined && body.in_reply_to === undefined;
+    if (isCall) calls.add(dest + " " + src + " " + body.msg_id);
+    if (isCall || src === client || dest === client || calls.has(src + " " + dest + " " + body.in_reply_to)) places.push(place);
+  }
+  return places;
+};
+
+// Returns the messages between nodes that have a value, from a time on.
+const carrying = (value, start) => {
+  const plain = JSON.stringify(value).replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
+  const pattern = new RegExp("(^|[^\\d.\\w\"-])" + plain + "(?![\\d.\\w])");
+  const ids = /"(msg_id|in_reply_to|id)": ?-?\d+/g;
+
+  const places = [];
+  for (let place = lowerBound(sent, start); place < messageLines.length && places.length < CAUSED_MAX; place++) {
+    const body = messageLines[place].slice(messageLines[place].indexOf("{"));
+    if (pattern.test(body) && pattern.test(body.replace(ids, "")) && !clientOf(message(place))) places.push(place);
+  }
+  return places;
+};
+
+// Returns the messages that an operation caused, as far as the journal shows.
+const causedBy = (operation) => {
+  const carriers = valuesOf(operation).flatMap((value) => carrying(value, operation.invoked));
+  return [...new Set([...exchangedFor(operation), ...carriers])].sort((a, b) => a - b);
+};
+
+// Returns the invocation and the completion of an operation, as far as the list has them.
+const endsOf = ({ index, invoked, completed }) =>
+  eventsBetween(invoked, completed, (event) => isOfOperation(event) && events.items[event] === index);
+
+// Returns the lines that an operation's node wrote between the invocation and the completion.
+const stderrDuring = (operation) => {
+  const [start, end = events.count] = endsOf(operation);
+  if (start === undefined) return [];
+  const list = textsByNode.get(data.nodes[operation.node]) ?? [];
+  return list.slice(lowerBound(list, start), lowerBound(list, end));
+};
+
+const eventsOfMessages = (places) => {
+  const wanted = new Set(places);
+  const isWanted = (event) => isOfMessage(event) && wanted.has(events.items[event]);
+  return places.length ? eventsBetween(sent[places[0]], Infinity, isWanted) : [];
+};

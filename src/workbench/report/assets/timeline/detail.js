@@ -1,0 +1,96 @@
+// The details of the selection.
+
+const SHEET = 100;
+// Maximum lines of stderr in the details. They are the last ones.
+const STDERR_MAX = 20;
+
+const HELP = "Click an operation, a message or an event. Drag or arrow keys move, wheel or + and − zoom, 0 shows all.";
+
+// Returns a JSON object with a line for each of its fields.
+const fieldLines = (json) => {
+  let depth = 0;
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g, (token) => {
+    if (token === "{" || token === "[") return ++depth === 1 ? "" : token;
+    if (token === "}" || token === "]") return --depth === 0 ? "" : token;
+    if (token === ",") return depth === 1 ? "\n" : ", ";
+    return token === ":" ? ": " : token;
+  });
+};
+
+const fateOf = (one) => element("strong", { class: one.received.length ? "ok" : "fail" }, one.fate);
+
+const stderrDetail = (title, list) => {
+  if (!list.length) return [];
+  const omitted = list.length > STDERR_MAX ? " (the last " + STDERR_MAX + " of " + thousands(list.length) + " lines)" : "";
+  const lastLines = list.slice(-STDERR_MAX).map((event) => describe(event).text);
+  return [element("p", { class: "note" }, title + omitted), element("pre", {}, lastLines.join("\n"))];
+};
+
+const messageRow = (place) => {
+  const one = message(place);
+  return element("tr", { class: one.received.length ? "" : "lost" },
+    element("td", {}, link("msg=" + one.id, seconds(one.at, 6))),
+    element("td", {}, one.route),
+    element("td", { class: "body" }, cut(one.text, 300), element("div", { class: "note" }, one.fate)));
+};
+
+const messagesDetail = (places) => {
+  if (!places.length) return messageLines.length ? [element("p", { class: "note" }, "Its messages are not in the journal")] : [];
+  const sheets = Math.ceil(places.length / SHEET);
+  sheet = clamp(sheet, 0, sheets - 1);
+  const rows = places.slice(sheet * SHEET, (sheet + 1) * SHEET).map(messageRow);
+  const parts = [
+    element("p", { class: "note" }, counted(places.length, "message") + " caused by it or with its value"),
+    element("div", { class: "wide" }, element("table", {}, element("tbody", {}, ...rows))),
+  ];
+  if (sheets === 1) return parts;
+
+  const turn = (by, label) => element("button", { type: "button", onclick: () => { sheet += by; showDetail(); writeAddress(); } }, label);
+  const note = element("span", { class: "note" }, "sheet " + (sheet + 1) + " of " + sheets);
+  return [...parts, element("p", { class: "tools" }, turn(-1, "previous messages"), turn(1, "next messages"), note)];
+};
+
+const evidenceDetail = (place) => {
+  const one = message(place);
+  return element("p", {}, "Evidence: ", link("msg=" + one.id, "Message " + one.id + ": " + one.route),
+    " " + valueText(one.body.type ?? "") + ", ", fateOf(one));
+};
+
+const operationDetail = (operation) => {
+  const { index, client, invoked, completed, type } = operation, node = data.nodes[operation.node];
+  const result = resultText(operation), isWrong = wrong.has(index);
+  const span = " from " + seconds(invoked, 6) + " to " + seconds(completed, 6) + (operation.final ? ", final phase" : "");
+  return [
+    element("h3", {}, "Operation " + index + ": " + requestText(operation)),
+    element("p", {}, client + (node ? " → " + node : "") + span + ": ",
+      element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " " + result),
+    ...(index === data.opening?.operation ? evidence.places.map(evidenceDetail) : []),
+    ...stderrDetail("stderr of " + node + " during the operation", stderrDuring(operation)),
+    ...messagesDetail(selected.places),
+  ];
+};
+
+const messageDetail = (one) => {
+  const operation = operationOf(one);
+  const name = operation && link("op=" + operation.index, "operation " + operation.index + ": " + cut(requestText(operation), 120));
+  return [
+    element("h3", {}, "Message " + one.id + ": " + one.route),
+    element("p", {}, "sent at " + seconds(one.at, 6) + ", ", fateOf(one)),
+    element("pre", {}, fieldLines(one.text)),
+    ...(operation ? [element("p", {}, "Part of ", name, ".")] : []),
+  ];
+};
+
+const eventDetail = (event) => {
+  const { who, verb, text } = describe(event);
+  const title = verb + (who ? " of " + who : "") + " at " + seconds(events.times[event], 6);
+  return [element("h3", {}, title), element("pre", {}, text)];
+};
+
+const showDetail = () => {
+  const parts = selected.operation ? operationDetail(selected.operation)
+    : selected.message ? messageDetail(selected.message)
+    : selected.event !== null ? eventDetail(selected.event)
+    : [element("p", { class: "note" }, HELP)];
+  $("timeline-detail").replaceChildren(...parts);
+};

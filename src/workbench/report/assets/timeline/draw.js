@@ -1,0 +1,291 @@
+// Draws the timeline: operations as bars, faults as bands, messages as lines, and lines of stderr as marks.
+
+// Maximum number of messages that are drawn. If there are more, only their number is shown.
+const DRAWN_MAX = 1500;
+// Maximum number of messages in view for which each has a label.
+const LABELLED_MAX = 40;
+const TEXT_HEIGHT = 14, CALLOUT_WIDTH_MIN = 100, CALLOUT_WIDTH_MAX = 420;
+// Browsers draw nothing on a canvas that is higher.
+const CANVAS_HEIGHT_MAX = 32000;
+
+const canvas = $("timeline-canvas");
+const pen = canvas.getContext("2d");
+const colours = {};
+let width = 0, height = 0;
+const x = (at) => LABEL + ((at - from) / (to - from)) * (width - LABEL);
+const timeAt = (pixel) => from + ((pixel - LABEL) / (width - LABEL)) * (to - from);
+
+const readColours = () => {
+  const style = getComputedStyle(canvas);
+  for (const name of ["paper", "ink", "faint", "rule", "ok", "fail", "info", "select", "stderr"]) {
+    colours[name] = style.getPropertyValue("--" + name).trim();
+  }
+};
+
+const fill = (colour, alpha, ...rectangle) => {
+  pen.fillStyle = colour;
+  pen.globalAlpha = alpha;
+  pen.fillRect(...rectangle);
+  pen.globalAlpha = 1;
+};
+
+const stroke = (...points) => {
+  pen.beginPath();
+  points.forEach((point) => pen.lineTo(...point));
+  pen.stroke();
+};
+
+// Labels are drawn last. A callout has a frame and stands beside its item, or else in a row nearby. Another label is left out
+// if its place is taken.
+let callouts = [], labels = [];
+
+const shortenedTo = (text, pixels) => {
+  let length = Math.min(text.length, 80);
+  while (length > 1 && pen.measureText(cut(text, length)).width > pixels) length--;
+  return cut(text, length);
+};
+
+// Returns the possible places of a callout, the best first.
+const placesOfCallout = ({ text, left, right, y }) => {
+  const box = (room, y, startOf) => {
+    const short = shortenedTo(text, Math.min(room, CALLOUT_WIDTH_MAX) - 8), length = pen.measureText(short).width + 8;
+    return { text: short, left: startOf(length), right: startOf(length) + length, y };
+  };
+  const beside = [box(width - right - 6, y, () => right + 5), box(left - LABEL - 6, y, (length) => left - 5 - length)]
+    .filter((box) => box.text === text || box.right - box.left >= CALLOUT_WIDTH_MIN)
+    .sort((a, b) => b.text.length - a.text.length);
+  const nearby = [-1, 1, -2, 2].map((row) =>
+    box(width - LABEL, y + row * (TEXT_HEIGHT + 4), (length) => clamp((left + right - length) / 2, LABEL, width - length)));
+  return [...beside, ...nearby].filter((box) => box.left >= LABEL && box.right <= width && box.y > 7 && box.y < height - 7);
+};
+
+const drawLabels = () => {
+  const taken = [...callouts];
+  const isFree = (box) => !taken.some((other) =>
+    box.left < other.right && other.left < box.right && Math.abs(box.y - other.y) < TEXT_HEIGHT + 1);
+
+  for (const callout of callouts) {
+    const places = placesOfCallout(callout), box = places.find(isFree) ?? places[0];
+    if (!box) continue;
+    taken.push(box);
+
+    const frame = [box.left, box.y - TEXT_HEIGHT / 2 - 1, box.right - box.left, TEXT_HEIGHT + 2];
+    fill(colours.paper, 1, ...frame);
+    pen.strokeStyle = pen.fillStyle = callout.colour;
+    pen.lineWidth = 1;
+    pen.strokeRect(...frame);
+    pen.fillText(box.text, box.left + 4, box.y + 1);
+  }
+
+  for (const { text, left, y, colour, hasBackground } of labels) {
+    const box = { left, right: left + pen.measureText(text).width + 4, y };
+    if (left < LABEL || box.right > width + 4 || !isFree(box)) continue;
+    taken.push(box);
+    if (hasBackground) fill(colours.paper, 0.75, left - 2, y - TEXT_HEIGHT / 2, box.right - left, TEXT_HEIGHT);
+    pen.fillStyle = colour;
+    pen.fillText(text, left, y + 1);
+  }
+};
+
+const drawLanes = () => {
+  for (const lane of lanes) {
+    const isFaulty = lane.name === data.opening?.node;
+    if (lane.height > 4) fill(colours.rule, 1, LABEL, lane.top + lane.height - 0.5, width - LABEL, 0.5);
+    if (isFaulty) fill(colours.fail, 1, 0, lane.top + 3, LABEL - 8, lane.height - 6);
+    if (lane.height < 10) continue;
+    pen.fillStyle = isFaulty ? colours.paper : lane.operations ? colours.faint : colours.ink;
+    pen.fillText(cut(lane.name, 10), 4, middle(lane) + 1, LABEL - 8);
+  }
+};
+
+const drawAxis = () => {
+  const rough = Math.max((to - from) / Math.max(2, (width - LABEL) / 90), data.lines ? 1000 : 1);
+  const power = 10 ** Math.floor(Math.log10(rough));
+  const step = [1, 2, 5, 10].map((times) => times * power).find((step) => step >= rough);
+  const digits = clamp(Math.ceil(6 - Math.log10(step)), 0, 6);
+  for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
+    fill(colours.faint, 1, x(at), AXIS - 4, 1, 4);
+    labels.push({ text: seconds(at, digits), left: x(at) + 3, y: AXIS / 2 - 1, colour: colours.faint });
+  }
+};
+
+const faultsInView = () => data.faults.filter((fault) => fault.from <= to && (fault.to ?? last) >= from);
+
+const drawFaults = () => {
+  faultsInView().forEach((fault, number) => {
+    const left = Math.max(x(fault.from), LABEL), right = Math.min(x(fault.to ?? last), width);
+    const bands = (fault.nodes.length ? fault.nodes : [...data.nodes.keys()]).map((node) => nodeLanes[node]);
+    const alpha = fault.kind === "kill" ? 0.35 : 0.1;
+    bands.forEach((lane) => fill(colours.fail, alpha, left, lane.top, Math.max(right - left, 1), lane.height));
+
+    // Faults that overlap have their labels in different lanes.
+    const lane = bands[number % bands.length], text = cut(faultText(fault), Math.floor((right - left) / 6.5));
+    if (lane && right - left > 50) labels.push({ text, left: left + 3, y: middle(lane), colour: colours.fail, hasBackground: true });
+  });
+};
+
+// Returns a line for each arrival of a message. A message that did not arrive has a line to the lane of its receiver.
+const segmentsOf = (one) => {
+  const src = laneOf.get(one.src), dest = laneOf.get(one.dest);
+  if (!src || !dest) return [];
+  const ends = one.received.length ? one.received.map(x) : [x(one.at) + 12];
+  return ends.map((end) => [[x(one.at), middle(src)], [end, middle(dest)]]);
+};
+
+const drawMessage = (one, alpha = 1) => {
+  const isStrong = alpha === 1;
+  const arrived = one.received.length > 0;
+  const colour = arrived ? (isStrong ? colours.select : colours.faint) : colours.fail;
+  for (const [start, [endX, endY]] of segmentsOf(one)) {
+    pen.strokeStyle = colour;
+    pen.globalAlpha = alpha;
+    pen.lineWidth = isStrong ? 1.6 : 0.8;
+    pen.setLineDash(arrived ? [] : [3, 3]);
+    stroke(start, [endX, endY]);
+    pen.setLineDash([]);
+
+    if (arrived && isStrong) {
+      const angle = Math.atan2(endY - start[1], endX - start[0]);
+      const wing = (turn) => [endX - 7 * Math.cos(angle + turn), endY - 7 * Math.sin(angle + turn)];
+      stroke(wing(0.45), [endX, endY], wing(-0.45));
+    } else if (one.dropped && !arrived) {
+      stroke([endX - 4, endY - 4], [endX + 4, endY + 4]);
+      stroke([endX + 4, endY - 4], [endX - 4, endY + 4]);
+    }
+  }
+  pen.globalAlpha = 1;
+};
+
+const callOutMessage = (one) => {
+  drawMessage(one);
+  const [, [endX, y] = []] = segmentsOf(one).at(-1) ?? [];
+  if (!(endX >= LABEL && x(one.at) <= width)) return;
+  const text = one.route + " " + valueText(one.body.type ?? "") + (one.dropped && !one.received.length ? ": dropped" : "");
+  callouts.push({ text, left: x(one.at) - 2, right: endX + 2, y, colour: one.received.length ? colours.select : colours.fail });
+};
+
+// Returns the number of messages that were sent in the visible span, or shortly before it.
+const drawMessages = () => {
+  const start = lowerBound(sent, from - (to - from) / 10), end = lowerBound(sent, to);
+  for (let place = start; place < end && end - start <= DRAWN_MAX; place++) {
+    const one = message(place), lane = laneOf.get(one.src);
+    // Many lines would hide the selection, so they are paler.
+    drawMessage(one, clamp(width / 8 / (end - start), 0.08, 0.5));
+    if (end - start <= LABELLED_MAX && lane && !clientOf(one)) {
+      labels.push({ text: cut(valueText(one.body.type ?? ""), 24), left: x(one.at) + 4, y: middle(lane), colour: colours.faint });
+    }
+  }
+
+  selected.places.slice(0, DRAWN_MAX).forEach((place) => drawMessage(message(place)));
+  const places = new Set(selected.message ? [selected.message.place, ...evidence.places] : evidence.places);
+  places.forEach((place) => callOutMessage(message(place)));
+  return end - start;
+};
+
+const barOf = (operation) => {
+  const lane = lanes[operation.lane], left = x(operation.invoked), size = Math.max(lane.height * 0.7, 1);
+  return { left, right: Math.max(x(operation.completed), left + 3), top: middle(lane) - size / 2, size };
+};
+
+// Only a wrong operation is red: a correct node may also let an operation fail.
+const barColour = ({ index, type }) => (wrong.has(index) ? colours.fail : type === "fail" ? colours.faint : colours[type]);
+
+const drawOperations = (lane) => {
+  const list = lane.operations;
+  let drawnTo = -Infinity;
+  for (let place = lowerBound(list, from, (operation) => operation.completed); list[place]?.invoked <= to; place++) {
+    const operation = list[place], { left, right, top, size } = barOf(operation);
+    // Skip bars that cover only pixels of earlier bars.
+    if (right < drawnTo + 1 && operation.type === "ok" && !wrong.has(operation.index)) continue;
+    drawnTo = right;
+    fill(barColour(operation), 0.9, left, top, right - left, size);
+
+    const inside = Math.min(right, width) - Math.max(left, LABEL) - 6;
+    const after = Math.min(list[place + 1] ? x(list[place + 1].invoked) : width, width) - right - 6;
+    if (Math.max(inside, after) < 36 || lane.height < TEXT_HEIGHT || isCalledOut(operation)) continue;
+    // The lane's name starts with its first client, so only later clients need a name here.
+    const client = operation.client === list[0].client ? "" : operation.client + ": ";
+    const text = cut(client + operationText(operation), Math.floor(Math.max(inside, after) / 6.5));
+    if (inside > after) labels.push({ text, left: Math.max(left, LABEL) + 3, y: middle(lane), colour: colours.paper });
+    else labels.push({ text, left: right + 3, y: middle(lane), colour: colours.ink });
+  }
+};
+
+const isCalledOut = (operation) => operation === selected.operation || evidence.operations.includes(operation);
+
+const callOutOperation = (operation) => {
+  const { left, right, top, size } = barOf(operation), isWrong = wrong.has(operation.index);
+  if (right < LABEL || left > width) return;
+  const colour = isWrong ? colours.fail : colours.select;
+  fill(barColour(operation), 1, left, top, right - left, size);
+  pen.strokeStyle = operation === selected.operation ? colours.select : colour;
+  pen.lineWidth = 2;
+  pen.strokeRect(left - 2, top - 2, right - left + 4, size + 4);
+
+  const node = operation.node === null ? "" : data.nodes[operation.node] + ": ";
+  const text = (isWrong ? "wrong, " : "") + node + cut(requestText(operation), 28) + " → " + resultText(operation);
+  callouts.push({ text, left: left - 2, right: right + 2, y: top + size / 2, colour });
+};
+
+const drawTexts = (list, name) => {
+  const lane = laneOf.get(name), timeOf = (event) => events.times[event];
+  // At most one mark per pixel.
+  for (let place = lowerBound(list, from, timeOf); timeOf(list[place]) <= to; ) {
+    const left = x(timeOf(list[place])), size = Math.min(5, lane.height / 2);
+    fill(colours.stderr, 1, left - 1, lane.top + lane.height - size - 1, 3, size);
+    place = Math.max(place + 1, lowerBound(list, timeAt(left + 1), timeOf));
+  }
+};
+
+const drawSelectedEvent = () => {
+  if (selected.event === null) return;
+  const left = x(events.times[selected.event]);
+  fill(colours.select, 0.5, left, AXIS - 4, 1, height);
+
+  const { who, text } = describe(selected.event), lane = laneOf.get(who);
+  if (isText(selected.event) && lane && left >= LABEL && left <= width) {
+    callouts.unshift({ text: text.trim(), left, right: left, y: middle(lane), colour: colours.select });
+  }
+};
+
+const noteText = (messages) => {
+  const faults = faultsInView();
+  const names = faults.slice(0, 3).map((fault) =>
+    cut(faultText(fault), 48) + " (" + seconds(fault.from) + (fault.to === null ? " on)" : " to " + seconds(fault.to) + ")"));
+  if (faults.length > 3) names.push("and " + (faults.length - 3) + " more");
+
+  const count = counted(messages, "message") + " in view" + (messages > DRAWN_MAX ? ": zoom in to see them" : "");
+  return (messageLines.length ? count : "") + (names.length ? "; faults: " + names.join(", ") : "");
+};
+
+const draw = () => {
+  height = layOutLanes();
+  canvas.style.height = height + "px";
+  width = canvas.parentElement.clientWidth;
+  const scale = Math.min(window.devicePixelRatio || 1, CANVAS_HEIGHT_MAX / height);
+  canvas.width = width * scale;
+  canvas.height = height * scale;
+  pen.setTransform(scale, 0, 0, scale, 0, 0);
+  pen.font = "11px system-ui, sans-serif";
+  pen.textBaseline = "middle";
+  callouts = [];
+  labels = [];
+  drawLanes();
+
+  pen.save();
+  pen.beginPath();
+  pen.rect(LABEL - 3, 0, width, height);
+  pen.clip();
+  drawAxis();
+  drawFaults();
+  textsByNode.forEach(drawTexts);
+  const messages = drawMessages();
+  lanes.slice(0, data.workers).forEach(drawOperations);
+  new Set([selected.operation, ...evidence.operations].filter(Boolean)).forEach(callOutOperation);
+  drawSelectedEvent();
+  drawLabels();
+  pen.restore();
+
+  $("timeline-note").textContent = noteText(messages);
+  canvas.setAttribute("aria-description", callouts.map((callout) => cut(callout.text, 200)).join("; "));
+};

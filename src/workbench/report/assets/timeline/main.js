@@ -1,0 +1,39 @@
+// Opens the page.
+
+// Returns the address of the wrong operation, or else of the faulty node's last event up to its error.
+const openingAddress = ({ operation, node, at }) => {
+  if (operations[operation]) return "op=" + operation;
+  const isCandidate = (event) => concerns(event, node) && !isOfOperation(event);
+  const isOutput = (event) => events.kinds[event] === NOTE || events.kinds[event] === SEND;
+  const own = eventsBetween(at, at, isCandidate), event = own.findLast(isOutput) ?? own.at(-1);
+  return event === undefined ? null : "event=" + event;
+};
+
+// Scrolls a picture that does not fit to its most important part. In a sequence diagram that is at least the first arrow.
+const scrollToFocus = (picture) => {
+  const focus = picture.querySelector(".focus") ?? picture.querySelector("[marker-end].line");
+  if (!focus) return;
+  const outer = picture.getBoundingClientRect(), inner = focus.getBoundingClientRect();
+  const beyond = inner.right + 16 - outer.right;
+  if (beyond > 0) picture.scrollLeft += inner.width < outer.width ? beyond + (outer.width - inner.width) / 3 : inner.left - outer.left;
+  if (inner.bottom > outer.bottom) picture.scrollTop += inner.top - outer.top - outer.height / 2;
+};
+
+$("events-node").append(...nodeLanes.map(({ name }) => element("option", {}, name)));
+if (!location.hash && data.opening) {
+  if (wrong.size) $("timeline-filter").value = "offending";
+  view(data.opening.from, Math.min(data.opening.to, last));
+  history.replaceState(null, "", withSpan(openingAddress(data.opening)));
+}
+
+readColours();
+readAddress();
+filterEvents();
+refresh();
+
+window.addEventListener("hashchange", () => { readAddress(); refresh(); });
+new ResizeObserver(() => { draw(); showEventRows(); }).observe(eventList);
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { readColours(); draw(); });
+// Some pictures come after this script.
+document.addEventListener("DOMContentLoaded", () => document.querySelectorAll(".picture").forEach(scrollToFocus));
+$("timeline").dataset.ready = "true";

@@ -1,0 +1,34 @@
+//! The place in a test that a reader needs first.
+
+use crate::time::Instant;
+use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
+use crate::workbench::verdict::Results;
+use crate::workbench::world::World;
+
+/// The first error of a test that is not valid.
+pub(super) struct Focus {
+    /// The wrong operation, as an index into the history. A crash or a protocol error has none.
+    pub operation: Option<usize>,
+    /// The node that failed, or that got the wrong operation.
+    pub node: Option<usize>,
+    pub at: Instant,
+}
+
+impl Focus {
+    pub(super) fn of(world: &World, results: &Results) -> Option<Self> {
+        if results.verdict == Verdict::Valid {
+            return None;
+        }
+        if let Some(failure) = results.failure.as_ref().or(results.breaches.first()) {
+            return Some(Self { operation: None, node: Some(failure.node), at: failure.at });
+        }
+
+        let wrong = results.offending(world.history());
+        let explained = results.why.first().map_or(&[][..], |why| &why.operations);
+        let index = *wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last())?;
+
+        let invocation = world.history().get(index)?;
+        let node = Some(invocation.node).filter(|node| *node != UNKNOWN_NODE);
+        Some(Self { operation: Some(index), node, at: invocation.interval.invoked })
+    }
+}
