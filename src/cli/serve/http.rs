@@ -130,7 +130,8 @@ fn respond(head: &[u8], get: impl Fn(&str) -> Response) -> Option<Response> {
         },
         Ok(httparse::Status::Partial) if head.len() < HEAD_MAX => return None,
         Ok(httparse::Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
-            let reason = format!("request is too large: the limits are {HEAD_MAX} bytes and {HEADERS_MAX} headers");
+            let reason =
+                format!("request is too large: the limits are {HEAD_MAX} bytes and {HEADERS_MAX} headers");
             Response::error("431 Request Header Fields Too Large", &reason)
         }
         Err(error) => Response::error("400 Bad Request", &format!("invalid request: {error}")),

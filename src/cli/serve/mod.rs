@@ -37,7 +37,8 @@ pub(super) fn run(args: &ServeArgs) -> io::Result<()> {
     let _ = writeln!(io::stdout(), "reports of {} at http://{}/", store.display(), listener.local_addr()?);
 
     http::serve(&listener, |url| {
-        get(store, url).unwrap_or_else(|error| Response::error("500 Internal Server Error", &error.to_string()))
+        get(store, url)
+            .unwrap_or_else(|error| Response::error("500 Internal Server Error", &error.to_string()))
     });
     Ok(())
 }
@@ -55,7 +56,9 @@ fn get(store: &Path, url: &str) -> io::Result<Response> {
     if !path.ends_with('/') {
         // Links in a page are relative to its folder, so the URL must end with `/`. After `//` a browser expects a host.
         let location = format!("/{}/", path.trim_start_matches('/'));
-        return Ok(Response::new("301 Moved Permanently", TEXT, String::new()).with_header("Location", &location));
+        return Ok(
+            Response::new("301 Moved Permanently", TEXT, String::new()).with_header("Location", &location)
+        );
     }
     match find(store, &format!("{path}index.html")).filter(|page| page.is_file()) {
         Some(page) => Response::file(File::open(page)?, HTML),
@@ -104,7 +107,8 @@ fn content_type(file: &Path) -> &'static str {
 
 /// Returns a page that lists the files of a folder.
 fn list(folder: &Path) -> io::Result<String> {
-    let mut names: Vec<_> = fs::read_dir(folder)?.filter_map(Result::ok).map(|entry| entry.file_name()).collect();
+    let mut names: Vec<_> =
+        fs::read_dir(folder)?.filter_map(Result::ok).map(|entry| entry.file_name()).collect();
     names.sort_unstable();
 
     let mut page = "<!DOCTYPE html>\n<ul>\n".to_owned();
