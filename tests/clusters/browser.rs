@@ -18,7 +18,7 @@ use messenger::workbench::workload::lin_kv::LinKv;
 use messenger::workbench::world::World;
 
 use crate::isolation::broken_nodes::{swapped_elements, write_skew};
-use crate::support::{folder, installed};
+use crate::support::{folder, installed, messenger, run_text};
 use crate::why::lost_message;
 
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -35,7 +35,6 @@ fn browser() -> Option<PathBuf> {
 struct Page {
     browser: PathBuf,
     folder: PathBuf,
-    results: Results,
 }
 
 impl Page {
@@ -43,9 +42,8 @@ impl Page {
     fn of(name: &str, world: &World) -> Option<Self> {
         let browser = browser()?;
         let folder = folder(name);
-        let results = Results::of(world);
-        Report::new(world, &results, "./my-node").write(&folder).unwrap();
-        Some(Self { browser, folder, results })
+        Report::new(world, &Results::of(world), "./my-node").write(&folder).unwrap();
+        Some(Self { browser, folder })
     }
 
     /// Opens the page at this fragment. Returns the HTML after its scripts have run, and checks that there is no error.
@@ -59,6 +57,16 @@ impl Page {
         let script = format!("<script>\n//<![CDATA[\n{script}\n//]]>\n</script>\n</body>");
         fs::write(self.folder.join("copy.html"), page.replace("</body>", &script)).unwrap();
         self.open_file("copy.html", "#")
+    }
+
+    /// Runs checks with the functions of `support.js` in the page. Returns the HTML after them.
+    fn check(&self, checks: &str) -> String {
+        let support = include_str!("browser/support.js");
+        let html = self.open_with(&format!(
+            "{support}\naddEventListener('load', async () => {{\n{checks}\ndocument.title = 'checked'; }});"
+        ));
+        assert!(html.contains("<title>checked</title>"), "the checks did not end");
+        html
     }
 
     fn open_file(&self, file: &str, address: &str) -> String {
@@ -129,19 +137,27 @@ fn a_stale_read_and_its_messages_have_links() {
     let mut world = World::new(&LinKv, settings()).unwrap();
     own::simulate_planted(&mut world);
     let Some(page) = Page::of("stale-read", &world) else { return };
-    let html = page.open("");
+    let results = Results::of(&world);
+    let wrong = results.offending(world.history())[0];
+    let node = world.history()[wrong].node;
+    let html = page.check(&format!(
+        "checkPictures();
+        has(selectedRow(), 'wrong op {wrong} at n{node}: read');
+        for (const label of ['wrong, n{node}: read', 'n{node} → seq-kv read', ' → ok']) has(callouts(), label);
+        const diagram = document.querySelector('.messages').closest('.picture');
+        const [outer, inner] = [diagram, diagram.querySelector('.focus')].map((part) => part.getBoundingClientRect());
+        check(inner.top > outer.top && inner.bottom < outer.bottom && inner.right < outer.right, 'the request is hidden');"
+    ));
     let reason = between(&html, "class=\"reason\"", "</section>");
     assert_has(reason, &["not linearizable: c", "why: read of n", " asked seq-kv at "]);
     // The page opens with the message of the explanation and the longest valid order.
-    let message = page.results.why[0].messages[0];
+    let message = results.why[0].messages[0];
     assert_has(
         detail(&html),
         &[&format!("Message {message}: n"), "the longest valid order", "has no place in the order"],
     );
 
-    let wrong = page.results.offending(world.history())[0];
     let html = page.open(&format!("#op={wrong}"));
-    let node = world.history()[wrong].node;
     let arrow = format!("n{node} → seq-kv");
     assert_has(detail(&html), &[&format!("Operation {wrong}: read"), &arrow, "arrived at"]);
     assert!(!note(&html).contains("partition"), "the partition is out of view: {}", note(&html));
@@ -155,17 +171,18 @@ fn a_lost_element_and_its_partition_have_links() {
     let mut world = World::new(&Broadcast, settings()).unwrap();
     own::simulate_planted(&mut world);
     let Some(page) = Page::of("lost-element", &world) else { return };
-    let dropped = page.results.why[0].messages[0];
-    for address in ["", &format!("#msg={dropped}")] {
-        let html = page.open(address);
-        assert_has(detail(&html), &[&format!("Message {dropped}: n"), "dropped by partition n0,n1|n2"]);
-    }
+    let results = Results::of(&world);
+    let dropped = results.why[0].messages[0];
+    let opened = page.check("checkPictures(); has(callouts(), ': dropped'); has(callouts(), 'wrong, n');");
     let html = page.open(&format!("#msg={dropped}"));
+    for html in [&opened, &html] {
+        assert_has(detail(html), &[&format!("Message {dropped}: n"), "dropped by partition n0,n1|n2"]);
+    }
     assert_has(note(&html), &["faults: partition n0,n1|n2 (2.000 s to 3.000 s)"]);
     assert_has(between(&html, "class=\"reason\"", "</section>"), &["lost value ", "why: n", "dropped it"]);
     assert_has(&html, &["which element was missing (red) from which read"]);
     // The messages with the added element.
-    let added = page.results.why[0].operations[0];
+    let added = results.why[0].operations[0];
     let html = page.open(&format!("#op={added}"));
     assert_has(detail(&html), &[&format!("#msg={dropped}"), "dropped by partition n0,n1|n2"]);
 }
@@ -174,7 +191,7 @@ fn a_lost_element_and_its_partition_have_links() {
 fn a_lost_message_of_a_log_is_explained_on_its_page() {
     let world = lost_message();
     let Some(page) = Page::of("lost-message", &world) else { return };
-    let html = page.open("");
+    let html = page.check("checkPictures();");
     let reason = between(&html, "class=\"reason\"", "</section>");
     assert_has(reason, &["why: poll of n", "dropped it", "n0 was killed at 4.000 s"]);
     assert_has(note(&html), &["partition n0|n1,n2 (3.000 s to 5.000 s)"]);
@@ -183,11 +200,11 @@ fn a_lost_message_of_a_log_is_explained_on_its_page() {
 #[test]
 fn a_write_skew_and_contradicting_orders_are_drawn() {
     let Some(page) = Page::of("write-skew", &write_skew()) else { return };
-    let html = page.open("");
+    let html = page.check("checkPictures();");
     assert_has(between(&html, "class=\"reason\"", "</section>"), &["overlapped"]);
     assert_has(&html, &["G2-item", "the strongest model that it can satisfy is"]);
     let Some(page) = Page::of("swapped-elements", &swapped_elements()) else { return };
-    assert_has(&page.open(""), &[" on, the reads differ"]);
+    assert_has(&page.check("checkPictures();"), &[" on, the reads differ"]);
 }
 
 /// A click on a bar selects its operation, n the next one, and Escape none.
@@ -233,6 +250,75 @@ fn the_last_of_many_operations_and_messages_have_links() {
     let pages = operations.div_ceil(50);
     assert_has(&html, &[&format!("page {pages} of "), &format!("id=\"op-{last}\"")]);
     assert_has(detail(&page.open(&format!("#msg={}", kept - 1))), &[&format!("Message {}: ", kept - 1)]);
+
+    let rows = html.matches("role=\"option\"").count();
+    assert!((10..40).contains(&rows), "{rows} rows are elements");
+    assert_has(between(&html, "aria-selected=\"true\" data-event", "</div>"), &[&format!("op {last} at n")]);
+}
+
+/// Its 20th id repeats the 19th. JavaScript's numbers cannot hold that id.
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+const TICKET_NODE: &str = r#"
+import json, sys
+for count, line in enumerate(sys.stdin):
+    request = json.loads(line)
+    body = {"type": request["body"]["type"] + "_ok", "in_reply_to": request["body"]["msg_id"]}
+    if count > 0:
+        print(f"\tticket <b>{count}</b> </script>]]> & \x1b[0m", file=sys.stderr, flush=True)
+        body["id"] = 2**53 + 1 if count in (19, 20) else count
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+"#;
+
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[test]
+fn the_list_of_events_and_the_timeline_follow_each_other() {
+    let folder = folder("events");
+    let (Some(browser), Some(())) = (browser(), crate::support::python(&folder.join("node.py"), TICKET_NODE))
+    else {
+        return;
+    };
+    let args = "test -w unique-ids --node-count 1 --time-limit 10 --sim --seed 1 --bin ./node.py";
+    let mut command = messenger(&args.split(' ').collect::<Vec<_>>());
+    command.current_dir(&folder);
+    let (status, output, errors) = run_text(command, b"");
+    assert_eq!(status, Some(1), "{output}{errors}");
+
+    let page = Page { browser, folder: folder.join("store/latest") };
+    let html = fs::read_to_string(page.folder.join("index.html")).unwrap();
+    let options = roxmltree::ParsingOptions { allow_dtd: true, ..roxmltree::ParsingOptions::default() };
+    roxmltree::Document::parse_with_options(&html, options).unwrap();
+    page.check(include_str!("browser/events.js"));
+}
+
+/// The picture has two bars, so its sentence is wider than its lanes.
+#[test]
+fn the_page_of_a_short_recorded_history_has_events_and_a_whole_picture() {
+    let (Some(browser), folder) = (browser(), folder("recorded")) else { return };
+    let history = r#"{:process 0 :type :invoke :f :write :value [0 "a value with a long name"]}
+        {:process 0 :type :ok :f :write :value [0 "a value with a long name"]}
+        {:process 1 :type :invoke :f :read :value [0 nil]}
+        {:process 1 :type :ok :f :read :value [0 "another value"]}"#;
+    fs::write(folder.join("history.edn"), history).unwrap();
+    let mut command = messenger(&["check", "-w", "lin-kv", "history.edn", "--report", "."]);
+    command.current_dir(&folder);
+    let (status, output, errors) = run_text(command, b"");
+    assert_eq!(status, Some(1), "{output}{errors}");
+
+    Page { browser, folder }
+        .check("checkPictures(); has(selectedRow(), 'wrong op 1'); check(rows().length === 4);");
+}
+
+#[test]
+fn the_page_of_a_crash_opens_at_the_node() {
+    let mut world = World::new(&Echo, Settings { nodes: 30, workers: 60, ..settings() }).unwrap();
+    world.fail(27, "it ended", None);
+    let Some(page) = Page::of("crash", &world) else { return };
+    page.check(
+        "has(selectedRow(), 'n27 note it ended');
+        has(callouts(), 'it ended');
+        const lanes = $('timeline-canvas').parentElement;
+        check(lanes.scrollHeight === lanes.clientHeight, 'some lanes are hidden');",
+    );
 }
 
 #[test]
@@ -242,8 +328,13 @@ fn the_list_of_runs_has_links_to_reports() {
     let Some(page) = Page::of("store", &world) else { return };
     let run = page.folder.join("echo/20261122T142536.123");
     fs::create_dir_all(&run).unwrap();
-    Report::new(&world, &page.results, "./my-node").write(&run).unwrap();
+    Report::new(&world, &Results::of(&world), "./my-node").write(&run).unwrap();
     runs::write_index(&page.folder).unwrap();
-    let html = page.open("");
+    let html = page.check(
+        "for (const [filter, isHidden] of [['alid', true], ['valid kafka', true], ['ECHO valid', false]]) {
+          set('find', filter);
+          check(document.querySelector('tbody tr').hidden === isHidden, filter);
+        }",
+    );
     assert_has(&html, &["href=\"echo/20261122T142536.123/index.html\"", "2026-11-22 14:25:36", ">valid<"]);
 }

@@ -25,7 +25,8 @@ impl Focus {
 
         let wrong = results.offending(world.history());
         let explained = results.why.first().map_or(&[][..], |why| &why.operations);
-        let index = *wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last())?;
+        let index =
+            *wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last())?;
 
         let invocation = world.history().get(index)?;
         let node = Some(invocation.node).filter(|node| *node != UNKNOWN_NODE);

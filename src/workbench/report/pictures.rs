@@ -84,9 +84,10 @@ fn select_messages(report: &Report<'_>, request: Option<usize>) -> (Range<usize>
         _ if report.results.failure.is_some() => {
             (entries.len().saturating_sub(MESSAGES_MAX), "up to the end of the test")
         }
-        (Some(index), _) => {
-            (index.saturating_sub(MESSAGES_BEFORE_REQUEST), "around the request of the wrong operation (yellow)")
-        }
+        (Some(index), _) => (
+            index.saturating_sub(MESSAGES_BEFORE_REQUEST),
+            "around the request of the wrong operation (yellow)",
+        ),
         (_, Some(index)) if index < entries.len() => {
             (index.saturating_sub(MESSAGES_BEFORE_FAULT), "around the beginning of the first fault")
         }

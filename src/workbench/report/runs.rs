@@ -24,12 +24,12 @@ const PROGRAM_MAX: usize = 80;
 /// Maximum bytes of a `results.json`. A test with a larger file is listed without its results.
 const RESULTS_MAX: u64 = 4 << 20;
 
-const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(
-    r#"<input id="find" type="search" placeholder="filter: kafka invalid" aria-label="filter"/>"#,
-);
+const SEARCH_FIELD: PreEscaped<&str> =
+    PreEscaped(r#"<input id="find" type="search" placeholder="filter: kafka invalid" aria-label="filter"/>"#);
 
 /// The script in a CDATA section, which keeps the page well-formed XML.
-const SCRIPT: PreEscaped<&str> = PreEscaped(concat!("\n//<![CDATA[\n", include_str!("assets/runs.js"), "//]]>\n"));
+const SCRIPT: PreEscaped<&str> =
+    PreEscaped(concat!("\n//<![CDATA[\n", include_str!("assets/runs.js"), "//]]>\n"));
 
 const LINE_BREAK: PreEscaped<&str> = PreEscaped("<br/>");
 
@@ -120,7 +120,9 @@ fn settings(results: &Value) -> String {
         let count = results[key].as_u64().and_then(|count| usize::try_from(count).ok());
         parts.extend(count.filter(|count| *count > 0).map(|count| counted(count, noun)));
     }
-    for (key, divisor, unit) in [("rate", 1.0, "a second"), ("time_limit_ms", 1e3, "s"), ("latency_ms", 1.0, "ms latency")] {
+    for (key, divisor, unit) in
+        [("rate", 1.0, "a second"), ("time_limit_ms", 1e3, "s"), ("latency_ms", 1.0, "ms latency")]
+    {
         let value = results[key].as_f64().unwrap_or_default() / divisor;
         if value > 0.0 {
             let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };

@@ -87,7 +87,16 @@ impl<'a> Diagram<'a> {
         for (index, x) in columns.values_mut().enumerate() {
             *x = left + index * column_width;
         }
-        Self { transfers, start, omitted, highlighted: None, columns, column_width, width, rows: Rows::new(transfers) }
+        Self {
+            transfers,
+            start,
+            omitted,
+            highlighted: None,
+            columns,
+            column_width,
+            width,
+            rows: Rows::new(transfers),
+        }
     }
 
     fn draw(&self) -> String {
@@ -174,7 +183,9 @@ impl<'a> Diagram<'a> {
         // The focus is the part with the label, because the whole arrow may be wider than a screen.
         let width = LABEL_WIDTH.min(from.abs_diff(to));
         let left = if to < from { from - width } else { from };
-        svg.element("g").class(FOCUS).children(|svg| svg.rectangle(left, y - LABEL_HEIGHT, width, ROW_HEIGHT + 4, "#fde68a"));
+        svg.element("g")
+            .class(FOCUS)
+            .children(|svg| svg.rectangle(left, y - LABEL_HEIGHT, width, ROW_HEIGHT + 4, "#fde68a"));
         svg.newline();
     }
 
@@ -471,3 +482,17 @@ const STYLE: &str = r##"<style>
 <marker id="reply-head" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" markerUnits="userSpaceOnUse" orient="auto"><path d="M0 0.5L8 4L0 7.5z" fill="#0f766e"/></marker>
 </defs>
 "##;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cross_of_a_lost_message_is_beside_its_receiver() {
+        for (from_x, to_x, cross) in [(100, 300, "L286 "), (300, 100, "L114 ")] {
+            let mut svg = Svg::new(400, 100);
+            draw_lost(&mut svg, Point { x: from_x, y: 0 }, to_x);
+            assert!(svg.finish().contains(cross));
+        }
+    }
+}

@@ -20,7 +20,9 @@ pub(super) fn rows(events: &[Event<'_>]) -> impl Iterator<Item = String> {
     let mut texts = 0..;
     events.iter().filter_map(move |event| {
         let (kind, index) = match event.kind {
-            EventKind::Invoke { operation } | EventKind::Complete { operation } if operation >= OPERATIONS_MAX => {
+            EventKind::Invoke { operation } | EventKind::Complete { operation }
+                if operation >= OPERATIONS_MAX =>
+            {
                 return None;
             }
             EventKind::Invoke { operation } => (0, operation),
@@ -86,8 +88,10 @@ mod tests {
 
     #[test]
     fn operations_beyond_the_limit_have_no_events() {
-        let events = [(1, OPERATIONS_MAX - 1), (3, OPERATIONS_MAX), (7, 0)]
-            .map(|(at, operation)| Event { at: Instant::from_micros(at), kind: EventKind::Complete { operation } });
+        let events = [(1, OPERATIONS_MAX - 1), (3, OPERATIONS_MAX), (7, 0)].map(|(at, operation)| Event {
+            at: Instant::from_micros(at),
+            kind: EventKind::Complete { operation },
+        });
         assert_eq!(rows(&events).collect::<Vec<_>>(), ["1,1,199999", "6,1,0"]);
     }
 }

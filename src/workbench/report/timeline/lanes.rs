@@ -48,7 +48,12 @@ impl Lanes {
             }
             busy_until[client.lane] = last_completions[&process];
         }
-        Self { clients, count: busy_until.len(), nodes: nodes(world), end: last_recorded(world).max(last_event) }
+        Self {
+            clients,
+            count: busy_until.len(),
+            nodes: nodes(world),
+            end: last_recorded(world).max(last_event),
+        }
     }
 }
 

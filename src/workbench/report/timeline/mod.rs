@@ -39,8 +39,9 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
 /// Maximum visible pictures of findings. The reader can unfold the others.
 const PICTURES_MAX: usize = 2;
 
-const EVENT_SEARCH_FIELD: PreEscaped<&str> =
-    PreEscaped(r#"<input id="events-find" type="search" placeholder="search events" aria-label="search events"/>"#);
+const EVENT_SEARCH_FIELD: PreEscaped<&str> = PreEscaped(
+    r#"<input id="events-find" type="search" placeholder="search events" aria-label="search events"/>"#,
+);
 
 const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(r#"<input id="timeline-find" size="12"/>"#);
 
@@ -167,7 +168,7 @@ fn operation_list() -> Markup {
 /// Returns JSON values, one per line, as the content of a `script` element.
 ///
 /// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON. So does
-/// the end of `]]>`, which XML forbids.
+/// the end of `]]>`, which XML forbids. A carriage return occurs only between tokens, and would end the line.
 fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
     let mut content = String::from("\n");
     for line in lines {
@@ -175,8 +176,8 @@ fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
         content.push('\n');
     }
 
-    if memchr::memchr2(b'&', b'<', content.as_bytes()).is_some() {
-        content = content.replace('&', "\\u0026").replace('<', "\\u003c");
+    if memchr::memchr3(b'&', b'<', b'\r', content.as_bytes()).is_some() {
+        content = content.replace('&', "\\u0026").replace('<', "\\u003c").replace('\r', " ");
     }
     if memchr::memmem::find(content.as_bytes(), b"]]>").is_some() {
         content = content.replace("]]>", "]]\\u003e");
@@ -190,7 +191,7 @@ mod tests {
 
     #[test]
     fn json_cannot_end_its_script_element() {
-        let content = json_lines([r#"["</script>&]]>"]"#.to_owned(), "1".to_owned()]);
-        assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026]]\\u003e\"]\n1\n");
+        let content = json_lines([r#"["</script>&]]>"]"#.to_owned(), "\r1".to_owned()]);
+        assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026]]\\u003e\"]\n 1\n");
     }
 }

@@ -25,7 +25,9 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     messages.truncate(LABELLED_MAX);
 
     let mut times = vec![focus.at];
-    for invocation in operations.iter().chain(&focus.operation).filter_map(|&index| world.history().get(index)) {
+    for invocation in
+        operations.iter().chain(&focus.operation).filter_map(|&index| world.history().get(index))
+    {
         times.extend([invocation.interval.invoked, invocation.interval.completed]);
     }
     for entry in world.journal().entries().iter().filter(|entry| messages.contains(&entry.id)) {

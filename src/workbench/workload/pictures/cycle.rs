@@ -128,7 +128,8 @@ impl<'a> Drawing<'a> {
             x += boxes[index].width + gap;
         }
 
-        let gutters = boxes.iter().zip(boxes.iter().cycle().skip(1)).map(|(from, to)| from.gutter_to(to)).collect();
+        let gutters =
+            boxes.iter().zip(boxes.iter().cycle().skip(1)).map(|(from, to)| from.gutter_to(to)).collect();
         let proofs = (0..cycle.steps.len()).map(|index| text_width(&proof(cycle, index)));
         let width = (x - gap).max(MARGIN + proofs.max().unwrap_or(0)) + MARGIN;
         Self { anomaly, cycle, boxes, lane_names: lanes.into_values().collect(), gutters, gap, width }
@@ -147,7 +148,13 @@ impl<'a> Drawing<'a> {
             }
             for (index, step) in self.cycle.steps.iter().enumerate() {
                 self.draw_arrow(svg, index, step);
-                svg.text(MARGIN, self.legend_y(index), colour(step.kind), Anchor::Start, &proof(self.cycle, index));
+                svg.text(
+                    MARGIN,
+                    self.legend_y(index),
+                    colour(step.kind),
+                    Anchor::Start,
+                    &proof(self.cycle, index),
+                );
             }
         });
         svg.finish()

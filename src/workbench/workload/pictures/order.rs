@@ -49,8 +49,12 @@ impl<'a> Grid<'a> {
         let positions = orders.agree.saturating_sub(BEFORE)..longest.len().min(orders.agree + AFTER);
 
         let label_width = orders.reads.iter().map(|(client, _)| text_width(client)).max().unwrap_or(0);
-        let drawn = orders.reads.iter().flat_map(|(_, list)| positions.clone().filter_map(|position| list.get(position)));
-        let cell_width = drawn.map(|element| text_width(&names.value(*element))).fold(CELL_WIDTH_MIN, usize::max);
+        let drawn = orders
+            .reads
+            .iter()
+            .flat_map(|(_, list)| positions.clone().filter_map(|position| list.get(position)));
+        let cell_width =
+            drawn.map(|element| text_width(&names.value(*element))).fold(CELL_WIDTH_MIN, usize::max);
         Self { orders, names, longest, positions, labels_width: label_width + 16, cell_width }
     }
 

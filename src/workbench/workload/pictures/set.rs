@@ -40,7 +40,9 @@ pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Nam
         return None;
     }
 
-    let label = |missing: &&Missing| format!("{}, from {} on", names.value(missing.element), names.time(missing.known));
+    let label = |missing: &&Missing| {
+        format!("{}, from {} on", names.value(missing.element), names.time(missing.known))
+    };
     let labels: Vec<_> = rows.iter().map(label).collect();
     let labels_width = labels.iter().map(|label| text_width(label)).max().unwrap_or(0) + 8;
 

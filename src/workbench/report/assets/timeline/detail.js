@@ -4,7 +4,7 @@ const SHEET = 100;
 // Maximum lines of stderr in the details. They are the last ones.
 const STDERR_MAX = 20;
 
-const HELP = "Click an operation, a message or an event. Drag or arrow keys move, wheel or + and − zoom, 0 shows all.";
+const HELP = "Click an operation or a message, or a row of the events. Drag or arrow keys move, wheel or + and − zoom, 0 shows all.";
 
 // Returns a JSON object with a line for each of its fields.
 const fieldLines = (json) => {
@@ -63,7 +63,7 @@ const operationDetail = (operation) => {
   return [
     element("h3", {}, "Operation " + index + ": " + requestText(operation)),
     element("p", {}, client + (node ? " → " + node : "") + span + ": ",
-      element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " " + result),
+      element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " → " + result),
     ...(index === data.opening?.operation ? evidence.places.map(evidenceDetail) : []),
     ...stderrDetail("stderr of " + node + " during the operation", stderrDuring(operation)),
     ...messagesDetail(selected.places),

@@ -4,7 +4,7 @@
 const DRAWN_MAX = 1500;
 // Maximum number of messages in view for which each has a label.
 const LABELLED_MAX = 40;
-const TEXT_HEIGHT = 14, CALLOUT_WIDTH_MIN = 100, CALLOUT_WIDTH_MAX = 420;
+const TEXT_HEIGHT = 14, CALLOUT_WIDTH_MIN = 60, CALLOUT_WIDTH_MAX = 420;
 // Browsers draw nothing on a canvas that is higher.
 const CANVAS_HEIGHT_MAX = 32000;
 
@@ -46,16 +46,20 @@ const shortenedTo = (text, pixels) => {
 };
 
 // Returns the possible places of a callout, the best first.
-const placesOfCallout = ({ text, left, right, y }) => {
+const placesOfCallout = ({ text, left, right, y }, taken) => {
+  const row = taken.filter((other) => Math.abs(other.y - y) <= TEXT_HEIGHT);
+  const start = Math.max(LABEL, ...row.map((other) => other.right).filter((edge) => edge <= left));
+  const end = Math.min(width, ...row.map((other) => other.left).filter((edge) => edge >= right));
+
   const box = (room, y, startOf) => {
     const short = shortenedTo(text, Math.min(room, CALLOUT_WIDTH_MAX) - 8), length = pen.measureText(short).width + 8;
     return { text: short, left: startOf(length), right: startOf(length) + length, y };
   };
-  const beside = [box(width - right - 6, y, () => right + 5), box(left - LABEL - 6, y, (length) => left - 5 - length)]
+  const beside = [box(end - right - 10, y, () => right + 5), box(left - start - 10, y, (length) => left - 5 - length)]
     .filter((box) => box.text === text || box.right - box.left >= CALLOUT_WIDTH_MIN)
     .sort((a, b) => b.text.length - a.text.length);
-  const nearby = [-1, 1, -2, 2].map((row) =>
-    box(width - LABEL, y + row * (TEXT_HEIGHT + 4), (length) => clamp((left + right - length) / 2, LABEL, width - length)));
+  const nearby = [-1, 1, -2, 2].map((rows) =>
+    box(width - LABEL, y + rows * (TEXT_HEIGHT + 4), (length) => clamp((left + right - length) / 2, LABEL, width - length)));
   return [...beside, ...nearby].filter((box) => box.left >= LABEL && box.right <= width && box.y > 7 && box.y < height - 7);
 };
 
@@ -65,7 +69,7 @@ const drawLabels = () => {
     box.left < other.right && other.left < box.right && Math.abs(box.y - other.y) < TEXT_HEIGHT + 1);
 
   for (const callout of callouts) {
-    const places = placesOfCallout(callout), box = places.find(isFree) ?? places[0];
+    const places = placesOfCallout(callout, taken), box = places.find(isFree) ?? places[0];
     if (!box) continue;
     taken.push(box);
 

@@ -6,7 +6,7 @@ use crate::time::Instant;
 use crate::workbench::checker::kafka::{Action, History, KafkaResults, Key, LogOperation, Message};
 use crate::workbench::history::Names;
 use crate::workbench::text::chart::{COLOURS, SERIES_MAX};
-use crate::workbench::text::svg::{Anchor, FAINT, INK, Svg, WHITE};
+use crate::workbench::text::svg::{Anchor, FAINT, FOCUS, INK, Svg, WHITE};
 use crate::workbench::workload::contract::Picture;
 
 /// Maximum number of keys with a picture.
@@ -101,7 +101,9 @@ impl<'a> Grid<'a> {
         for (index, column) in self.columns.iter().enumerate() {
             let x = column_x(index);
             if self.broken_column == Some(index) {
-                svg.rectangle(x, 22, CELL_WIDTH, height - 26, BROKEN_OFFSET_COLOUR);
+                svg.element("g")
+                    .class(FOCUS)
+                    .children(|svg| svg.rectangle(x, 22, CELL_WIDTH, height - 26, BROKEN_OFFSET_COLOUR));
             }
             svg.text(x + CELL_WIDTH / 2, 36, FAINT, Anchor::Middle, &shortened(&column.offset.to_string()));
         }
