@@ -32,6 +32,11 @@ pub(super) const fn restart_code(result: i64) -> Option<i64> {
     }
 }
 
+/// Whether a call fails with a pending signal even if it need not wait. If such a call waits, a tick interrupts it.
+const fn checks_signals_first(call: &Call) -> bool {
+    matches!(call.number(), libc::SYS_sendfile | libc::SYS_splice | libc::SYS_copy_file_range)
+}
+
 impl Thread {
     /// Lets the thread run from where it is stopped.
     pub(super) fn resume(&mut self) -> io::Result<()> {
@@ -51,7 +56,7 @@ impl Thread {
             call.write(self.tid)?;
         }
         // The kernel treats a pending interrupt as a signal: a call that can succeed does so, and any other returns.
-        if matches!(exit, ExitStop::Try { .. }) {
+        if matches!(exit, ExitStop::Try { .. }) && !checks_signals_first(call) {
             ptrace::interrupt(self.tid)?;
         }
 

@@ -11,6 +11,7 @@ import socket
 import struct
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -53,6 +54,31 @@ def test_large_write():
     assert_sends_all(lambda: os.write(write, LARGE), lambda count: os.read(read, count))
     parts = [LARGE[:70_000], b"", LARGE[70_000:]]
     assert_sends_all(lambda: os.writev(write, parts), lambda count: os.read(read, count))
+
+
+def test_sendfile():
+    data = bytes(range(256)) * 4096
+    for timeout in (None, 5):
+        sender, receiver = socket.socketpair()
+        sender.settimeout(timeout)
+        received = []
+        reader = threading.Thread(target=lambda: received.append(receiver.makefile("rb").read()))
+        reader.start()
+        with tempfile.TemporaryFile() as file:
+            file.write(data)
+            file.seek(0)
+            sender.sendfile(file)
+        sender.close()
+        reader.join()
+        assert received == [data]
+
+
+def test_splice():
+    source, sink = os.pipe()
+    sender, receiver = socket.socketpair()
+    later(0.1, os.write, sink, b"late")
+    assert os.splice(source, sender.fileno(), 100) == 4
+    assert receiver.recv(100) == b"late"
 
 
 def test_large_send():

@@ -134,9 +134,11 @@ pub(super) fn awaited_events(tid: Pid, call: &Call) -> Option<Events> {
         | libc::SYS_epoll_pwait2
         | libc::SYS_read
         | libc::SYS_readv
+        | libc::SYS_splice
         | libc::SYS_accept
         | libc::SYS_accept4 => Some(smallvec![(int(fd), PollFlags::IN)]),
         libc::SYS_recvfrom | libc::SYS_recvmsg => Some(smallvec![(int(fd), PollFlags::IN | PollFlags::PRI)]),
+        libc::SYS_sendfile => Some(smallvec![(int(fd), PollFlags::OUT)]),
         arch::SYS_POLL | libc::SYS_ppoll => polled_events(tid, call),
         arch::SYS_SELECT | libc::SYS_pselect6 => selected_events(tid, call),
         _ => None,
