@@ -15,6 +15,8 @@ pub(super) enum WorkbenchCommand {
     Test(test::TestArgs),
     /// Run tests with many seeds, and reduce the first failure to a small test that explains it
     Explore(explore::ExploreArgs),
+    /// Combine the results of the shards of a search
+    Merge(explore::merge::MergeArgs),
     /// Measure the throughput, CPU time, memory and latency of one node
     Bench(bench::BenchArgs),
     /// Grade programs with a suite of tests: Gossip Glomers, a course, or your own
@@ -30,6 +32,7 @@ impl WorkbenchCommand {
         match self {
             Self::Test(args) => test::run(args, own),
             Self::Explore(args) => explore::run(args, own),
+            Self::Merge(args) => explore::merge::run(&args),
             Self::Bench(args) => bench::run(&args, own),
             Self::Grade(args) => grade::run(&args, own),
             Self::Check(args) => check::run(&args),

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::{ArgAction, Args, value_parser};
 
+use super::shard::Shard;
 use crate::args::seconds;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
@@ -51,10 +52,13 @@ pub(crate) struct ExploreArgs {
     /// Stop after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
     pub(super) time: Option<Duration>,
+    /// Go on after a failure, and reduce one test of each kind of failure at the end
+    #[arg(long)]
+    pub(super) keep_going: bool,
     /// Maximum time for removing operations and faults from a failed test, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
     pub(super) shrink: Duration,
-    /// Run one part of the seeds: 3/16 is the third of sixteen disjoint parts
+    /// Run one part of the seeds: 3/16 is the third of sixteen disjoint parts; --seeds counts for each part
     #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = Shard::parse)]
     pub(super) shard: Shard,
     /// Number of tests that run in parallel [default: the number of processors]
@@ -63,6 +67,9 @@ pub(crate) struct ExploreArgs {
     /// Print the result of each seed as JSON, one seed per line
     #[arg(long)]
     pub(super) json: bool,
+    /// Write the result of the search to this file as one JSON object; `messenger merge` combines those of shards
+    #[arg(long, value_name = "FILE")]
+    pub(super) summary: Option<PathBuf>,
     /// Run each seed twice and print the first difference
     #[arg(long)]
     pub(super) check_determinism: bool,
@@ -77,7 +84,8 @@ pub(crate) struct ExploreArgs {
     pub(super) workload: WorkloadArgs,
     #[command(flatten)]
     pub(super) logging: LoggingArgs,
-    /// Write the result of the search to this file as `JUnit` XML
+    #[allow(clippy::doc_markdown, reason = "the help is plain text")]
+    /// Write the result of the search to this file as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
     /// Folder of the reports
@@ -98,6 +106,8 @@ const EXAMPLES: &str = "Examples:
     messenger explore --task 3c --bin ./my-node --for 60
   Test a node in any language with all faults:
     messenger explore -w lin-kv --bin ./my-node --nemesis all
+  Run the third of sixteen parts of a night's search, for `messenger merge`:
+    messenger explore -w lin-kv --bin ./my-node --for 8h --keep-going --shard 3/16 --summary 3.json
 
 The options of `messenger test` work here, too. Each seed draws the settings that no option sets: nodes, clients, rate, \
 time limit, latency, and the kinds and lengths of faults.
@@ -129,30 +139,5 @@ pub(super) fn print_text(args: &ExploreArgs, text: &Text) -> io::Result<()> {
         ignore_broken_pipe(anstream::stderr().write_all(text.as_bytes()))
     } else {
         print_styled(text)
-    }
-}
-
-/// One of several disjoint parts of the seeds.
-#[derive(Clone, Copy)]
-pub(super) struct Shard {
-    /// From 1 to `parts`.
-    part: u64,
-    parts: u64,
-}
-
-impl Shard {
-    fn parse(text: &str) -> Result<Self, &'static str> {
-        const EXPECTED: &str = "expected PART/PARTS, such as 3/16";
-
-        let (part, parts) = text.split_once('/').ok_or(EXPECTED)?;
-        match (part.parse(), parts.parse()) {
-            (Ok(part), Ok(parts)) if (1..=parts).contains(&part) => Ok(Self { part, parts }),
-            _ => Err(EXPECTED),
-        }
-    }
-
-    /// Returns the seed with this index in the part. From seed 0, part 3 of 16 has the seeds 2, 18, 34 and so on.
-    pub(super) const fn seed(self, first_seed: u64, index: u64) -> u64 {
-        first_seed.wrapping_add(index.wrapping_mul(self.parts)).wrapping_add(self.part - 1)
     }
 }

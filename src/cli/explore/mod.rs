@@ -4,10 +4,15 @@ mod args;
 mod counts;
 mod coverage;
 mod data_folder;
+mod failures;
+pub(super) mod merge;
 mod recovery;
 mod reduce;
+mod references;
 mod search;
 mod seeds;
+mod shard;
+mod summary;
 mod task;
 mod tested;
 mod unknown;
@@ -21,9 +26,12 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 pub(super) use self::args::ExploreArgs;
 use self::args::{print_line, print_text};
-use self::reduce::reduce;
+use self::failures::Findings;
+use self::reduce::{Reduced, reduce};
+use self::references::References;
 use self::search::{Found, Search};
 use self::seeds::Seeds;
+use self::summary::Stage;
 use self::tested::Tested;
 use super::faults::Driver;
 use super::nodes::{check_positional, note_unused_options};
@@ -56,25 +64,36 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
         args.load.workload = plan.workload;
     }
 
-    // The JUnit file is also written after an error.
+    let mut findings = Findings::default();
+    summary::write(&args, &findings, Stage::Running)?;
+
+    // The files are also written after an error.
     let started = Clock::now();
-    let conclusion = explore(&args, OwnNode { other: args.node, ..own }, plan);
+    let conclusion = explore(&args, OwnNode { other: args.node, ..own }, plan, &mut findings);
+    let written =
+        summary::write(&args, &findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
     if let Some(path) = &args.junit {
         let workload = args.load.workload.name();
         let name = format!("explore {workload}");
         let case = Case { name, took: started.elapsed(), outcome: junit_outcome(&conclusion) };
         write_junit(path, workload, &[case])?;
     }
-    Ok(ExitCode::from(verdict_status(conclusion?.verdict)))
+    let verdict = conclusion?.verdict;
+    written.map(|()| ExitCode::from(verdict_status(verdict)))
 }
 
-/// The verdict of a search, and its reason in one line.
+/// The verdict of a search, and its reason.
 struct Conclusion {
     verdict: Verdict,
     reason: String,
 }
 
-fn explore(args: &ExploreArgs, own: OwnNode<'_>, plan: Option<Plan>) -> io::Result<Conclusion> {
+fn explore(
+    args: &ExploreArgs,
+    own: OwnNode<'_>,
+    plan: Option<Plan>,
+    findings: &mut Findings,
+) -> io::Result<Conclusion> {
     if args.bin.is_none() {
         own.check(args.load.workload.name(), args.planted)?;
     }
@@ -86,8 +105,32 @@ fn explore(args: &ExploreArgs, own: OwnNode<'_>, plan: Option<Plan>) -> io::Resu
     let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
     let tested =
         Tested { args, own, is_virtual, stopped: Mutex::default(), starts: Mutex::default(), progress };
-    match Search::new(&tested, seeds).run()? {
-        Found::Nothing { verdict, reason } => Ok(Conclusion { verdict, reason }),
+    let found = Search::new(&tested, seeds, findings).run()?;
+    if found.is_empty() {
+        let (verdict, reason) = findings.counts.unknown.conclude(findings.counts.seeds);
+        return Ok(Conclusion { verdict, reason });
+    }
+
+    let mut verdict = Verdict::Unknown;
+    let mut reasons = Vec::new();
+    for found in found {
+        let conclusion = explain(&tested, found, findings)?;
+        if conclusion.verdict == Verdict::Invalid {
+            verdict = Verdict::Invalid;
+        }
+        reasons.push(conclusion.reason);
+    }
+
+    if args.keep_going {
+        print_text(args, &findings.failures.lines(findings.counts.seeds).into_iter().collect())?;
+    }
+    Ok(Conclusion { verdict, reason: reasons.join("\n") })
+}
+
+/// Prints a difference, or reduces a failed test and prints its summary.
+fn explain(tested: &Tested<'_>, found: Found, findings: &mut Findings) -> io::Result<Conclusion> {
+    let args = tested.args;
+    match found {
         Found::Difference(reason) => {
             print_text(args, &reason.lines().collect())?;
             if args.bin.is_some() {
@@ -96,8 +139,16 @@ fn explore(args: &ExploreArgs, own: OwnNode<'_>, plan: Option<Plan>) -> io::Resu
             Ok(Conclusion { verdict: Verdict::Invalid, reason })
         }
         Found::Failure { failure, summary } => {
-            let reason = format!("seed {} failed: {}", failure.plan.settings.seed, failure.signature);
-            Ok(Conclusion { verdict: reduce(&tested, *failure, summary)?, reason })
+            let kind = failure.signature.clone();
+            let reason = format!("seed {} failed: {kind}", failure.plan.settings.seed);
+            let Reduced { verdict, summary } = reduce(tested, *failure, summary)?;
+
+            findings.failures.set_references(&kind, References::of(&summary));
+            if verdict == Verdict::Unknown {
+                findings.failures.set_unconfirmed(&kind);
+            }
+            print_text(args, &summary)?;
+            Ok(Conclusion { verdict, reason })
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cli::outcome::REPORT_LABEL;
+use serde::{Deserialize, Serialize};
+
+use super::references::References;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
@@ -15,22 +17,69 @@ const GROUPS_MAX: usize = 10;
 #[derive(Default)]
 pub(super) struct UnknownSeeds {
     count: usize,
-    groups: Vec<Group>,
+    pub(super) groups: Groups,
     /// The number of seeds that lack only a success of these kinds of operations: see [`lacks_only_successes`].
     without_success: BTreeMap<Vec<String>, usize>,
     /// The kinds of operations that succeeded in any seed.
     succeeded: BTreeSet<String>,
 }
 
+/// The unknown seeds, by their reason.
+#[derive(Clone, Default, Deserialize, Serialize)]
+pub(super) struct Groups(Vec<Group>);
+
 /// Seeds with the same reason.
+#[derive(Clone, Deserialize, Serialize)]
 struct Group {
-    pattern: String,
     count: usize,
     /// The seed that has a report.
     seed: u64,
     reason: String,
-    /// The lines with the command that repeats the seed, and with its report.
-    references: Vec<String>,
+    #[serde(flatten)]
+    references: References,
+}
+
+impl Groups {
+    /// Adds seeds to the group with their reason. Returns whether they are a new group.
+    fn add(&mut self, added: Group) -> bool {
+        let wanted = pattern(&added.reason);
+        if let Some(group) = self.0.iter_mut().find(|group| pattern(&group.reason) == wanted) {
+            group.count = group.count.saturating_add(added.count);
+            return false;
+        }
+
+        let has_room = self.0.len() < GROUPS_MAX;
+        if has_room {
+            self.0.push(added);
+        }
+        has_room
+    }
+
+    /// Adds the groups of another shard.
+    pub(super) fn merge(&mut self, other: Self) {
+        for group in other.0 {
+            self.add(group);
+        }
+    }
+
+    /// Lists the reasons, the most frequent first. `total` also counts the seeds that are in no group.
+    pub(super) fn lines(&self, total: usize) -> Vec<String> {
+        let mut groups: Vec<_> = self.0.iter().collect();
+        groups.sort_by_key(|group| (std::cmp::Reverse(group.count), group.seed));
+
+        let mut lines = Vec::new();
+        let mut others = total;
+        for Group { count, seed, reason, references } in groups {
+            let like = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+            lines.push(format!("  unknown: seed {seed}{like}: {reason}"));
+            lines.extend(references.lines());
+            others = others.saturating_sub(*count);
+        }
+        if others > 0 {
+            lines.push(format!("  unknown: {} for other reasons", counted(others, "seed")));
+        }
+        lines
+    }
 }
 
 impl UnknownSeeds {
@@ -56,60 +105,39 @@ impl UnknownSeeds {
 
     fn add_reason(&mut self, seed: u64, reason: String) -> bool {
         self.count += 1;
-        let pattern = pattern(&reason);
-        if let Some(group) = self.groups.iter_mut().find(|group| group.pattern == pattern) {
-            group.count += 1;
-            return false;
-        }
-
-        let has_room = self.groups.len() < GROUPS_MAX;
-        if has_room {
-            self.groups.push(Group { pattern, count: 1, seed, reason, references: Vec::new() });
-        }
-        has_room
+        self.groups.add(Group { count: 1, seed, reason, references: References::default() })
     }
 
     /// Takes the command and the report of a seed from the summary of this report.
     pub(super) fn set_report(&mut self, seed: u64, summary: &Text) {
-        let Some(group) = self.groups.iter_mut().find(|group| group.seed == seed) else { return };
-        let line = |label| summary.after(label).map(|rest| format!("  {label}{rest}"));
-        group.references = ["  repeat with: ", REPORT_LABEL].into_iter().filter_map(line).collect();
+        let Some(group) = self.groups.0.iter_mut().find(|group| group.seed == seed) else { return };
+        group.references = References::of(summary);
     }
 
-    /// Lists the reasons, the most frequent first.
     pub(super) fn lines(&self) -> Vec<String> {
-        let mut groups: Vec<_> = self.groups.iter().collect();
-        groups.sort_by_key(|group| (std::cmp::Reverse(group.count), group.seed));
-
-        let mut lines = Vec::new();
-        let mut others = self.count;
-        for Group { count, seed, reason, references, .. } in groups {
-            let like = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
-            lines.push(format!("  unknown: seed {seed}{like}: {reason}"));
-            lines.extend_from_slice(references);
-            others -= count;
-        }
-        if others > 0 {
-            lines.push(format!("  unknown: {} for other reasons", counted(others, "seed")));
-        }
-        lines
+        self.groups.lines(self.count)
     }
 
-    /// Returns the verdict of a search of this many seeds of which none failed, and a line that states it.
-    pub(super) fn conclude(&self, seeds: usize) -> (Verdict, String) {
-        // Faults often keep a correct node from any success. This is harmless if other seeds have such successes.
+    /// The number of seeds that lack only successes which other seeds have. Faults often keep a correct node from any success.
+    pub(super) fn harmless(&self) -> usize {
         let is_covered = |kinds: &[String]| kinds.iter().all(|kind| self.succeeded.contains(kind));
-        let harmless: usize =
-            self.without_success.iter().filter(|(kinds, _)| is_covered(kinds)).map(|(_, count)| count).sum();
-
-        let unknown = self.count;
-        if unknown == seeds || 2 * (unknown - harmless) > seeds {
-            let line =
-                format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown");
-            return (Verdict::Unknown, line);
-        }
-        (Verdict::Valid, format!("no seed failed: {} of {seeds} are valid", seeds - unknown))
+        self.without_success.iter().filter(|(kinds, _)| is_covered(kinds)).map(|(_, count)| count).sum()
     }
+
+    pub(super) fn conclude(&self, seeds: usize) -> (Verdict, String) {
+        conclude(seeds, self.count, self.harmless())
+    }
+}
+
+/// Returns the verdict of a search in which no seed failed, and a line that states it. `harmless` of the unknown seeds are
+/// [harmless](UnknownSeeds::harmless).
+pub(super) fn conclude(seeds: usize, unknown: usize, harmless: usize) -> (Verdict, String) {
+    if unknown >= seeds || unknown.saturating_sub(harmless) > seeds / 2 {
+        let line =
+            format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown");
+        return (Verdict::Unknown, line);
+    }
+    (Verdict::Valid, format!("no seed failed: {} of {seeds} are valid", seeds - unknown))
 }
 
 /// Whether a test is unknown only because a kind of operation never succeeded, although the nodes served requests at its end.

@@ -1,0 +1,198 @@
+//! `messenger merge`: combines the summaries of the shards of a search into one result.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::{fs, io};
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::counts::{fault_list, sometimes_lines};
+use super::summary::{self, Summary, Totals};
+use super::unknown::conclude;
+use crate::cli::terminal::{invalid, print, print_styled, verdict_status};
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::{counted, with_path};
+
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct MergeArgs {
+    /// Files of `explore --summary`, or folders whose *.json files they are; each at most 16 MiB
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+const EXAMPLES: &str = "Examples:
+  Search in two parts, which can run on two machines, and combine them:
+    messenger explore -w broadcast --planted --seeds 50 --keep-going --shard 1/2 --summary shards/1.json
+    messenger explore -w broadcast --planted --seeds 50 --keep-going --shard 2/2 --summary shards/2.json
+    messenger merge shards
+
+Exit status: 0 no seed failed, 1 a seed failed, 2 a shard is missing or unfinished, or most seeds are unknown, 254 invalid \
+arguments or files.";
+
+/// The shards of one search.
+struct Merged {
+    search: String,
+    parts: u64,
+    /// The shards that have a summary, by their part.
+    shards: BTreeMap<u64, Source>,
+    totals: Totals,
+}
+
+struct Source {
+    file: PathBuf,
+    /// Why the shard is not complete.
+    error: Option<String>,
+}
+
+pub(crate) fn run(args: &MergeArgs) -> io::Result<ExitCode> {
+    let mut merged: Option<Merged> = None;
+    for path in &args.files {
+        for file in summary_files(path)? {
+            let summary = summary::read(&file)?;
+            merged.get_or_insert_with(|| Merged::new(&summary)).add(file, summary)?;
+        }
+    }
+    let merged =
+        merged.ok_or_else(|| invalid("no summary found: expected *.json files of `explore --summary`"))?;
+
+    let (verdict, conclusion) = merged.conclude();
+    if args.json {
+        print(format!("{:#}\n", merged.json(verdict)).as_bytes())?;
+    } else {
+        print_styled(&merged.lines().into_iter().chain(conclusion).collect())?;
+    }
+    Ok(ExitCode::from(verdict_status(verdict)))
+}
+
+/// Returns the sorted JSON files of a folder, or the path itself if it is no folder.
+fn summary_files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+
+    let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut files: Vec<PathBuf> = entries.map_err(with_path(path))?;
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
+    files.sort();
+    Ok(files)
+}
+
+impl Merged {
+    /// Returns the search of a summary, without any shard.
+    fn new(summary: &Summary) -> Self {
+        let Summary { search, shard, .. } = summary;
+        Self {
+            search: search.clone(),
+            parts: shard.parts,
+            shards: BTreeMap::new(),
+            totals: Totals::default(),
+        }
+    }
+
+    fn add(&mut self, file: PathBuf, summary: Summary) -> io::Result<()> {
+        let Summary { search, shard, error, totals, .. } = summary;
+        if search != self.search || shard.parts != self.parts {
+            return Err(invalid(format!(
+                "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
+                file.display(),
+                self.parts,
+                self.search,
+            )));
+        }
+        if let Some(other) = self.shards.get(&shard.part) {
+            let [file, other] = [&file, &other.file].map(|file| file.display());
+            return Err(invalid(format!(
+                "{file}: shard {shard} is also in {other}: expected each shard once"
+            )));
+        }
+
+        self.shards.insert(shard.part, Source { file, error });
+        self.totals.add(totals);
+        Ok(())
+    }
+
+    /// Returns the parts without a summary as `3,7-9`, which Slurm's `--array` takes. `None` if there are none.
+    fn missing(&self) -> Option<String> {
+        let firsts = [0].iter().chain(self.shards.keys()).map(|part| part.checked_add(1));
+        let lasts = self.shards.keys().map(|part| part - 1).chain([self.parts]);
+        let gaps = firsts.zip(lasts).filter_map(|(first, last)| match first? {
+            first if first < last => Some(format!("{first}-{last}")),
+            first => (first == last).then(|| first.to_string()),
+        });
+        Some(gaps.collect::<Vec<_>>().join(",")).filter(|gaps| !gaps.is_empty())
+    }
+
+    /// Returns the parts that are not complete, each with its reason.
+    fn unfinished(&self) -> impl Iterator<Item = (u64, &str)> {
+        self.shards.iter().filter_map(|(&part, source)| Some((part, source.error.as_deref()?)))
+    }
+
+    /// Returns the verdict, and the lines that state it.
+    fn conclude(&self) -> (Verdict, Vec<String>) {
+        let Totals { seeds, ref failures, unknown, harmless_unknown, .. } = self.totals;
+        if failures.count() > 0 {
+            let verdict = if failures.has_confirmed() { Verdict::Invalid } else { Verdict::Unknown };
+            return (verdict, failures.lines(seeds));
+        }
+        if self.missing().is_some() || self.unfinished().next().is_some() {
+            let line = "no seed failed, but the result is UNKNOWN: the search is not complete";
+            return (Verdict::Unknown, vec![line.to_owned()]);
+        }
+
+        let (verdict, line) = conclude(seeds, unknown, harmless_unknown);
+        (verdict, vec![line])
+    }
+
+    /// Returns the lines before the verdict.
+    fn lines(&self) -> Vec<String> {
+        let Totals { seeds, unknown, unknown_reasons, messages, faults, sometimes, .. } = &self.totals;
+        let mut lines = vec![
+            format!("explore {}: {} of {} shards", self.search, self.shards.len(), self.parts),
+            format!(
+                "{}, {unknown} unknown, {messages} messages; faults: {}",
+                counted(*seeds, "seed"),
+                fault_list(faults)
+            ),
+        ];
+        lines.extend(sometimes_lines(sometimes));
+        lines.extend(unknown_reasons.lines(*unknown));
+
+        lines.extend(self.missing().map(|parts| format!("missing shards: {parts}")));
+        lines.extend(self.unfinished().map(|(part, error)| format!("unfinished shard {part}: {error}")));
+        lines
+    }
+
+    fn json(&self, verdict: Verdict) -> Value {
+        let mut json = json!(self.totals);
+        json["verdict"] = verdict.name().into();
+        json["search"] = json!(self.search);
+        json["shards"] = self.parts.into();
+        json["missing"] = self.missing().into();
+        json["unfinished"] =
+            self.unfinished().map(|(part, error)| json!({"shard": part, "error": error})).collect();
+        json
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_shards_are_ranges() {
+        let missing = |parts, present: &[u64]| {
+            let shards =
+                present.iter().map(|&part| (part, Source { file: PathBuf::new(), error: None })).collect();
+            Merged { search: String::new(), parts, shards, totals: Totals::default() }.missing()
+        };
+        assert_eq!(missing(2, &[1, 2]), None);
+        assert_eq!(missing(9, &[2, 3, 6]).unwrap(), "1,4-5,7-9");
+        assert_eq!(missing(u64::MAX, &[u64::MAX]).unwrap(), format!("1-{}", u64::MAX - 1));
+    }
+}

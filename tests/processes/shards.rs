@@ -1,0 +1,146 @@
+//! One search in several parts: `explore --keep-going`, `--summary`, `merge`, and the jobs in `packaging`.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use serde_json::{Value, json};
+
+use crate::support::{folder, installed, run_text};
+
+/// A search in which some seeds fail.
+const PLANTED: &str = "-w broadcast --planted --node-count 3 --rate 5 --time-limit 2 --shrink 0";
+
+/// Runs a shell command with `messenger` on the path. It has to end with this status. Returns stdout and stderr.
+#[track_caller]
+fn shell(folder: &Path, line: &str, expected: i32) -> (String, String) {
+    let programs = Path::new(env!("CARGO_BIN_EXE_messenger")).parent().unwrap();
+    let mut command = Command::new("sh");
+    command.args(["-c", line]).current_dir(folder);
+    command.env("PATH", format!("{}:{}", programs.display(), env::var("PATH").unwrap()));
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(expected), "{line}: {stdout}{stderr}");
+    (stdout, stderr)
+}
+
+#[track_caller]
+fn merge(folder: &Path, files: &str, expected: i32) -> Value {
+    serde_json::from_str(&shell(folder, &format!("messenger merge --json {files}"), expected).0).unwrap()
+}
+
+#[test]
+fn a_search_goes_on_after_a_failure_with_a_limited_number_of_reports() {
+    let folder = folder("keep-going");
+    let line = format!(
+        "messenger explore {PLANTED} --seeds 12 --fault 'partition n0|n1,n2 at 0s' --keep-going --json"
+    );
+    let (stdout, stderr) = shell(&folder, &line, 1);
+
+    let seeds: Vec<Value> = stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let reports = seeds.iter().filter(|seed| seed["report"].is_string());
+    assert_eq!((seeds.len(), reports.count()), (12, 10), "{stdout}");
+    assert!(stderr.contains("12 of 12 seeds failed\n  missing values: 12 seeds (0, 1, 2,"), "{stderr}");
+    assert_eq!(stderr.matches("reduced in").count(), 1, "{stderr}");
+}
+
+#[test]
+fn shards_of_gnu_parallel_give_the_result_of_one_search() {
+    let Some(_) = installed(&["parallel"]) else { return };
+    let folder = folder("parallel");
+    let explore = format!("messenger explore {PLANTED} --keep-going --jobs 1");
+    shell(&folder, &format!("{explore} --seeds 12 --summary whole.json"), 1);
+    let shard = "--seeds 4 --shard {}/3 --summary night/{}.json --store night/store-{}";
+    shell(&folder, &format!("PARALLEL_HOME=. parallel {explore} {shard} ::: 1 2 3; true"), 0);
+
+    let (whole, merged) = (merge(&folder, "whole.json", 1), merge(&folder, "night", 1));
+    for pointer in
+        ["/seeds", "/failed", "/messages", "/faults", "/failures/0/count", "/failures/0/seeds", "/missing"]
+    {
+        assert_eq!(merged.pointer(pointer).unwrap(), whole.pointer(pointer).unwrap(), "{pointer}");
+    }
+    assert!((2..12).contains(&merged["failed"].as_u64().unwrap()), "{merged}");
+
+    let failure = &merged["failures"][0];
+    assert!(folder.join(failure["report"].as_str().unwrap()).is_file(), "{failure}");
+    shell(&folder, failure["command"].as_str().unwrap(), 1);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+fn a_search_with_a_missing_or_unfinished_shard_is_unknown() {
+    let folder = folder("missing");
+    let explore = |part: u32, more: &str, status| {
+        let line = format!(
+            "messenger explore -w echo --seeds 1 --time-limit 2 --shard {part}/4 --summary {part}.json {more}"
+        );
+        shell(&folder, &line, status);
+    };
+    explore(1, "", 0);
+    explore(2, "--json > /dev/full", 255);
+    let (stdout, _) = shell(&folder, "messenger merge .", 2);
+    assert!(stdout.contains("missing shards: 3-4\nunfinished shard 2: "), "{stdout}");
+
+    explore(3, "", 0);
+    explore(4, "", 0);
+    assert_eq!(merge(&folder, ".", 2)["missing"], Value::Null);
+    explore(2, "", 0);
+    assert!(shell(&folder, "messenger merge .", 0).0.ends_with("no seed failed: 4 of 4 are valid\n"));
+}
+
+#[test]
+fn a_killed_shard_keeps_its_failures() {
+    let folder = folder("killed");
+    let line = format!(
+        "messenger explore {PLANTED} --keep-going --jobs 1 --for 100 --summary 1.json &
+         until grep -qs 'missing values' 1.json; do sleep 0.05; done; kill -KILL $!"
+    );
+    shell(&folder, &line, 0);
+    let merged = merge(&folder, "1.json", 1);
+    assert_eq!(merged["unfinished"], json!([{"shard": 1, "error": "it is still running, or was killed"}]));
+    assert!(folder.join(merged["failures"][0]["report"].as_str().unwrap()).is_file());
+}
+
+#[test]
+fn files_that_are_not_shards_of_one_search_are_refused() {
+    let folder = folder("refused");
+    let explore = "messenger explore -w echo --seeds 1 --time-limit 2";
+    let lines = format!(
+        "{explore} --shard 1/2 --summary one --json > seeds; {explore} --shard 2/3 --summary thirds
+         {explore} --shard 2/2 --seed 5 --summary other; head -c 40 one > cut; : > empty; echo '{{\"version\":2}}' > newer"
+    );
+    shell(&folder, &lines, 0);
+
+    for (files, expected) in [
+        ("one one", "one: shard 1/2 is also in one"),
+        ("one thirds", "thirds: this is shard 2/3 of `-w echo --time-limit 2`: expected one of the 2"),
+        ("one other", "other: this is shard 2/2 of `-w echo --time-limit 2 --seed 5`"),
+        ("seeds", "seeds: expected a file of `explore --summary`: found the result of one seed"),
+        ("cut", "cut: expected a file of `explore --summary`: EOF"),
+        ("empty", "the file is empty"),
+        ("newer", "found version 2"),
+        ("absent", "absent: "),
+        (".", "no summary found"),
+    ] {
+        let (_, stderr) = shell(&folder, &format!("messenger merge {files}"), 254);
+        assert!(stderr.contains(expected), "{files}: {stderr}");
+    }
+}
+
+/// Runs the scripts with the variables that the schedulers set, without a scheduler.
+#[test]
+fn the_scripts_for_slurm_and_kubernetes_run_their_shard() {
+    let folder = folder("jobs");
+    let options = format!("{PLANTED} --seeds 1 --fault 'partition n0|n1,n2 at 0s'");
+
+    let slurm = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/slurm/explore.sbatch");
+    shell(&folder, &format!("SLURM_ARRAY_TASK_ID=2 '{}' 3 night {options}", slurm.display()), 1);
+
+    let (_, script) = include_str!("../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
+    fs::write(folder.join("pod"), script.split_once("- sh\n").unwrap().0).unwrap();
+    let pod = "JOB_COMPLETION_INDEX=0 SHARDS=3 FOLDER=night JOBS=1 sh pod";
+    shell(&folder, &format!("{pod} {options}"), 0);
+    shell(&folder, &format!("{pod} --no-such-option"), 1);
+
+    let merged = merge(&folder, "night", 1);
+    assert_eq!((&merged["missing"], &merged["failures"][0]["seeds"]), (&json!("3"), &json!([0, 1])));
+}
