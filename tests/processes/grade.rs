@@ -163,9 +163,10 @@ what = "messages between clients and nodes"
 value = "/messages/clients/sent"
 max = 1.0
 [[task]]
-name = "unknown"
-about = "A workload that there is not"
-test = "-w no-such-workload"
+name = "missing"
+about = "A workload without a program"
+hint = "Use a set."
+test = "-w g-set"
 "#;
     fs::write(&suite, text).unwrap();
     let programs = folder.join("programs");
@@ -183,13 +184,13 @@ test = "-w no-such-workload"
         "why: messages between clients and nodes: expected at most 1, found ",
         "look at: Nothing helps.",
         "look at: ",
-        "ERROR  unknown",
-        "why: the test could not run: error: invalid value 'no-such-workload'",
+        "ERROR  missing",
+        "g-set: there is no such file",
         "1 of 3 passed",
     ] {
         assert!(stdout.contains(words), "{words} is not in {stdout}");
     }
-    assert!(stdout.contains("index.html"), "{stdout}");
+    assert!(stdout.contains("index.html") && !stdout.contains("Use a set."), "{stdout}");
 }
 
 /// Returns the command that grades a shell script with a suite of one conversation.
@@ -248,7 +249,7 @@ fn a_program_that_does_not_read_times_out() {
     let (status, stdout) = grade_conversation("deaf", &script, "exec sleep 600", "1");
     assert_eq!(status, Some(1), "{stdout}");
     assert!(stdout.contains("cannot write xxx"), "{stdout}");
-    assert!(stdout.contains("it read nothing for 1 seconds"), "{stdout}");
+    assert!(stdout.contains("it read nothing for 1 s"), "{stdout}");
 }
 
 #[test]
@@ -398,6 +399,10 @@ fn placeholders_match_values() {
     for (pattern, found, fits) in [
         (r#"{"a":"$int","b":["$string","$any"]}"#, r#"{"a":1,"b":["x",null]}"#, true),
         (r#"{"a":"$int"}"#, r#"{"a":1,"b":2}"#, false),
+        (r#"{"a":"$int"}"#, "{}", false),
+        (r#"{"a":"$int?","b":"$int?"}"#, r#"{"a":1}"#, true),
+        (r#"{"a":"$int?"}"#, r#"{"a":"x"}"#, false),
+        (r#"{"a":"$int?"}"#, r#"{"b":1}"#, false),
         (r#""$int""#, "1.0", false),
         (r#""$int""#, r#""1""#, false),
         ("1e2", "100", true),

@@ -8,6 +8,8 @@ mod support;
 mod bad_input;
 mod bench;
 mod check;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod class;
 mod course;
 mod course_page;
 mod data;
@@ -34,6 +36,7 @@ mod released_commands;
 mod resources;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod scenarios;
+mod shards;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod silence;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]

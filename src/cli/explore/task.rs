@@ -28,7 +28,7 @@ struct Rules {
 pub(super) fn apply(args: &mut ExploreArgs, workloads: &[&'static dyn Workload]) -> io::Result<()> {
     let Some(name) = &args.task else { return Ok(()) };
     let suite = Suite::built_in("gossip-glomers").expect("the suite is built in");
-    let task = find(&suite.tasks, name)?;
+    let task = find(&suite, name)?;
     let rules = Rules::try_parse_from(task.flags()).expect("the tasks of the suite have valid options");
 
     let workload = rules.load.workload.name();
@@ -45,11 +45,9 @@ pub(super) fn apply(args: &mut ExploreArgs, workloads: &[&'static dyn Workload])
     print_line(args, &format!("task {}: {}", task.name, task.about))
 }
 
-/// Finds a task by its name, such as `3c-broadcast`, or by its number, such as `3c`.
-fn find<'a>(tasks: &'a [Task], name: &str) -> io::Result<&'a Task> {
-    let number = |task: &'a Task| task.name.split('-').next().unwrap_or_default();
-    tasks.iter().find(|&task| task.name == name || number(task) == name).ok_or_else(|| {
-        let numbers: Vec<_> = tasks.iter().map(number).collect();
+fn find<'a>(suite: &'a Suite, name: &str) -> io::Result<&'a Task> {
+    suite.task(name).ok_or_else(|| {
+        let numbers: Vec<_> = suite.tasks.iter().map(Task::number).collect();
         invalid(format!("--task {name}: no such task; expected {}", numbers.join(", ")))
     })
 }

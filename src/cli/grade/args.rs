@@ -2,6 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
+use std::thread;
 
 use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
@@ -9,6 +10,9 @@ use clap::{Arg, Args, value_parser};
 use crate::args::seconds;
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;
+
+/// Maximum tests of a task.
+pub(super) const SEEDS_MAX: u64 = 1_000;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
@@ -20,23 +24,42 @@ pub(crate) struct GradeArgs {
     /// nodes]
     #[arg(long, value_name = "FILE")]
     pub(super) bin: Option<String>,
-    /// Grade only this task; repeatable
+    /// Grade each subfolder of this folder; the program of --bin runs in the subfolder
+    #[arg(long, value_name = "FOLDER", requires = "bin")]
+    pub(super) submissions: Option<PathBuf>,
+    /// Grade only this task, such as 3b-broadcast or 3b; repeatable
     #[arg(long = "task", value_name = "NAME")]
     pub(super) tasks: Vec<String>,
+    /// Check the suite and print its tasks, without grading
+    #[arg(long, conflicts_with_all = ["json", "junit", "csv"])]
+    pub(super) list: bool,
     /// Tasks to grade at the same time; more than one can make tests in real time with latency limits fail [default: 1, with
     /// --sim the number of processors]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u8).range(1..=64))]
-    pub(super) jobs: Option<u8>,
+    jobs: Option<u8>,
     /// Run the tests in virtual time
     #[arg(long)]
     pub(super) sim: bool,
+    /// First seed of each task, unless the task has its own
+    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
+    pub(super) seed: u64,
+    /// Tests that each task has to pass, each with the next seed [default: 1; with --sim, the task's number or 3]
+    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..=SEEDS_MAX))]
+    pub(super) seeds: Option<u64>,
+    /// Maximum real time for one test [default: 600 plus 30 times its time limit]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub(super) test_timeout: Option<Duration>,
     /// Maximum time for an expected response in a conversation
     #[arg(long = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
     pub(super) timeout: Duration,
     /// Print the grade as JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Write the grade to this file as `JUnit` XML
+    /// Write the points to this file as CSV, with a row for each submission
+    #[arg(long, value_name = "FILE")]
+    pub(super) csv: Option<PathBuf>,
+    #[allow(clippy::doc_markdown, reason = "the help is plain text")]
+    /// Write the grade to this file as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
     /// Folder of the reports
@@ -47,13 +70,34 @@ pub(crate) struct GradeArgs {
     pub(super) args: Vec<OsString>,
 }
 
+impl GradeArgs {
+    pub(super) fn suite_name(&self) -> String {
+        self.suite.to_string_lossy().into_owned()
+    }
+
+    pub(super) fn jobs(&self) -> usize {
+        match self.jobs {
+            Some(jobs) => usize::from(jobs),
+            None if self.sim => thread::available_parallelism().map_or(1, usize::from),
+            None => 1,
+        }
+    }
+
+    /// The page with the table of all submissions.
+    pub(super) fn page(&self) -> PathBuf {
+        self.store.join("grades.html")
+    }
+}
+
 const EXAMPLES: &str = "Examples:
   Gossip Glomers with one program per exercise, ./1-echo to ./6c-txn:
     messenger grade gossip-glomers --bin './{name}'
   The fifteen tasks of the course on a build server:
     messenger grade the-messenger --bin ./node.py --jobs 4 --junit grade.xml
+  A class, with a subfolder for each student, in one table:
+    messenger grade lab.toml --sim --submissions class --bin ./node --csv grades.csv
 
-Exit status: 0 all tasks passed, 1 a task failed, 254 invalid arguments, 255 the grade is incomplete.";
+Exit status: 0 all tasks passed, 1 a task failed, 254 invalid arguments or suite, 255 the grade is incomplete.";
 
 /// Accepts any path as a suite. Shell completions suggest the built-in suites.
 #[derive(Clone)]

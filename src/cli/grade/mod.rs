@@ -1,45 +1,47 @@
 //! `messenger grade`: grades programs in any language with a suite of tasks.
 
 mod args;
+mod output;
 mod stop;
+mod submission;
+mod suite;
 mod task;
+mod test;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, Receiver};
-use std::thread;
-
-use serde_json::{Value, json};
+use std::sync::{Arc, mpsc};
+use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
 use self::stop::Stop;
-use self::task::{Graded, grade_task};
-use super::input::read_text;
+use self::submission::Submission;
+use self::suite::Checked;
+use self::task::Grader;
 use super::interrupt::Interrupts;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::terminal::{NO_VERDICT, invalid, print, print_styled};
 use super::text::Text;
-use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
-use crate::workbench::report::junit::{Case, CaseOutcome};
-
-const SUITE_MEBIBYTES_MAX: usize = 4;
+use crate::workbench::grade::csv::csv;
+use crate::workbench::grade::page::page;
+use crate::workbench::grade::table::{Graded, Row, Table};
+use crate::workbench::text::format::{counted, with_path};
 
 pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
-    let (name, suite) = load_suite(&args.suite)?;
-    let tasks = select_tasks(&suite, &args.tasks)?;
-    if !args.json {
-        let program = match &args.bin {
-            Some(bin) => bin.clone(),
-            None if own.only.is_some() => own.command(),
-            None => "messenger's own nodes (use --bin to grade yours)".to_owned(),
-        };
-        let _ = print_styled(&Text::from_iter([suite.about.trim_end(), &format!("grading {program}")]));
+    let suite = suite::load(args)?;
+    let tasks = suite::select(&suite, args, own)?;
+    if args.list {
+        print_styled(&output::list(&tasks))?;
+        return Ok(ExitCode::SUCCESS);
     }
+
+    let submissions = submission::find(args, &args.bin.clone().unwrap_or_else(|| own.command()))?;
+    check_folder("--csv", args.csv.as_deref())?;
+    check_folder("--junit", args.junit.as_deref())?;
+    show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
 
     let interrupts = Interrupts::new()?;
     let stop = Arc::new(Stop::default());
@@ -48,105 +50,133 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
         move |signal| stop.stop(signal)
     })?;
 
-    let graded = grade_all(args, &tasks, &stop);
+    let columns = tasks.iter().map(|checked| checked.task).collect();
+    let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
+    fill(&mut table, &Grader { args, stop: &stop, command: own.command() }, &submissions, &tasks);
     if stop.is_stopped() {
         return Ok(ExitCode::from(NO_VERDICT));
     }
 
-    let passed = graded.iter().filter(|graded| graded.outcome == CaseOutcome::Passed).count();
-    let text = if args.json {
-        let tasks: Vec<Value> = graded.iter().map(Graded::json).collect();
-        let grade = json!({"suite": name, "passed": passed, "of": graded.len(), "tasks": tasks});
-        format!("{grade:#}\n")
-    } else {
-        format!("{passed} of {} passed\n", graded.len())
-    };
-    print(text.as_bytes())?;
+    // An error of one output must not prevent the others.
+    let written = write_files(args, &table, &tasks);
+    print_result(args, &table).and(written)?;
+    let have_all_passed = table.rows.iter().all(|row| row.passed() == tasks.len());
+    Ok(if have_all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
 
-    if let Some(path) = &args.junit {
-        let cases: Vec<Case> = graded.iter().map(Graded::junit_case).collect();
-        write_junit(path, &name, &cases)?;
+/// Checks that a file of the results can be created, because grading can take hours.
+fn check_folder(flag: &str, file: Option<&Path>) -> io::Result<()> {
+    let Some(file) = file else { return Ok(()) };
+    let has_folder = file.parent().is_some_and(|folder| Path::new(".").join(folder).is_dir());
+    if file.is_dir() || !has_folder {
+        return Err(invalid(format!("{flag} {}: expected a file in an existing folder", file.display())));
     }
-    Ok(if passed == graded.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(())
 }
 
-/// Returns the tasks with these names in the order of the suite. Without names, returns all tasks.
-fn select_tasks<'a>(suite: &'a Suite, names: &[String]) -> io::Result<Vec<&'a Task>> {
-    let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
-    if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        return Err(invalid(format!("--task {unknown}: expected one of {}", known.join(", "))));
+fn heading(args: &GradeArgs, own: OwnNode<'_>, submissions: usize) -> String {
+    match (&args.bin, &args.submissions) {
+        (Some(bin), Some(folder)) => {
+            format!("grading {bin} of {} in {}", counted(submissions, "submission"), folder.display())
+        }
+        (Some(bin), None) => format!("grading {bin}"),
+        (None, _) if own.only.is_some() => format!("grading {}", own.command()),
+        (None, _) => "grading messenger's own nodes (use --bin to grade yours)".to_owned(),
     }
-    Ok(suite.tasks.iter().filter(|task| names.is_empty() || names.contains(&task.name)).collect())
 }
 
-/// Returns the name and the tasks of a built-in suite or a file.
-fn load_suite(path: &Path) -> io::Result<(String, Suite)> {
-    let name = path.to_string_lossy().into_owned();
-    if let Some(suite) = Suite::built_in(&name) {
-        return Ok((name, suite));
+/// Prints progress, except with `--json`. If stdout cannot be written, [`print_result`] reports it.
+fn show(args: &GradeArgs, text: &Text) {
+    if !args.json {
+        let _ = print_styled(text);
     }
-
-    let text = read_text(path, SUITE_MEBIBYTES_MAX).map_err(|error| {
-        let names = BUILT_IN.map(|(name, _)| name).join(", ");
-        invalid(format!("{name}: {error}; expected a TOML file, or one of {names}"))
-    })?;
-    let suite =
-        Suite::parse(&text).map_err(|error| invalid(format!("{name}: {}", describe(&error, &text))))?;
-    Ok((name, suite))
 }
 
-/// Describes an error in the text of a suite in one line. The parser's own description has several lines.
-fn describe(error: &SuiteError, text: &str) -> String {
-    let SuiteError::Toml(error) = error else { return error.to_string() };
-    let start = error.span().map_or(0, |span| span.start);
-    let line = 1 + text.bytes().take(start).filter(|&byte| byte == b'\n').count();
-    format!("line {line}: {}", error.message())
+/// Adds a row for each submission. Prints each task of a single program, or else each row.
+fn fill<'a>(table: &mut Table<'a>, grader: &Grader<'_>, submissions: &[Submission], tasks: &[Checked<'a>]) {
+    let args = grader.args;
+    let width =
+        submissions.iter().map(|submission| submission.name.chars().count()).max().unwrap_or_default();
+
+    let mut cells = Vec::new();
+    grade_in_order(grader, submissions, tasks, |graded| {
+        if args.submissions.is_none() {
+            show(args, &output::task_lines(&graded));
+        }
+        cells.push(graded);
+        if cells.len() < tasks.len() {
+            return;
+        }
+
+        let row = Row { name: submissions[table.rows.len()].name.clone(), tasks: std::mem::take(&mut cells) };
+        if args.submissions.is_some() {
+            show(args, &output::submission_line(table, &row, width));
+        }
+        table.rows.push(row);
+    });
 }
 
-/// Grades several tasks at a time, and prints their results in the order of the suite.
-fn grade_all<'a>(args: &GradeArgs, tasks: &[&'a Task], stop: &Stop) -> Vec<Graded<'a>> {
-    let jobs = match args.jobs {
-        Some(jobs) => usize::from(jobs),
-        None if args.sim => thread::available_parallelism().map_or(1, usize::from),
-        None => 1,
-    };
-
+/// Grades several tasks at a time. Passes them to `handle` by submission, and within it in the order of the suite.
+fn grade_in_order<'a>(
+    grader: &Grader<'_>,
+    submissions: &[Submission],
+    tasks: &[Checked<'a>],
+    mut handle: impl FnMut(Graded<'a>),
+) {
     let next = &AtomicUsize::new(0);
     let (sender, finished) = mpsc::channel();
     thread::scope(|scope| {
-        for _ in 0..jobs {
+        for _ in 0..grader.args.jobs() {
             let sender = sender.clone();
             scope.spawn(move || {
-                while !stop.is_stopped() {
+                while !grader.stop.is_stopped() {
                     let index = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(task) = tasks.get(index) else { break };
-                    let _ = sender.send((index, grade_task(args, task, stop)));
+                    let Some(submission) = submissions.get(index / tasks.len()) else { break };
+                    let _ = sender.send((index, grader.grade(submission, &tasks[index % tasks.len()])));
                 }
             });
         }
         drop(sender);
-        collect_in_order(args, finished, stop)
-    })
+
+        let mut waiting = BTreeMap::new();
+        let mut handled = 0;
+        for (index, graded) in finished {
+            waiting.insert(index, graded);
+            while !grader.stop.is_stopped()
+                && let Some(graded) = waiting.remove(&handled)
+            {
+                handle(graded);
+                handled += 1;
+            }
+        }
+    });
 }
 
-/// Collects graded tasks by their index. Prints each task as soon as all earlier tasks are printed.
-fn collect_in_order<'a>(
-    args: &GradeArgs,
-    finished: Receiver<(usize, Graded<'a>)>,
-    stop: &Stop,
-) -> Vec<Graded<'a>> {
-    let mut graded = BTreeMap::new();
-    let mut printed = 0;
-    for (index, task) in finished {
-        graded.insert(index, task);
-        while !args.json
-            && !stop.is_stopped()
-            && let Some(task) = graded.get(&printed)
-        {
-            // Errors are ignored here: if stdout cannot be written, `run` fails when it prints the total.
-            let _ = print_styled(&task.lines());
-            printed += 1;
-        }
+fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
+    let write_csv = |path: &Path| fs::write(path, csv(table)).map_err(with_path(path));
+    let write_cases = |path| write_junit(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
+    let write_page = |_| {
+        fs::create_dir_all(&args.store).map_err(with_path(&args.store))?;
+        fs::write(args.page(), page(table, &args.store)).map_err(with_path(&args.page()))
+    };
+
+    let written = [
+        args.csv.as_deref().map(write_csv),
+        args.junit.as_deref().map(write_cases),
+        args.submissions.as_ref().map(write_page),
+    ];
+    written.into_iter().flatten().collect()
+}
+
+fn print_result(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {
+    if args.json {
+        print(format!("{:#}\n", output::json(args, table)).as_bytes())
+    } else if args.submissions.is_some() {
+        print_styled(&Text::from_line(format_args!(
+            "table with reasons and reports: {}",
+            args.page().display()
+        )))
+    } else {
+        print_styled(&table.rows.iter().map(|row| output::total(table, row)).collect())
     }
-    graded.into_values().collect()
 }

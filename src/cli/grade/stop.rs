@@ -1,14 +1,20 @@
-//! Stops grading after a signal.
+//! Stops the processes of tests after a signal, or at their timeout.
 
 use std::io::{self, ErrorKind};
 use std::process::{Command, Output, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cli::terminal::print_error;
 use crate::workbench::processes::interrupted;
+
+/// Time in which a test can terminate its nodes after its timeout. Then it is killed.
+const GRACE: Duration = Duration::from_secs(10);
 
 /// Ends the running tests when a signal arrives.
 #[derive(Default)]
@@ -32,8 +38,8 @@ impl Stop {
         self.is_stopped.load(Ordering::SeqCst)
     }
 
-    /// Runs a test, and returns its output when it has ended.
-    pub(super) fn run(&self, command: &mut Command) -> io::Result<Output> {
+    /// Runs a test, and returns its output when it has ended. A test that takes longer than `timeout` is an error.
+    pub(super) fn run(&self, command: &mut Command, timeout: Duration) -> io::Result<Output> {
         let mut tests = self.tests.lock().expect(NO_PANIC);
         if self.is_stopped() {
             return Err(ErrorKind::Interrupted.into());
@@ -44,10 +50,34 @@ impl Stop {
         tests.extend(id);
         drop(tests);
 
+        let (running, ended) = mpsc::channel();
+        let watchdog = thread::spawn(move || id.is_some_and(|id| end_after(id, timeout, &ended)));
         let output = child.wait_with_output();
+        drop(running);
         self.tests.lock().expect(NO_PANIC).retain(|&test| Some(test) != id);
+
+        if watchdog.join().expect("the watchdog does not panic") {
+            let seconds = timeout.as_secs_f64();
+            return Err(io::Error::other(format!(
+                "the test did not end within {seconds} s (--test-timeout)"
+            )));
+        }
         output
     }
+}
+
+/// Ends a test, unless the sender of `ended` is dropped within `timeout`. Returns whether the test was too late.
+fn end_after(test: Pid, timeout: Duration, ended: &Receiver<()>) -> bool {
+    let is_running_after = |time| ended.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
+    if !is_running_after(timeout) {
+        return false;
+    }
+
+    let _ = kill_process(test, Signal::TERM);
+    if is_running_after(GRACE) {
+        let _ = kill_process(test, Signal::KILL);
+    }
+    true
 }
 
 const NO_PANIC: &str = "no thread panics while it has the lock";

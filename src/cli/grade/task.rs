@@ -1,146 +1,204 @@
-//! Grades one task, and describes its result.
+//! Grades one task of one submission.
 
-use std::io;
-use std::process::Command;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, BufReader};
+use std::path::{self, Path, PathBuf};
+use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::args::GradeArgs;
 use super::stop::Stop;
-use crate::cli::options;
+use super::submission::Submission;
+use super::suite::Checked;
+use super::test::Test;
+use crate::cli::shell::quoted;
 use crate::cli::terminal::PROGRESS;
-use crate::cli::text::Text;
-use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
-use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::grade::table::Graded;
+use crate::workbench::history_file::{self, Limits, Recorded};
+use crate::workbench::report::junit::CaseOutcome;
+use crate::workbench::text::format::with_path;
 
-pub(super) struct Graded<'a> {
-    task: &'a Task,
-    took: Duration,
-    pub(super) outcome: CaseOutcome,
-    /// The path of the test's report.
-    report: Option<String>,
+/// What all tasks of a grade share.
+pub(super) struct Grader<'a> {
+    pub(super) args: &'a GradeArgs,
+    pub(super) stop: &'a Stop,
+    /// The command that starts this program, for the user.
+    pub(super) command: String,
 }
 
-/// Runs the conversations of a task, and then its test.
-pub(super) fn grade_task<'a>(args: &GradeArgs, task: &'a Task, stop: &Stop) -> Graded<'a> {
-    let started = Instant::now();
-    let mut report = None;
-    let outcome = if let Err(reason) = run_conversations(args, task, stop) {
-        CaseOutcome::Failed(reason)
-    } else if task.test.is_none() {
-        CaseOutcome::Passed
-    } else {
-        match run_test(args, task, stop) {
-            Ok(results) => {
-                report = results["report"].as_str().map(str::to_owned);
-                judge(task, &results)
+/// A task and the submission that has to pass it.
+struct Attempt<'a> {
+    grader: &'a Grader<'a>,
+    submission: &'a Submission,
+    /// The program of `--bin` for this task.
+    program: Option<String>,
+}
+
+impl Grader<'_> {
+    /// Runs the conversations of a task and then its tests, up to the first failure.
+    pub(super) fn grade<'a>(&self, submission: &Submission, checked: &Checked<'a>) -> Graded<'a> {
+        let Checked { task, test } = checked;
+        let workload = task.workload().unwrap_or_else(|| task.name.clone());
+        let fill_in = |bin: &String| bin.replace("{name}", &task.name).replace("{workload}", &workload);
+        let attempt = Attempt { grader: self, submission, program: self.args.bin.as_ref().map(fill_in) };
+
+        let mut graded = Graded {
+            task,
+            program: attempt.program.clone().unwrap_or_else(|| self.command.clone()),
+            took: Duration::ZERO,
+            outcome: CaseOutcome::Passed,
+            seeds: Vec::new(),
+            report: None,
+            command: None,
+            stderr: Vec::new(),
+        };
+        let started = Instant::now();
+        graded.outcome = attempt
+            .run(test.as_ref(), &mut graded)
+            .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
+        graded.took = started.elapsed();
+        graded
+    }
+}
+
+impl Attempt<'_> {
+    fn run(&self, test: Option<&Test>, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
+        let Grader { args, stop, .. } = self.grader;
+        let program = self.program_path()?;
+        for conversation in &graded.task.conversations {
+            let command = self.command(&program);
+            if let Err(reason) = conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped)
+            {
+                return Ok(CaseOutcome::Failed(reason));
             }
-            Err(reason) => CaseOutcome::Error(format!("the test could not run: {reason}")),
         }
-    };
-    Graded { task, took: started.elapsed(), outcome, report }
-}
 
-/// Runs the conversations of a task, up to the first failure.
-fn run_conversations(args: &GradeArgs, task: &Task, stop: &Stop) -> Result<(), String> {
-    let program = match program(args, task) {
-        Some(program) => options::program(program.into()),
-        None => std::env::current_exe().unwrap_or_else(|_| "messenger".into()),
-    };
-    for conversation in &task.conversations {
-        conversation.lead(&program, &args.args, args.timeout.into(), &stop.is_stopped)?;
+        let Some(test) = test else { return Ok(CaseOutcome::Passed) };
+        for &seed in &test.seeds {
+            // A report can have tens of megabytes, so only that of the last seed is kept.
+            if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
+                fs::remove_dir_all(folder).map_err(with_path(folder))?;
+            }
+
+            let outcome = self.run_seed(test, seed, graded)?;
+            if outcome != CaseOutcome::Passed {
+                return Ok(outcome);
+            }
+        }
+        Ok(CaseOutcome::Passed)
     }
-    Ok(())
-}
 
-/// Returns the program for a task, if `--bin` is set.
-fn program(args: &GradeArgs, task: &Task) -> Option<String> {
-    let workload = task.workload().unwrap_or_else(|| task.name.clone());
-    args.bin.as_ref().map(|bin| bin.replace("{name}", &task.name).replace("{workload}", &workload))
-}
+    /// Returns the file of the program, or its name on `PATH`. A file in the submission's folder takes precedence.
+    fn program_path(&self) -> io::Result<PathBuf> {
+        let Some(program) = &self.program else { return std::env::current_exe() };
+        let folder = self.submission.folder.as_deref().unwrap_or(Path::new(""));
+        let file = folder.join(program);
 
-/// Runs the test of a task in another process. Returns its results, or the reason why it could not run.
-fn run_test(args: &GradeArgs, task: &Task, stop: &Stop) -> Result<Value, String> {
-    let mut command = test_command(args, task).map_err(|error| error.to_string())?;
-    let output = stop.run(&mut command).map_err(|error| error.to_string())?;
-
-    serde_json::from_slice(&output.stdout).map_err(|_| {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        let first_line =
-            stderr.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(PROGRESS));
-        first_line.unwrap_or("no output").to_owned()
-    })
-}
-
-fn test_command(args: &GradeArgs, task: &Task) -> io::Result<Command> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg("test").args(task.flags()).arg("--json").arg("--store").arg(&args.store);
-    if let Some(program) = program(args, task) {
-        command.arg("--bin").arg(program);
-    }
-    if args.sim {
-        command.arg("--sim");
-    }
-    if !args.args.is_empty() {
-        command.arg("--").args(&args.args);
-    }
-    Ok(command)
-}
-
-fn judge(task: &Task, results: &Value) -> CaseOutcome {
-    match task.judge(results) {
-        None => CaseOutcome::Passed,
-        Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
-        Some(reason) => CaseOutcome::Failed(reason),
-    }
-}
-
-impl Graded<'_> {
-    /// Returns the word for the outcome, the verdict that sets its colour, and the reason for a failure.
-    fn outcome(&self) -> (&'static str, Verdict, Option<&str>) {
-        match &self.outcome {
-            CaseOutcome::Passed => ("pass", Verdict::Valid, None),
-            CaseOutcome::Failed(reason) => ("FAIL", Verdict::Invalid, Some(reason)),
-            CaseOutcome::Error(reason) => ("ERROR", Verdict::Unknown, Some(reason)),
+        if file.is_file() {
+            path::absolute(file)
+        } else if program.contains('/') {
+            Err(io::Error::other(format!("no program {program}: there is no such file")))
+        } else {
+            Ok(program.into())
         }
     }
 
-    /// Returns the task's line in the table. After a failure, more lines give the reason.
-    pub(super) fn lines(&self) -> Text {
-        let Task { name, about, hint, .. } = self.task;
-        let (word, verdict, reason) = self.outcome();
-        let mut text =
-            Text::from_verdict("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {about}"));
-        let Some(reason) = reason else { return text };
-
-        text.push(format_args!("         why: {reason}"));
-        if !hint.is_empty() {
-            text.push(format_args!("         look at: {hint}"));
+    /// Returns a command that runs in the submission's folder.
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        if let Some(folder) = &self.submission.folder {
+            command.current_dir(folder);
         }
-        if let Some(report) = &self.report {
-            text.push(format_args!("         look at: {report}"));
-        }
-        text
+        command
     }
 
-    pub(super) fn junit_case(&self) -> Case {
-        let name = format!("{}: {}", self.task.name, self.task.about);
-        Case { name, took: self.took, outcome: self.outcome.clone() }
-    }
+    fn run_seed(&self, test: &Test, seed: u64, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
+        let words = self.test_words(test, seed);
+        graded.seeds.push(seed);
+        graded.command = Some(self.shell_command(&words));
 
-    pub(super) fn json(&self) -> Value {
-        let Task { name, about, hint, .. } = self.task;
-        let (word, _, reason) = self.outcome();
-        json!({
-            "name": name,
-            "about": about,
-            "outcome": word.to_lowercase(),
-            "reason": reason,
-            "hint": hint,
-            "report": self.report,
-            "took_ms": u64::try_from(self.took.as_millis()).unwrap_or(u64::MAX),
+        let results = self.run_test(&words, test.timeout)?;
+        let folder = self.report_folder(test, &results)?;
+        graded.report = Some(folder.join("index.html"));
+        let stderr = results["failure"]["last_words"].as_array().into_iter().flatten();
+        graded.stderr = stderr.filter_map(Value::as_str).map(str::to_owned).collect();
+
+        Ok(match graded.task.judge(&results) {
+            Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
+            Some(reason) => CaseOutcome::Failed(reason),
+            None => unmet_requirement(graded.task, test, &folder)?
+                .map_or(CaseOutcome::Passed, CaseOutcome::Failed),
         })
     }
+
+    /// Returns the arguments of `messenger test` that describe the test and the program.
+    fn test_words(&self, test: &Test, seed: u64) -> Vec<OsString> {
+        let mut words: Vec<_> = test.flags(seed).collect();
+        if let Some(program) = &self.program {
+            words.extend(["--bin".into(), program.into()]);
+        }
+
+        let node_args = &self.grader.args.args;
+        if !node_args.is_empty() {
+            words.push("--".into());
+            words.extend_from_slice(node_args);
+        }
+        words
+    }
+
+    fn shell_command(&self, words: &[OsString]) -> String {
+        let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
+        let command = format!("{} test {}", self.grader.command, words.join(" "));
+        match &self.submission.folder {
+            Some(folder) => format!("cd {} && {command}", quoted(folder.as_os_str())),
+            None => command,
+        }
+    }
+
+    /// Runs a test in another process, and returns its results.
+    fn run_test(&self, words: &[OsString], timeout: Duration) -> io::Result<Value> {
+        let Submission { folder, store, .. } = self.submission;
+        let store = if folder.is_some() { path::absolute(store)? } else { store.clone() };
+        let mut command = self.command(&std::env::current_exe()?);
+        command.args(["test", "--json", "--store"]).arg(store).args(words);
+
+        let output = self.grader.stop.run(&mut command, timeout)?;
+        serde_json::from_slice(&output.stdout)
+            .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))
+    }
+
+    /// Returns the folder of a test's report. The path in the results lacks any bytes of the store's name that are not UTF-8.
+    fn report_folder(&self, test: &Test, results: &Value) -> io::Result<PathBuf> {
+        let name = results["report"].as_str().and_then(|page| Path::new(page).parent()?.file_name());
+        let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;
+        Ok(self.submission.store.join(test.workload.name()).join(name))
+    }
+}
+
+/// Returns why a test has printed no results.
+fn first_error(output: &Output) -> String {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let line = stderr.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with(PROGRESS));
+    line.map_or_else(|| format!("it ended with {}", output.status), str::to_owned)
+}
+
+/// Returns why the history in the report of a valid test fails a requirement of the task.
+fn unmet_requirement(task: &Task, test: &Test, folder: &Path) -> io::Result<Option<String>> {
+    if task.requirements.is_empty() {
+        return Ok(None);
+    }
+
+    let path = folder.join("history.jsonl");
+    let file = BufReader::new(File::open(&path).map_err(with_path(&path))?);
+    let Recorded { histories, names } = history_file::read_all(file, test.workload, Limits::default())
+        .map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
+
+    let reason = histories.iter().find_map(|(_, history)| {
+        task.requirements.iter().find_map(|requirement| requirement.judge(history, &names))
+    });
+    Ok(reason.map(|reason| format!("{reason}. The test is valid, but the task requires more")))
 }

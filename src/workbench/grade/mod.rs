@@ -1,27 +1,24 @@
 //! Suites of tasks that grade programs in any language.
 //!
-//! A suite is a TOML file: [`guide::grade`](crate::guide::grade) has an example. A task has a test, conversations, or
-//! both. A test has the options of `messenger test`, and can have limits on values in its `results.json`. A conversation has
-//! a script of input lines and expected output lines.
-//!
-//! A line of a script is one of
-//!
-//! - `-> LINE`: write this line to the program's stdin;
-//! - `<- JSON`: expect this value as the next line of stdout; consecutive `<~ JSON` lines match in any order;
-//! - `== TEXT`: expect this text as the next line;
-//! - `.. MILLIS`: expect no output for this time;
-//! - `eof`: close stdin; `end`: expect no more output, and exit status 0.
-//!
-//! Placeholders match values that differ between programs: `"$any"`, `"$int"` (not negative), `"$number"`, `"$string"`,
-//! `"$time"` (ISO 8601 in UTC with microseconds), `"$100..115"` (an integer from 100 to 115). `"$id=int"` also stores the
-//! value, which `"$id"` then matches or sends; `"$a+b"` matches a sum.
+//! A suite is a TOML file. A task has a test, conversations, or both. A test has the options of `messenger test`, and can
+//! have limits on values in its `results.json`. A conversation has a script of input lines and expected output lines.
+//! [`guide::grade`](crate::guide::grade) describes the fields and the lines of a script.
 
+#![cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only `messenger grade` runs a suite"))]
+
+pub(crate) mod csv;
+pub(crate) mod page;
 mod pattern;
+pub(crate) mod pointer;
+pub(crate) mod points;
+pub(crate) mod requirement;
 mod session;
+pub(crate) mod table;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
+use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
@@ -29,6 +26,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use thiserror::Error;
 
+use self::pattern::check_placeholders;
+use self::points::Points;
+use self::requirement::Requirement;
 use self::session::{Session, Step};
 
 /// The built-in suites by name.
@@ -75,6 +75,12 @@ pub struct Task {
     /// Conversations, each with a new process.
     #[serde(default, rename = "conversation")]
     pub conversations: Vec<Conversation>,
+    /// Requirements on the history of the test.
+    #[serde(default, rename = "require")]
+    pub(crate) requirements: Vec<Requirement>,
+    /// Number of tests in virtual time, each with the next seed.
+    pub(crate) seeds: Option<u64>,
+    pub(crate) points: Option<Points>,
 }
 
 /// A limit on a value.
@@ -105,7 +111,7 @@ pub struct Conversation {
     /// Arguments for the program, before the arguments of the command line.
     #[serde(default)]
     pub args: Vec<String>,
-    /// The steps: see the [module](self).
+    /// The steps: see [`guide::grade`](crate::guide::grade).
     pub script: Script,
 }
 
@@ -179,6 +185,13 @@ impl Suite {
         let (_, text) = BUILT_IN.into_iter().find(|(known, _)| *known == name)?;
         Some(Self::parse(text).expect("a test reads all built-in suites"))
     }
+
+    /// Finds a task by its name, such as `3c-broadcast`, or by the part before the first hyphen if no other task has it.
+    pub(crate) fn task(&self, name: &str) -> Option<&Task> {
+        let mut numbered = self.tasks.iter().filter(|task| task.number() == name);
+        let only = numbered.next().filter(|_| numbered.next().is_none());
+        self.tasks.iter().find(|task| task.name == name).or(only)
+    }
 }
 
 /// Returns the first option that a suite must not set, such as `--json`.
@@ -211,6 +224,16 @@ impl Task {
         Ok(())
     }
 
+    /// The part of the name before the first hyphen, such as `3c`.
+    pub(crate) fn number(&self) -> &str {
+        self.name.split('-').next().unwrap_or_default()
+    }
+
+    /// The points for a program that passes.
+    pub(crate) fn points_max(&self) -> Points {
+        self.points.unwrap_or(Points::ONE)
+    }
+
     /// The options of the test.
     pub fn flags(&self) -> Vec<String> {
         self.test.as_deref().and_then(shlex::split).unwrap_or_default()
@@ -241,6 +264,17 @@ impl Task {
 }
 
 impl Limit {
+    /// Checks that some value is within the limit, and some value is not.
+    pub(crate) fn check_bounds(&self) -> Result<(), String> {
+        match (self.min, self.max) {
+            (Some(min), Some(max)) if min > max => Err(format!("min {min} is above max {max}")),
+            (min, max) if min.into_iter().chain(max).any(f64::is_nan) => {
+                Err("expected a number, found nan".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn judge(&self, results: &Value) -> Option<String> {
         let Self { what, value, max, min } = self;
         let Some(found) = results.pointer(value).and_then(Value::as_f64) else {
@@ -288,6 +322,21 @@ impl TryFrom<String> for Script {
     }
 }
 
+impl Script {
+    /// Checks that a program can pass the script.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let mut after_eof = self.0.iter().skip_while(|step| !matches!(step, Step::Eof));
+        if after_eof.any(|step| matches!(step, Step::Send(_))) {
+            return Err("a line is sent after eof".to_owned());
+        }
+
+        check_placeholders(self.0.iter().flat_map(|step| match step {
+            Step::Expect { patterns, .. } => &patterns[..],
+            _ => &[],
+        }))
+    }
+}
+
 impl Conversation {
     /// Runs the conversation with a new process. `timeout` is the time limit for each line. `is_stopped` ends all waits.
     ///
@@ -300,7 +349,19 @@ impl Conversation {
         timeout: Duration,
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
-        let mut session = Session::start(program, &self.args, args, timeout, is_stopped)?;
+        self.run(Command::new(program), args, timeout, is_stopped)
+    }
+
+    /// Runs the conversation as [`lead`](Self::lead) does, with a command that has no arguments yet.
+    pub(crate) fn run(
+        &self,
+        mut command: Command,
+        args: &[OsString],
+        timeout: Duration,
+        is_stopped: &AtomicBool,
+    ) -> Result<(), String> {
+        command.args(&self.args).args(args);
+        let mut session = Session::start(command, timeout, is_stopped)?;
         let Err(mut error) = self.script.0.iter().try_for_each(|step| session.run(step)) else {
             return Ok(());
         };

@@ -1,12 +1,10 @@
 //! Runs a conversation with a process, and matches its output.
 
-use std::ffi::OsString;
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::path::Path;
 use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -49,31 +47,28 @@ pub(super) struct Session<'a> {
     stdin: Option<ChildStdin>,
     /// The lines of stdout. An error means that a line was too long. No line is read after it.
     lines: Receiver<Result<String, String>>,
-    stderr: Option<JoinHandle<Vec<u8>>>,
+    /// The end of stderr, when the program has closed it.
+    stderr: Receiver<Vec<u8>>,
     bindings: Bindings,
     /// The last input, for errors.
     last_sent: String,
 }
 
 impl<'a> Session<'a> {
-    /// Starts a program with the arguments of the conversation, followed by those of the user.
     pub(super) fn start(
-        program: &Path,
-        conversation_args: &[String],
-        user_args: &[OsString],
+        mut command: Command,
         timeout: Duration,
         is_stopped: &'a AtomicBool,
     ) -> Result<Self, String> {
-        let mut command = Command::new(program);
-        command.args(conversation_args).args(user_args);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = Running::spawn(&mut command)
-            .map_err(|error| format!("cannot start {}: {error}", program.display()))?;
+            .map_err(|error| format!("cannot start {}: {error}", command.get_program().display()))?;
         let (stdin, stdout, stderr) = process.pipes().ok_or("the program has no stdin, stdout or stderr")?;
 
         let (sender, lines) = mpsc::sync_channel(LINES_MAX);
         thread::spawn(move || read_lines(stdout, &sender));
-        let stderr = thread::spawn(move || read_tail(stderr));
+        let (sender, tail) = mpsc::channel();
+        thread::spawn(move || sender.send(read_tail(stderr)));
 
         Ok(Self {
             process,
@@ -81,7 +76,7 @@ impl<'a> Session<'a> {
             is_stopped,
             stdin: Some(stdin),
             lines,
-            stderr: Some(stderr),
+            stderr: tail,
             bindings: Bindings::new(),
             last_sent: "its start".to_owned(),
         })
@@ -117,7 +112,7 @@ impl<'a> Session<'a> {
                 return Ok(());
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("it read nothing for {} seconds", self.timeout.as_secs()),
+            Err(_) => format!("it read nothing for {} s", self.timeout.as_secs_f64()),
         };
         Err(format!("cannot write {}: {error}", self.last_sent))
     }
@@ -170,7 +165,7 @@ impl<'a> Session<'a> {
             Ok(Ok(line)) => return Ok(line),
             Ok(Err(too_long)) => too_long,
             Err(RecvTimeoutError::Timeout) => {
-                format!("nothing for {} seconds; does it flush its stdout?", self.timeout.as_secs())
+                format!("nothing for {} s; does it flush its stdout?", self.timeout.as_secs_f64())
             }
             Err(RecvTimeoutError::Disconnected) => "the end of its stdout".to_owned(),
         };
@@ -232,7 +227,8 @@ impl<'a> Session<'a> {
     /// Kills the program and returns the end of its stderr as one line.
     pub(super) fn kill_and_read_stderr(&mut self) -> String {
         self.process.kill();
-        let stderr = self.stderr.take().and_then(|thread| thread.join().ok()).unwrap_or_default();
+        // A daemon that the program has started can keep the pipe open.
+        let stderr = self.wait(&self.stderr, self.timeout).unwrap_or_default();
 
         let text = String::from_utf8_lossy(&stderr);
         let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();

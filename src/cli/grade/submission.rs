@@ -1,0 +1,76 @@
+//! The programs to grade: one in the current folder, or one in each subfolder of `--submissions`.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::args::GradeArgs;
+use crate::cli::terminal::invalid;
+
+const SUBMISSIONS_MAX: usize = 10_000;
+
+pub(super) struct Submission {
+    pub(super) name: String,
+    /// The working folder of its programs. `None` is the current folder.
+    pub(super) folder: Option<PathBuf>,
+    /// The folder of its reports.
+    pub(super) store: PathBuf,
+}
+
+/// Returns the submissions in the order of their names. Without `--submissions`, the only one has the name `program`.
+pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission>> {
+    let Some(parent) = &args.submissions else {
+        return Ok(vec![Submission { name: program.to_owned(), folder: None, store: args.store.clone() }]);
+    };
+
+    let folders = subfolders(parent, &args.store, SUBMISSIONS_MAX)
+        .map_err(|error| invalid(format!("--submissions {}: {error}", parent.display())))?;
+    let submission = |folder: PathBuf| {
+        let name = folder.file_name().unwrap_or_default().to_owned();
+        let store = args.store.join("submissions").join(&name);
+        Submission { name: name.to_string_lossy().into_owned(), folder: Some(folder), store }
+    };
+    Ok(folders.into_iter().map(submission).collect())
+}
+
+/// Returns the sorted subfolders, without hidden ones and without the store.
+fn subfolders(parent: &Path, store: &Path, count_max: usize) -> io::Result<Vec<PathBuf>> {
+    let store = store.canonicalize().ok();
+    let mut folders = Vec::new();
+    for entry in fs::read_dir(parent)? {
+        let entry = entry?;
+        let path = entry.path();
+        let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+        let is_store = store.is_some() && path.canonicalize().ok() == store;
+        if path.is_dir() && !is_hidden && !is_store {
+            folders.push(path);
+        }
+        if folders.len() > count_max {
+            return Err(invalid(format!("too many subfolders: expected at most {count_max}")));
+        }
+    }
+
+    if folders.is_empty() {
+        return Err(invalid("no subfolder: expected one for each submission"));
+    }
+    folders.sort();
+    Ok(folders)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hidden_folders_and_the_store_do_not_count_for_the_limit() {
+        let parent = std::env::temp_dir().join(format!("messenger-submissions-{}", std::process::id()));
+        for name in ["b", "a", ".git", "store"] {
+            fs::create_dir_all(parent.join(name)).unwrap();
+        }
+        let [at_limit, above] = [2, 1].map(|count_max| subfolders(&parent, &parent.join("store"), count_max));
+        fs::remove_dir_all(&parent).unwrap();
+
+        assert_eq!(at_limit.unwrap(), [parent.join("a"), parent.join("b")]);
+        assert_eq!(above.unwrap_err().to_string(), "too many subfolders: expected at most 1");
+    }
+}

@@ -1,0 +1,90 @@
+//! Loads a suite, and checks its tasks before any of them runs.
+
+use std::io;
+
+use super::args::GradeArgs;
+use super::test::Test;
+use crate::cli::input::read_text;
+use crate::cli::own_node::OwnNode;
+use crate::cli::terminal::invalid;
+use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
+use crate::workbench::traced;
+
+const SUITE_MEBIBYTES_MAX: usize = 4;
+
+/// A task without a mistake.
+pub(super) struct Checked<'a> {
+    pub(super) task: &'a Task,
+    pub(super) test: Option<Test>,
+}
+
+/// Returns a built-in suite, or the suite in a file.
+pub(super) fn load(args: &GradeArgs) -> io::Result<Suite> {
+    let name = args.suite_name();
+    if let Some(suite) = Suite::built_in(&name) {
+        return Ok(suite);
+    }
+
+    let text = read_text(&args.suite, SUITE_MEBIBYTES_MAX).map_err(|error| {
+        let names = BUILT_IN.map(|(name, _)| name).join(", ");
+        invalid(format!("{name}: {error}; expected a TOML file, or one of {names}"))
+    })?;
+    Suite::parse(&text).map_err(|error| invalid(format!("{name}: {}", describe(&error, &text))))
+}
+
+/// Describes an error in the text of a suite in one line. The parser's own description has several lines.
+fn describe(error: &SuiteError, text: &str) -> String {
+    let SuiteError::Toml(error) = error else { return error.to_string() };
+    let start = error.span().map_or(0, |span| span.start);
+    let line = 1 + text.bytes().take(start).filter(|&byte| byte == b'\n').count();
+    format!("line {line}: {}", error.message())
+}
+
+/// Checks all tasks. Returns those of `--task` in the order of the suite, or all without this option.
+pub(super) fn select<'a>(
+    suite: &'a Suite,
+    args: &GradeArgs,
+    own: OwnNode<'_>,
+) -> io::Result<Vec<Checked<'a>>> {
+    let names: Vec<&str> = args.tasks.iter().map(|name| full_name(suite, name)).collect::<io::Result<_>>()?;
+
+    let mut selected = Vec::new();
+    for task in &suite.tasks {
+        let in_task = |error| invalid(format!("{}: task {:?}: {error}", args.suite_name(), task.name));
+        let test = check(task, args, own).map_err(in_task)?;
+        if !names.is_empty() && !names.contains(&&*task.name) {
+            continue;
+        }
+
+        if let Some(test) = test.as_ref().filter(|_| !args.list) {
+            test.check_nodes(args, own).map_err(in_task)?;
+        }
+        selected.push(Checked { task, test });
+    }
+
+    let is_virtual = selected.iter().flat_map(|checked| &checked.test).any(|test| test.is_virtual);
+    if is_virtual && args.bin.is_some() && !args.list {
+        traced::check()
+            .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
+    }
+    Ok(selected)
+}
+
+fn full_name<'a>(suite: &'a Suite, name: &str) -> io::Result<&'a str> {
+    suite.task(name).map(|task| &*task.name).ok_or_else(|| {
+        let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
+        invalid(format!("--task {name}: expected one of {}", known.join(", ")))
+    })
+}
+
+/// Checks a task, and returns its test if it has one.
+fn check(task: &Task, args: &GradeArgs, own: OwnNode<'_>) -> io::Result<Option<Test>> {
+    for (number, conversation) in (1..).zip(&task.conversations) {
+        conversation.script.check().map_err(|error| invalid(format!("conversation {number}: {error}")))?;
+    }
+
+    if task.test.is_none() && (task.seeds.is_some() || !task.requirements.is_empty()) {
+        return Err(invalid("seeds and require apply to a test, and the task has none"));
+    }
+    task.test.is_some().then(|| Test::new(task, args, own.workloads)).transpose()
+}

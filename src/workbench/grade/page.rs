@@ -1,0 +1,119 @@
+//! A table of grades as a page with links to the reports.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use maud::{DOCTYPE, Markup, html};
+
+use super::table::{Graded, Row, Table};
+use crate::workbench::report::html::{head, output_lines};
+use crate::workbench::text::format::{counted, printable};
+
+const STYLE: &str = "
+main.grades { --verdict: var(--faint); max-width: 90rem; }
+.grades th, .grades td { padding: 0.3rem 0.5rem; }
+.grades tbody th { position: sticky; left: 0; max-width: 14rem; overflow: hidden; text-overflow: ellipsis;
+  background: var(--paper); }
+.grades thead th { white-space: normal; vertical-align: bottom; }
+.grades .pass a, .grades .pass { color: var(--valid); }
+.grades .fail a, .grades .fail { color: var(--invalid); font-weight: 600; }
+.grades .error a, .grades .error { color: var(--unknown); font-weight: 600; }
+.grades h2, .grades p { overflow-wrap: anywhere; }
+.grades section p { margin: 0.3rem 0; }
+";
+
+/// Returns the page for the folder `store`, which contains the reports.
+pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            (head("Grades", STYLE))
+            body {
+                main.grades {
+                    h1 { "Grades" }
+                    p { (printable(table.about.trim_end())) }
+                    p.note {
+                        (counted(table.rows.len(), "submission")) ", each of at most " (table.points_max().to_string())
+                        " points. A result links to its report, and a name to its failures."
+                    }
+                    div.wide { (grades(table, store)) }
+                    @for (number, row) in table.rows.iter().enumerate() {
+                        @if row.passed() < row.tasks.len() { (failures(number, row, store)) }
+                    }
+                }
+            }
+        }
+        "\n"
+    };
+    page.into_string()
+}
+
+fn grades(table: &Table<'_>, store: &Path) -> Markup {
+    let passed = |column: usize| table.rows.iter().filter(|row| row.tasks[column].is_passed()).count();
+    html! {
+        table {
+            thead {
+                tr {
+                    th { "submission" }
+                    th { "points" }
+                    @for task in &table.tasks { th title=(printable(&task.about)) { (printable(&task.name)) } }
+                }
+            }
+            tbody {
+                @for (number, row) in table.rows.iter().enumerate() { (grade(number, row, store)) "\n" }
+            }
+            tfoot {
+                tr.note {
+                    th { "passed by" }
+                    td {}
+                    @for column in 0..table.tasks.len() { td { (passed(column)) } }
+                }
+            }
+        }
+    }
+}
+
+fn grade(number: usize, row: &Row<'_>, store: &Path) -> Markup {
+    let failures = (row.passed() < row.tasks.len()).then(|| format!("#row-{number}"));
+    html! {
+        tr {
+            th { a href=[&failures] { (printable(&row.name)) } }
+            td { (row.points().to_string()) }
+            @for graded in &row.tasks {
+                @let target = report_link(graded, store).or_else(|| graded.reason().and(failures.clone()));
+                td class=(graded.word()) { a href=[target] { (graded.word()) } }
+            }
+        }
+    }
+}
+
+fn failures(number: usize, row: &Row<'_>, store: &Path) -> Markup {
+    html! {
+        section id={ "row-" (number) } {
+            h2 { (printable(&row.name)) }
+            @for graded in &row.tasks {
+                @if let Some(reason) = graded.reason() {
+                    p {
+                        a class=(graded.word()) href=[report_link(graded, store)] { (printable(&graded.task.name)) }
+                        " " (printable(reason))
+                    }
+                    @if !graded.stderr.is_empty() { (output_lines(&graded.stderr)) }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the address of a report, relative to the store. The name of a submission can have any bytes.
+fn report_link(graded: &Graded<'_>, store: &Path) -> Option<String> {
+    let path = graded.report.as_ref()?.strip_prefix(store).ok()?;
+    let mut link = String::new();
+    for &byte in path.as_os_str().as_encoded_bytes() {
+        if byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
+            link.push(char::from(byte));
+        } else {
+            let _ = write!(link, "%{byte:02X}");
+        }
+    }
+    Some(link)
+}

@@ -1,0 +1,98 @@
+//! The grades of several programs in one table.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::Task;
+use super::points::Points;
+use crate::workbench::report::junit::CaseOutcome;
+
+/// A row for each program, and a column for each task.
+pub(crate) struct Table<'a> {
+    pub(crate) about: &'a str,
+    pub(crate) tasks: Vec<&'a Task>,
+    pub(crate) rows: Vec<Row<'a>>,
+}
+
+/// The grade of one program.
+pub(crate) struct Row<'a> {
+    pub(crate) name: String,
+    pub(crate) tasks: Vec<Graded<'a>>,
+}
+
+/// The result of one program in one task.
+pub(crate) struct Graded<'a> {
+    pub(crate) task: &'a Task,
+    pub(crate) program: String,
+    pub(crate) took: Duration,
+    pub(crate) outcome: CaseOutcome,
+    /// The seeds of the tests that ran. Only the last one can have failed.
+    pub(crate) seeds: Vec<u64>,
+    /// The page of the last test.
+    pub(crate) report: Option<PathBuf>,
+    /// The shell command that repeats the last test.
+    pub(crate) command: Option<String>,
+    /// The last lines of a node that ended the test.
+    pub(crate) stderr: Vec<String>,
+}
+
+impl Table<'_> {
+    pub(crate) fn points_max(&self) -> Points {
+        self.tasks.iter().map(|task| task.points_max()).sum()
+    }
+}
+
+impl Row<'_> {
+    pub(crate) fn points(&self) -> Points {
+        self.tasks.iter().map(Graded::points).sum()
+    }
+
+    pub(crate) fn passed(&self) -> usize {
+        self.tasks.iter().filter(|graded| graded.is_passed()).count()
+    }
+
+    /// The names of the tasks that the program failed.
+    pub(crate) fn failures(&self) -> Vec<&str> {
+        self.names(|outcome| matches!(outcome, CaseOutcome::Failed(_)))
+    }
+
+    /// The names of the tasks that have no verdict.
+    pub(crate) fn errors(&self) -> Vec<&str> {
+        self.names(|outcome| matches!(outcome, CaseOutcome::Error(_)))
+    }
+
+    fn names(&self, is_wanted: fn(&CaseOutcome) -> bool) -> Vec<&str> {
+        self.tasks
+            .iter()
+            .filter(|graded| is_wanted(&graded.outcome))
+            .map(|graded| &*graded.task.name)
+            .collect()
+    }
+}
+
+impl Graded<'_> {
+    pub(crate) fn is_passed(&self) -> bool {
+        self.outcome == CaseOutcome::Passed
+    }
+
+    pub(crate) fn points(&self) -> Points {
+        if self.is_passed() { self.task.points_max() } else { Points::default() }
+    }
+
+    /// Returns `pass`, `fail` or `error`.
+    pub(crate) const fn word(&self) -> &'static str {
+        match self.outcome {
+            CaseOutcome::Passed => "pass",
+            CaseOutcome::Failed(_) => "fail",
+            CaseOutcome::Error(_) => "error",
+        }
+    }
+
+    /// Why the task is not passed.
+    pub(crate) fn reason(&self) -> Option<&str> {
+        match &self.outcome {
+            CaseOutcome::Passed => None,
+            CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Some(reason),
+        }
+    }
+}
