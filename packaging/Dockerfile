@@ -10,4 +10,5 @@ RUN cargo build --release --locked && strip target/release/messenger
 
 FROM scratch
 COPY --from=build /build/target/release/messenger /messenger
+COPY --from=build /build/LICENSE /LICENSE
 ENTRYPOINT ["/messenger"]

@@ -8,6 +8,26 @@ jobs:
       - uses: actions/checkout@v4
       # Set the repository's variable MESSENGER_REPOSITORY to the OWNER/NAME of Messenger's sources.
       - uses: actions/checkout@v4
-        with: { repository: "${{ vars.MESSENGER_REPOSITORY }}", path: messenger }
-      - run: cargo install --path messenger --locked
-      - run: messenger grade gossip-glomers --bin './{name}' --junit grade.xml
+        with: { repository: "${{ vars.MESSENGER_REPOSITORY }}", path: .messenger }
+      - id: sources
+        run: echo "commit=$(git -C .messenger rev-parse HEAD)" >> "$GITHUB_OUTPUT"
+      - id: cache
+        uses: actions/cache/restore@v4
+        with: { path: ~/.cargo/bin/messenger, key: "messenger-${{ steps.sources.outputs.commit }}" }
+      - if: steps.cache.outputs.cache-hit != 'true'
+        run: cargo install --path .messenger --locked
+      # Saved before the grade, because a failed task fails the job.
+      - if: steps.cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with: { path: ~/.cargo/bin/messenger, key: "${{ steps.cache.outputs.cache-primary-key }}" }
+      # Replace this step by the command that builds ./1-echo to ./6c-txn.
+      - run: if [ -f Makefile ]; then make; fi
+      - run: messenger grade gossip-glomers --sim --bin './{name}' --junit grade.xml
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: grade
+          path: |
+            grade.xml
+            store/index.html
+            store/*/2*/index.html

@@ -24,7 +24,8 @@ jobs:
       - run: strip target/${{ matrix.target }}/release/messenger
       - run: |
           mkdir dist
-          tar -C target/${{ matrix.target }}/release -czf dist/messenger-${{ matrix.target }}.tar.gz messenger
+          tar -czf dist/messenger-${{ matrix.target }}.tar.gz README.md LICENSE docs \
+            -C target/${{ matrix.target }}/release messenger
       - uses: PyO3/maturin-action@v1
         with:
           working-directory: packaging
@@ -32,7 +33,7 @@ jobs:
           args: --release --locked --out ../dist
       - if: matrix.target == 'x86_64-unknown-linux-musl'
         run: |
-          cp target/${{ matrix.target }}/release/messenger packaging/npm/
+          cp -r target/${{ matrix.target }}/release/messenger README.md LICENSE docs packaging/npm/
           cd packaging/npm && npm pack --pack-destination ../../dist
       - uses: softprops/action-gh-release@v2
         with:
