@@ -157,7 +157,7 @@ fn tasks_have_fixed_seeds() {
     write_suite(&folder, &[ECHO, &format!("{ECHO}\nseeds = 2"), "test = '-w echo --time-limit 1 --seed 70'"]);
     let seeds = |words: &str| {
         let grade = grade_json(&folder, &format!("suite.toml --sim {words}"), 0);
-        Value::from_iter(grade["tasks"].as_array().unwrap().iter().map(|task| task["seeds"].clone()))
+        grade["tasks"].as_array().unwrap().iter().map(|task| task["seeds"].clone()).collect::<Value>()
     };
 
     assert_eq!(seeds("--junit grade.xml"), json!([[1, 2, 3], [1, 2], [70]]));

@@ -38,7 +38,7 @@ pub(super) fn list(tasks: &[Checked<'_>]) -> Text {
             text.push(format_args!(
                 "  {}: {}",
                 limit.what,
-                Vec::from_iter(bounds.into_iter().flatten()).join(", ")
+                bounds.into_iter().flatten().collect::<Vec<_>>().join(", ")
             ));
         }
     }
@@ -113,7 +113,8 @@ pub(super) fn json(args: &GradeArgs, table: &Table<'_>) -> Value {
                 json["name"] = json!(row.name);
                 json
             };
-            json!({"submissions": Vec::from_iter(rows.iter().map(submission)), "page": args.page().to_string_lossy()})
+            let submissions: Value = rows.iter().map(submission).collect();
+            json!({"submissions": submissions, "page": args.page().to_string_lossy()})
         }
     };
     json["suite"] = args.suite_name().into();
@@ -126,7 +127,7 @@ fn row_json(table: &Table<'_>, row: &Row<'_>) -> Value {
         "of": row.tasks.len(),
         "points": row.points().json(),
         "points_max": table.points_max().json(),
-        "tasks": Vec::from_iter(row.tasks.iter().map(task_json)),
+        "tasks": row.tasks.iter().map(task_json).collect::<Value>(),
     })
 }
 

@@ -20,7 +20,7 @@ impl ResultsShape {
 
         let counts = &results["stats"]["all"];
         let kinds = world.workload().operations().into_iter().map(|kind| (kind.to_owned(), counts.clone()));
-        results["stats"]["by_kind"] = Map::from_iter(kinds).into();
+        results["stats"]["by_kind"] = kinds.collect();
 
         // The members of a user's workload can depend on its history.
         if workload::by_name(world.workload().name()).is_none() {
