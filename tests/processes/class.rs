@@ -231,7 +231,8 @@ fn a_class_has_one_table_and_one_page() {
     let Some(()) = python(&submission(&folder, "=zoe <#1>"), NODE) else { return };
     write_script(&submission(&folder, "crashes"), "cat reason >&2; exit 3");
     fs::write(folder.join("class/crashes/reason"), "out of luck\n").unwrap();
-    write_script(&submission(&folder, "hangs"), "exec sleep 600");
+    // Only a test sets the variable. A conversation would wait in real time.
+    write_script(&submission(&folder, "hangs"), "[ -n \"$MESSENGER_DATA\" ] && exec sleep 600");
     submission(&folder, "007");
 
     fs::write(folder.join("names"), "n1\n").unwrap();
@@ -240,7 +241,7 @@ fn a_class_has_one_table_and_one_page() {
         <- {"src":"n1","dest":"c0","body":"$any"}"#;
     write_suite(&folder, &[test, &format!("[[task.conversation]]\nscript = '''{script}'''")]);
 
-    let words = "suite.toml --sim --submissions class --bin ./node --csv grades.csv --patience 3 --jobs 4";
+    let words = "suite.toml --sim --submissions class --bin ./node --csv grades.csv --patience 30 --jobs 4";
     let grade = grade_json(&folder, words, 1);
     let expected = "submission,points,maximum,a,b,errors\n'007,0,3.5,0,0,\"a b\"\n\"'=zoe <#1>\",3.5,3.5,2.5,1,\n\
                     crashes,0,3.5,0,0,\nhangs,0,3.5,0,0,\n";
