@@ -17,6 +17,8 @@ pub(super) enum WorkbenchCommand {
     Explore(explore::ExploreArgs),
     /// Print the operations, messages, faults and stderr of a test in one order
     Logs(logs::LogsArgs),
+    /// Combine the results of the shards of a search
+    Merge(explore::merge::MergeArgs),
     /// Measure the throughput, CPU time, memory and latency of one node
     Bench(bench::BenchArgs),
     /// Grade programs with a suite of tests: Gossip Glomers, a course, or your own
@@ -33,6 +35,7 @@ impl WorkbenchCommand {
             Self::Test(args) => test::run(args, own),
             Self::Explore(args) => explore::run(args, own),
             Self::Logs(args) => logs::run(&args).map(|()| ExitCode::SUCCESS),
+            Self::Merge(args) => explore::merge::run(&args),
             Self::Bench(args) => bench::run(&args, own),
             Self::Grade(args) => grade::run(&args, own),
             Self::Check(args) => check::run(&args),

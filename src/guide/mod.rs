@@ -13,6 +13,7 @@
 //! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
 //! | [maelstrom] | differences from Maelstrom |
 //! | [grade] | suites, CI, untrusted programs |
+//! | [batches] | a class in one table, a search on many machines |
 //! | [library] | handlers, types, calls, timers, persistence, options |
 //! | [simulate] | tests of your own node in virtual time |
 //! | [virtual_time] | programs in any language in virtual time: requirements, limits |
@@ -43,6 +44,7 @@ pages! {
     verdicts: "verdicts.md",
     maelstrom: "maelstrom.md",
     grade: "grade.md",
+    batches: "batches.md",
     library: "library.md",
     simulate: "simulate.md",
     virtual_time: "virtual-time.md",

@@ -8,6 +8,8 @@ mod support;
 mod bad_input;
 mod bench;
 mod check;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod class;
 mod course;
 mod course_page;
 mod data;
@@ -39,6 +41,7 @@ mod resources;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod scenarios;
 mod serve;
+mod shards;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod silence;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]

@@ -28,13 +28,19 @@ const PROGRAM_SEEDS_MAX: u64 = 3;
 /// Maximum number of remaining faults that are listed.
 const LISTED_MAX: usize = 10;
 
-/// Reduces a failed test and writes its report. If the reduced test does not fail again, prints `summary`, the summary of the
-/// first failure, and returns the verdict unknown.
+/// The verdict of a failure, and the summary of the report that shows it.
+pub(super) struct Reduced {
+    pub(super) verdict: Verdict,
+    pub(super) summary: Text,
+}
+
+/// Reduces a failed test and writes its report. If the reduced test does not fail again, returns `summary`, the summary of the
+/// first failure, and the verdict unknown.
 pub(super) fn reduce(
     tested: &Tested<'_>,
     failure: FoundFailure,
     summary: Option<Text>,
-) -> io::Result<Verdict> {
+) -> io::Result<Reduced> {
     let args = tested.args;
     let FoundFailure { plan, signature } = failure;
     let seed = plan.settings.seed;
@@ -58,8 +64,7 @@ pub(super) fn reduce(
             args,
             &format!("seed {seed} failed once and did not fail again. The report shows that failure."),
         )?;
-        print_text(args, &summary.unwrap_or_default())?;
-        return Ok(Verdict::Unknown);
+        return Ok(Reduced { verdict: Verdict::Unknown, summary: summary.unwrap_or_default() });
     };
 
     if run_with_long_recovery(tested, &run).is_some() {
@@ -67,8 +72,8 @@ pub(super) fn reduce(
             args,
             &format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow"),
         )?;
-        print_text(args, &tested.report(&tested.run_for_report(with_journal(&plan)))?)?;
-        return Ok(Verdict::Invalid);
+        let summary = tested.report(&tested.run_for_report(with_journal(&plan)))?;
+        return Ok(Reduced { verdict: Verdict::Invalid, summary });
     }
 
     let Shrunk { tries, is_minimal, .. } = shrunk;
@@ -81,8 +86,7 @@ pub(super) fn reduce(
     print_line(args, &format!("  before: {before}"))?;
     print_line(args, &format!("  after:  {after}"))?;
     print_text(args, &remaining_faults(&shrunk))?;
-    print_text(args, &tested.report(&run)?)?;
-    Ok(Verdict::Invalid)
+    Ok(Reduced { verdict: Verdict::Invalid, summary: tested.report(&run)? })
 }
 
 /// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
