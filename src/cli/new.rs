@@ -1,5 +1,6 @@
 //! `messenger new`: creates a folder with a small node.
 
+use std::env;
 use std::fmt::Write as _;
 use std::fs;
 use std::io;
@@ -95,6 +96,11 @@ impl Language {
             Self::Go => Template {
                 files: &[
                     File { path: "main.go", about: "the node", text: include_str!("new/go/main.go") },
+                    File {
+                        path: "node.go",
+                        about: "messages, calls, timers and services",
+                        text: include_str!("new/go/node.go"),
+                    },
                     File { path: "go.mod", about: "its name", text: include_str!("new/go/go.mod.txt") },
                 ],
                 build: Some("go build"),
@@ -123,6 +129,10 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     let has_files = fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
     if has_files || folder.is_file() {
         return Err(invalid(format!("{} exists: expected a new or an empty folder", folder.display())));
+    }
+
+    if *lang == Language::Go && is_gopath(folder) {
+        return Err(invalid(format!("{} is the GOPATH, where Go builds no module", folder.display())));
     }
 
     let template = lang.template();
@@ -188,6 +198,10 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     if lang == Language::Rust && RESERVED.contains(&name) {
         return Err(invalid(format!("folder {name:?}: Cargo reserves this name")));
     }
+    let is_version = name.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
+    if lang == Language::Go && is_version {
+        return Err(invalid(format!("folder {name:?}: Go reads this name as the version of a module")));
+    }
 
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain) {
@@ -195,6 +209,15 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     }
     let expected = "expected ASCII letters, digits, - and _ in its name, and a letter first";
     Err(invalid(format!("folder {:?}: {expected}", folder.display().to_string())))
+}
+
+/// Whether the folder is in the variable `GOPATH`, or is its default, `~/go`.
+fn is_gopath(folder: &Path) -> bool {
+    let Ok(folder) = std::path::absolute(folder) else { return false };
+    match env::var_os("GOPATH").filter(|paths| !paths.is_empty()) {
+        Some(paths) => env::split_paths(&paths).any(|path| path == folder),
+        None => env::var_os("HOME").is_some_and(|home| Path::new(&home).join("go") == folder),
+    }
 }
 
 /// Returns the dependency on this crate for `Cargo.toml`. The crate is not in a registry, so the dependency is a path.
@@ -210,7 +233,8 @@ fn dependency_source(given: Option<&Path>, lang: Language) -> io::Result<String>
     let manifest = fs::read_to_string(sources.join("Cargo.toml")).unwrap_or_default();
     if !manifest.contains(concat!("name = \"", env!("CARGO_PKG_NAME"), "\"")) {
         return Err(invalid(format!(
-            "--path: expected the folder of messenger's sources; {} does not contain them",
+            "--path: expected the folder of messenger's sources; {} does not contain them. A node in Rust needs them; \
+             --lang python, go and js do not",
             sources.display()
         )));
     }

@@ -36,6 +36,7 @@ mod resources;
 mod scenarios;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod silence;
+mod starters;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod system_faults;
 mod trace;

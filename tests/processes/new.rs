@@ -166,12 +166,25 @@ fn existing_files_are_not_changed() {
         (&parent.join("1st"), "python", "a letter first"),
         (&parent.join("a node"), "python", "letters, digits, - and _"),
         (&parent.join("build"), "rust", "Cargo reserves this name"),
+        (&parent.join("v2"), "go", "the version of a module"),
     ] {
         let output = run(messenger(&["new", path.to_str().unwrap(), "--lang", lang]), b"");
         assert_eq!(output.status.code(), Some(254));
         assert!(text(&output.stderr).contains(reason), "{}", text(&output.stderr));
     }
     assert_eq!(fs::read_to_string(folder.join("node.py")).unwrap(), "mine");
+}
+
+#[test]
+fn a_node_in_go_is_not_created_in_the_gopath() {
+    let home = folder("home");
+    for (name, gopath) in [("go", PathBuf::new()), ("work", home.join("work"))] {
+        let mut command = messenger(&["new", name, "--lang", "go"]);
+        command.current_dir(&home).env("HOME", &home).env("GOPATH", gopath);
+        let output = run(command, b"");
+        assert_eq!(output.status.code(), Some(254));
+        assert!(text(&output.stderr).contains("is the GOPATH"), "{}", text(&output.stderr));
+    }
 }
 
 #[test]

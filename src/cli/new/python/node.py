@@ -1,57 +1,202 @@
 #!/usr/bin/env python3
-"""A node for Maelstrom: echo and broadcast."""
+"""A node for Maelstrom: echo and broadcast.
 
+The first part has messages, calls, timers and services. Your code is in the second part.
+All code runs on one thread: other handlers and timers run only at an `await`.
+"""
+
+import asyncio
+import inspect
+import itertools
 import json
+import os
+import random
+import selectors
 import sys
-import threading
-import time
+import traceback
 
-# Seconds between retries of messages to other nodes. With None each message is sent once, and a partition can drop it.
-RETRY_EVERY = None
+
+def log(*values):
+    """Writes a line to stderr. Stdout is for messages only."""
+    print(*values, file=sys.stderr, flush=True)
 
 
 class Error(Exception):
-    """An error response: a code of Maelstrom's protocol, and a text."""
+    """An error of the protocol (`messenger help errors`). If a handler raises it, it is the response."""
+
+    def __init__(self, code, text):
+        super().__init__(f"error {code}: {text}")
+        self.code, self.text = code, text
+
+
+class Body(dict):
+    """The body of a request. A missing field is the sender's mistake."""
+
+    def __missing__(self, field):
+        raise Error(12, f"{field} is missing")
 
 
 class Node:
     def __init__(self):
         self.id = None  # "n1"
         self.ids = []  # all nodes
-        self.next_msg_id = 0
-        self.unacknowledged = {}  # msg_id: message to another node
+        self.peers = []  # all other nodes
+        self.reply_ids = itertools.count()
+        # A random start: after a restart, a late response to the killed process must not match a new call.
+        self.call_ids = itertools.count(random.randrange(2**20, 2**30))
+        self.calls = {}  # msg_id: future of the response
+        self.tasks = set()  # asyncio does not keep its tasks alive
+        self.loop = asyncio.SelectorEventLoop(selectors.SelectSelector())  # select also accepts a file as stdin
+        asyncio.set_event_loop(self.loop)
 
-    def send(self, src, dest, body):
-        message = {"src": src, "dest": dest, "body": {"msg_id": self.next_msg_id, **body}}
-        self.next_msg_id += 1
-        # One message per line. Without flush, the line may stay in a buffer of this process.
-        print(json.dumps(message), flush=True)
-        return message
+    def send(self, dest, body, src=None):
+        """Sends a message that gets no response."""
+        print(json.dumps({"src": src or self.id, "dest": dest, "body": body}), flush=True)
 
     def reply(self, request, body):
+        """Sends the response, if the request has a msg_id."""
         if "msg_id" in request["body"]:
-            self.send(request["dest"], request["src"], {"in_reply_to": request["body"]["msg_id"], **body})
+            ids = {"in_reply_to": request["body"]["msg_id"], "msg_id": next(self.reply_ids)}
+            self.send(request["src"], {**body, **ids}, src=request["dest"])
+            request["has_response"] = True
 
-    def call(self, dest, body):
-        """Sends a request to another node, and stores it for retries until the node responds."""
-        message = self.send(self.id, dest, body)
-        self.unacknowledged[message["body"]["msg_id"]] = message
+    async def call(self, dest, body, timeout=1.0):
+        """Sends a request and returns the body of its response. Raises Error, with code 0 after the timeout."""
+        msg_id = next(self.call_ids)
+        self.calls[msg_id] = self.loop.create_future()
+        try:
+            self.send(dest, {**body, "msg_id": msg_id})
+            response = await asyncio.wait_for(self.calls[msg_id], timeout)
+        except asyncio.TimeoutError:
+            raise Error(0, f"no response from {dest} within {timeout} s") from None
+        finally:
+            del self.calls[msg_id]
+        if response.get("type") == "error":
+            raise Error(response.get("code", 13), response.get("text", ""))
+        return response
 
-    def retry(self):
-        for message in self.unacknowledged.values():
-            print(json.dumps(message), flush=True)
+    def spawn(self, function, *args):
+        """Runs a `def` or an `async def` in the background."""
+        task = self.loop.create_task(attempt(function, *args))
+        self.tasks.add(task)
+        task.add_done_callback(self.tasks.discard)
+
+    def every(self, seconds, function):
+        """Spawns the function at this interval, once the node has its id."""
+        self.loop.call_later(seconds, self.tick, seconds, function)
+
+    def tick(self, seconds, function):
+        self.every(seconds, function)
+        if self.id is not None:
+            self.spawn(function)
+
+    def run(self):
+        """Handles messages until stdin ends."""
+        self.loop.add_reader(sys.stdin, self.read, bytearray())
+        self.loop.run_forever()
+        for task in self.tasks:
+            task.cancel()
+        self.loop.run_until_complete(asyncio.gather(*self.tasks, return_exceptions=True))
+
+    def read(self, buffer):
+        data = os.read(sys.stdin.fileno(), 65536)
+        *lines, buffer[:] = (buffer + (data or b"\n")).split(b"\n")
+        for line in filter(None, lines):
+            self.spawn(self.receive, line)
+        if not data:
+            self.loop.remove_reader(sys.stdin)
+            self.loop.call_soon(self.loop.stop)
+
+    async def receive(self, line):
+        try:
+            message = json.loads(line)
+            request = {"src": message["src"], "dest": message["dest"], "body": Body(message["body"])}
+        except (ValueError, KeyError, TypeError) as error:
+            log("not a message:", repr(error))
+            return
+        if self.id not in (None, request["dest"]):
+            return
+        if "in_reply_to" in request["body"]:
+            call = self.calls.get(request["body"]["in_reply_to"])
+            if call and not call.done():  # a response can arrive late, or twice
+                call.set_result(message["body"])
+            return
+        error = await attempt(self.dispatch, request)
+        if error and "has_response" not in request:
+            self.reply(request, {"type": "error", "code": error.code, "text": error.text})
+
+    def dispatch(self, request):
+        """Calls the function on_TYPE."""
+        kind = request["body"]["type"]
+        if self.id is None and kind != "init":
+            raise Error(11, "no init yet")
+        if f"on_{kind}" not in globals():
+            raise Error(10, f"{kind} is not supported")
+        return globals()[f"on_{kind}"](request)
+
+
+async def attempt(function, *args):
+    """Runs a `def` or an `async def`. Logs its exception, and returns it as an Error."""
+    try:
+        result = function(*args)
+        if inspect.isawaitable(result):
+            await result
+    except Error as error:
+        log(error)
+        return error
+    except Exception as bug:
+        traceback.print_exc()
+        return Error(13, f"{type(bug).__name__}: {bug}")
+
+
+class Kv:
+    """A client of lin-kv, seq-kv or lww-kv (`messenger help services`)."""
+
+    def __init__(self, service):
+        self.service = service
+
+    async def read(self, key, default=None):
+        """Returns the value, or the default if the key does not exist."""
+        try:
+            return (await node.call(self.service, {"type": "read", "key": key}))["value"]
+        except Error as error:
+            if error.code != 20:
+                raise
+            return default
+
+    async def write(self, key, value):
+        await node.call(self.service, {"type": "write", "key": key, "value": value})
+
+    async def cas(self, key, old, new, create=False):
+        """Replaces old by new, or returns False if the value is not old. A missing key is error 20 unless create is set."""
+        body = {"type": "cas", "key": key, "from": old, "to": new, "create_if_not_exists": create}
+        try:
+            await node.call(self.service, body)
+            return True
+        except Error as error:
+            if error.code != 22:
+                raise
+            return False
 
 
 node = Node()
-messages = []
 
 
 def on_init(request):
-    body = request["body"]
-    if node.id is not None and (node.id, node.ids) != (body["node_id"], body["node_ids"]):
+    name, names = request["body"]["node_id"], request["body"]["node_ids"]
+    if node.id is not None and (node.id, node.ids) != (name, names):
         raise Error(22, f"this node is {node.id} already")
-    node.id, node.ids = body["node_id"], body["node_ids"]
+    node.id, node.ids, node.peers = name, names, [other for other in names if other != name]
     node.reply(request, {"type": "init_ok"})
+
+
+# ---- Your code ----
+# The function on_TYPE handles the requests of that type. To wait for a call, make it an `async def`.
+
+# Seconds between a failed call and its retry. With None each message is sent once, and a partition can drop it.
+RETRY_EVERY = None
+
+messages = set()
 
 
 def on_echo(request):
@@ -66,67 +211,30 @@ def on_topology(request):
 def on_broadcast(request):
     """A client adds a message."""
     message = request["body"]["message"]
-    messages.append(message)
-    for other in node.ids:
-        if other != node.id:
-            node.call(other, {"type": "gossip", "message": message})
+    messages.add(message)
+    for peer in node.peers:
+        node.spawn(gossip, peer, message)
     node.reply(request, {"type": "broadcast_ok"})
+
+
+async def gossip(peer, message):
+    while True:
+        try:
+            return await node.call(peer, {"type": "gossip", "message": message})
+        except Error:
+            if RETRY_EVERY is None:
+                raise
+            await asyncio.sleep(RETRY_EVERY)
 
 
 def on_gossip(request):
     """Another node forwards a message. This type is not part of Maelstrom's protocol: you can change it."""
-    message = request["body"]["message"]
-    if message not in messages:  # a retry may arrive twice
-        messages.append(message)
+    messages.add(request["body"]["message"])
     node.reply(request, {"type": "gossip_ok"})
 
 
 def on_read(request):
-    node.reply(request, {"type": "read_ok", "messages": messages})
+    node.reply(request, {"type": "read_ok", "messages": list(messages)})
 
 
-def handle(request):
-    body = request["body"]
-    if "in_reply_to" in body:
-        node.unacknowledged.pop(body["in_reply_to"], None)
-        return
-    handler = globals().get(f"on_{body.get('type')}")
-    try:
-        if node.id is None and handler is not on_init:
-            raise Error(11, "no init yet")
-        if handler is None:
-            raise Error(10, f"{body.get('type')} is not supported")
-        handler(request)
-    except KeyError as missing:
-        node.reply(request, {"type": "error", "code": 12, "text": f"{missing} is missing"})
-    except Error as error:
-        code, text = error.args
-        node.reply(request, {"type": "error", "code": code, "text": text})
-
-
-# The main thread blocks while it reads stdin, so another thread retries. Only the thread with the lock uses the node.
-lock = threading.Lock()
-
-
-def retry_forever():
-    while True:
-        time.sleep(RETRY_EVERY)
-        with lock:
-            node.retry()
-
-
-if RETRY_EVERY is not None:
-    threading.Thread(target=retry_forever, daemon=True).start()
-
-for line in iter(sys.stdin.readline, ""):
-    # stdout is for messages only; everything else goes to stderr.
-    print("got", line.strip(), file=sys.stderr)
-    try:
-        message = json.loads(line)
-        request = {"src": message["src"], "dest": message["dest"], "body": dict(message["body"])}
-    except (ValueError, KeyError, TypeError) as error:
-        print("not a message:", repr(error), file=sys.stderr)
-        continue
-    if node.id in (None, request["dest"]):
-        with lock:
-            handle(request)
+node.run()
