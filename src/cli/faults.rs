@@ -23,7 +23,10 @@ pub(super) const NEMESES: [(Nemesis, &str); 15] = [
     (Nemesis::Kind(Fault::Reorder), "Let messages between nodes overtake each other"),
     (Nemesis::Kind(Fault::Service), "Drop or delay some responses of services"),
     (Nemesis::Kind(Fault::Pause), "Stop nodes, and let them continue"),
-    (Nemesis::Kind(Fault::Kill), "Kill nodes, and start them again with their data folders"),
+    (
+        Nemesis::Kind(Fault::Kill),
+        "Kill nodes, and start them again with their data folders ($MESSENGER_DATA)",
+    ),
     (Nemesis::Kind(Fault::PowerLoss), "Kill nodes, and lose or tear data that was not synced (virtual time)"),
     (Nemesis::Kind(Fault::StrictPowerLoss), "Also undo names whose folder was not synced (virtual time)"),
     (Nemesis::Kind(Fault::DiskError), "Fail some writes and syncs in the data folder (virtual time)"),

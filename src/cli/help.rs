@@ -1,4 +1,4 @@
-//! `messenger help`: prints the help of the program, a subcommand or a workload.
+//! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
 use std::fmt::Write as _;
 use std::io;
@@ -9,15 +9,39 @@ use clap::{Args, Command};
 
 use super::options::with_workloads;
 use super::terminal::{invalid, print};
+use crate::workbench::history::address::Service;
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(super) struct HelpArgs {
-    /// A subcommand, or a workload to list its requests, responses and errors
-    #[arg(value_name = "SUBCOMMAND|WORKLOAD")]
+    /// A subcommand; a workload, to list its requests, responses and errors; or services, errors or data
+    #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
+
+/// A part of the protocol that is the same in all workloads.
+struct Topic {
+    name: &'static str,
+    about: &'static str,
+    text: &'static str,
+}
+
+const SERVICES: Topic = Topic {
+    name: "services",
+    about: "Requests of lin-kv, seq-kv, lww-kv and lin-tso",
+    text: include_str!("help/services.txt"),
+};
+
+const TOPICS: [Topic; 3] = [
+    SERVICES,
+    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("help/errors.txt") },
+    Topic {
+        name: "data",
+        about: "The folder for state that survives a kill",
+        text: include_str!("help/data.txt"),
+    },
+];
 
 /// Sets the workloads of all subcommands, and the topics that `help` accepts. Errors and shell completions list these names.
 pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
@@ -26,6 +50,11 @@ pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Co
     let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
     let mut topics: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
     topics.extend(all.iter().map(|workload| workload.name().to_owned()));
+    for name in TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name)) {
+        if !topics.iter().any(|topic| topic == name) {
+            topics.push(name.to_owned());
+        }
+    }
 
     command.mut_subcommand("help", |help| {
         help.mut_arg("topic", |arg| {
@@ -48,7 +77,7 @@ pub(super) fn run(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the help of the program, and a list of its workloads.
+/// Returns the help of the program, and lists of its workloads and topics.
 fn overview(program: &mut Command, all: &[&'static dyn Workload]) -> String {
     let mut text =
         format!("{}\nWorkloads (`help WORKLOAD` lists its messages):\n", program.render_long_help());
@@ -56,15 +85,27 @@ fn overview(program: &mut Command, all: &[&'static dyn Workload]) -> String {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "  {:<15} {}", workload.name(), workload.about());
     }
-    text
+    text + "\nTopics (`help TOPIC`):\n" + &topic_list("")
+}
+
+/// Returns one line for each topic, with the prefix before its name.
+fn topic_list(prefix: &str) -> String {
+    TOPICS.map(|Topic { name, about, .. }| format!("  {prefix}{name:<15} {about}\n")).concat()
 }
 
 fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload]) -> io::Result<String> {
     if let Some(subcommand) = program.find_subcommand_mut(topic) {
         return Ok(subcommand.render_long_help().to_string());
     }
-    match all.iter().find(|workload| workload.name() == topic) {
-        Some(workload) => Ok(manual(*workload)),
+    // `lin-kv` is both a workload and a service.
+    if let Some(workload) = all.iter().find(|workload| workload.name() == topic) {
+        return Ok(format!("{}\nSee also:\n{}", manual(*workload), topic_list("help ")));
+    }
+    if Service::ALL.map(Service::name).contains(&topic) {
+        return Ok(SERVICES.text.to_owned());
+    }
+    match TOPICS.iter().find(|known| known.name == topic) {
+        Some(known) => Ok(known.text.to_owned()),
         None => Err(invalid(format!("no help for {topic}"))),
     }
 }

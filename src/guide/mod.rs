@@ -5,7 +5,7 @@
 //! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
 //! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
 //! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
-//! | [protocol] | requests, responses and errors of each workload |
+//! | [protocol] | messages of each workload and service, error codes, the data folder |
 //! | [test](mod@test) | flags, faults, plans, exit status, recorded histories |
 //! | [explore] | many seeds, smaller failing tests, assertions |
 //! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |

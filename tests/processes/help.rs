@@ -1,5 +1,9 @@
 //! Help, errors and colours of the command line.
 
+use messenger::workbench::test_cluster::TestCluster;
+use messenger::{Answer, Duration, ErrorCode, handler_fn};
+use serde_json::Value;
+
 use crate::support::{INIT, INIT_OK, folder, messenger, run, run_text};
 
 fn output(args: &[&str]) -> (Option<i32>, String, String) {
@@ -43,6 +47,61 @@ fn help_has_a_page_for_each_workload_and_subcommand() {
         stderr.contains("'dance'") && stderr.contains("g-counter") && stderr.contains("explore"),
         "{stderr}"
     );
+}
+
+#[test]
+fn help_has_the_services_the_error_codes_and_the_data_folder() {
+    for (args, words) in [
+        (&["help", "seq-kv"][..], "create_if_not_exists"),
+        (&["help", "lin-tso"], r#""type":"ts_ok""#),
+        (&["help", "lin-kv"], "  help services "),
+        (&["help", "data"], "MESSENGER_DATA"),
+        (&["test", "--help"], "MESSENGER_DATA"),
+        (&["help"], "\n  errors "),
+    ] {
+        let (status, help, _) = output(args);
+        assert_eq!(status, Some(0), "{args:?}");
+        assert!(help.contains(words), "{words} is not in\n{help}");
+    }
+}
+
+#[test]
+fn the_services_give_the_responses_in_their_help() {
+    let (_, help, _) = output(&["help", "services"]);
+    let examples: Vec<Value> = help.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    assert_eq!(examples.len(), 8);
+
+    let relay = handler_fn(|request, cx| {
+        let service: String = request.field("service")?;
+        cx.wait(request, |node| {
+            let call = node.call(&service, request.kind()).fields_of(request);
+            async move { Ok(Answer::forward(&call.await?.body())) }
+        })
+    });
+    let mut cluster = TestCluster::of(["n1"]).with_services();
+    cluster.start("n1", relay);
+
+    for pair in examples.chunks(2) {
+        let mut request = pair[0]["body"].clone();
+        request["service"] = pair[0]["dest"].clone();
+        cluster.tell("c1", "n1", request);
+
+        let mut response = cluster.next(Duration::from_secs(1)).unwrap().body;
+        response.as_object_mut().unwrap().remove("msg_id");
+        assert_eq!(response, pair[1]["body"]);
+    }
+}
+
+#[test]
+fn the_help_has_the_name_and_result_of_each_error_code() {
+    let (_, help, _) = output(&["help", "errors"]);
+    let rows = help.lines().filter(|line| line.starts_with(|c: char| c.is_ascii_digit()));
+    let rows: Vec<_> = rows.map(|row| row.split_whitespace().take(3).collect::<Vec<_>>().join(" ")).collect();
+
+    let row = |code: ErrorCode| {
+        Some(format!("{} {} {}", code.0, code.name()?, if code.is_definite() { "fail" } else { "info" }))
+    };
+    assert_eq!(rows, (0..1000).map(ErrorCode).filter_map(row).collect::<Vec<_>>());
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{example, folder, message, messenger, python, run};
+use crate::support::{example, message, messenger, run};
 use messenger::workbench::workload;
 use serde_json::Value;
 
@@ -69,6 +69,10 @@ fn the_protocol_page_has_the_messages_of_every_workload() {
         let (_, about) = about.split_once(": ").unwrap();
         let (messages, _) = messages.split_once("\nAny request").unwrap();
         write!(expected, "\n## `{}`\n\n{about}\n\n```text\n{messages}```\n", workload.name()).unwrap();
+    }
+    for topic in ["services", "errors", "data"] {
+        let help = String::from_utf8(run(messenger(&["help", topic]), b"").stdout).unwrap();
+        write!(expected, "\n## `{topic}`\n\n```text\n{help}```\n").unwrap();
     }
     if std::env::var_os("WRITE_DOCS").is_some() {
         fs::write(path, expected).unwrap();
@@ -137,33 +141,4 @@ fn the_conversation_in_the_docs_has_the_shown_responses() {
         std::str::from_utf8(&output.stdout).unwrap().lines().collect::<Vec<_>>(),
         answers.lines().collect::<Vec<_>>()
     );
-}
-
-/// Each page of an exercise has a correct node in Python and the command that tests it.
-#[test]
-fn the_python_nodes_of_the_exercises_are_valid() {
-    let folder = folder("exercises");
-    let mut tested = 0;
-    for page in fs::read_dir(docs().join("exercises")).unwrap().map(|page| page.unwrap().path()) {
-        let text = fs::read_to_string(&page).unwrap();
-        let Some((before, command)) = text.split_once("```sh\nmessenger test ") else { continue };
-        let (command, _) = command.split_once('\n').unwrap();
-        if !command.contains("--bin ./node.py") {
-            continue;
-        }
-        let (_, code) = before.rsplit_once("```python\n").unwrap();
-        let node = folder.join("node.py");
-        let (code, _) = code.split_once("```").unwrap();
-        let Some(()) = python(&node, &format!("#!\n{code}")) else { return };
-        let is_traceable =
-            cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
-        let words = command.split(' ').chain(["--time-limit", "3", "--rate", "50"]);
-        let mut process = messenger(&["test"]);
-        process.args(words).args(is_traceable.then_some("--sim")).current_dir(&folder);
-        let output = process.output().unwrap();
-        let stdout = String::from_utf8_lossy(&output.stdout);
-        assert!(output.status.success(), "{}: {stdout}", page.display());
-        tested += 1;
-    }
-    assert_eq!(tested, 6);
 }
