@@ -12,6 +12,8 @@ mod course;
 mod course_page;
 mod data;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod exercises;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod explore;
 mod formats;
 mod grade;

@@ -1,0 +1,114 @@
+//! `docs/exercises`: each program, in its starter, gets the verdict that its command shows.
+
+use std::env;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::{folder, installed, messenger, python, run_text};
+
+const MARKER: &str = "---- Your code ----\n";
+
+/// Runs the commands of a page, each with the program above it. Returns early if a language is missing.
+fn check_page(name: &str, expected_tests: usize) {
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("docs/exercises/{name}.md"));
+    let page = fs::read_to_string(page).unwrap();
+    let node = folder(name).join("my-node");
+    let Some(()) = install(&node, "python", None) else { return };
+
+    let (mut tests, mut is_tested) = (0, true);
+    for block in page.split("```").skip(1).step_by(2) {
+        match block.split_once('\n').unwrap() {
+            (language @ ("python" | "javascript" | "go"), code) => {
+                assert!(is_tested, "no command tests the program before\n{code}");
+                let Some(()) = install(&node, language, Some(code)) else { return };
+                is_tested = false;
+            }
+            // A search takes a minute.
+            ("sh", commands) if !commands.starts_with("messenger explore") => {
+                commands.lines().for_each(|command| check_command(&node, command));
+                tests += commands.matches("messenger test").count();
+                is_tested = true;
+            }
+            _ => {}
+        }
+    }
+    assert!(is_tested, "no command tests the last program");
+    assert_eq!(tests, expected_tests);
+}
+
+/// Creates a starter, and replaces its part "Your code". Returns `None` if the language is missing.
+fn install(node: &Path, language: &str, code: Option<&str>) -> Option<()> {
+    let _ = fs::remove_dir_all(node);
+    let (status, _, stderr) = run_text(messenger(&["new", node.to_str().unwrap(), "--lang", language]), b"");
+    assert_eq!(status, Some(0), "{stderr}");
+
+    let edited = |file: &Path| {
+        let starter = fs::read_to_string(file).unwrap();
+        let (first_part, own_code) = starter.split_once(MARKER).unwrap();
+        [first_part, MARKER, code.unwrap_or(own_code)].concat()
+    };
+    match language {
+        "python" => python(&node.join("node.py"), &edited(&node.join("node.py")))?,
+        "javascript" => {
+            installed(&["node"])?;
+            fs::write(node.join("node.js"), edited(&node.join("node.js"))).unwrap();
+        }
+        _ => {
+            installed(&["go"])?;
+            fs::write(node.join("main.go"), code.unwrap()).unwrap();
+        }
+    }
+    Some(())
+}
+
+fn check_command(node: &Path, command: &str) {
+    let binaries = Path::new(env!("CARGO_BIN_EXE_messenger")).parent().unwrap();
+    let path = format!("{}:{}", binaries.display(), env::var("PATH").unwrap());
+    let mut shell = Command::new("sh");
+    shell.args(["-c", command]).current_dir(node).env("PATH", path).env("GOFLAGS", "-buildvcs=false");
+
+    let (status, stdout, stderr) = run_text(shell, b"");
+    let expected = i32::from(command.ends_with("# INVALID"));
+    assert_eq!(status, Some(expected), "{command}\n{stdout}{stderr}");
+    // A mistake has to fail for the reason on the page, not for a typing error.
+    let logs = fs::read_dir(node.join("store/latest/node-logs")).into_iter().flatten();
+    for log in logs.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()) {
+        assert!(!log.contains("Traceback"), "{command}\n{log}");
+    }
+}
+
+#[test]
+fn echo() {
+    check_page("echo", 2);
+}
+
+#[test]
+fn unique_ids() {
+    check_page("unique-ids", 2);
+}
+
+#[test]
+fn broadcast() {
+    check_page("broadcast", 2);
+}
+
+#[test]
+fn counter() {
+    check_page("counter", 5);
+}
+
+#[test]
+fn kafka() {
+    check_page("kafka", 3);
+}
+
+#[test]
+fn transactions() {
+    check_page("transactions", 3);
+}
+
+#[test]
+fn raft() {
+    check_page("raft", 2);
+}
