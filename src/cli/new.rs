@@ -136,7 +136,9 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     }
 
     let template = lang.template();
-    let fill = |text: &str| text.replace("{name}", &name).replace("{source}", &source);
+    let module = go_module(&name);
+    let fill =
+        |text: &str| text.replace("{name}", &name).replace("{module}", &module).replace("{source}", &source);
     for file in template.files {
         write(&folder.join(file.path), &fill(file.text))?;
     }
@@ -198,10 +200,6 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     if lang == Language::Rust && RESERVED.contains(&name) {
         return Err(invalid(format!("folder {name:?}: Cargo reserves this name")));
     }
-    let is_version = name.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
-    if lang == Language::Go && is_version {
-        return Err(invalid(format!("folder {name:?}: Go reads this name as the version of a module")));
-    }
 
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain) {
@@ -209,6 +207,15 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     }
     let expected = "expected ASCII letters, digits, - and _ in its name, and a letter first";
     Err(invalid(format!("folder {:?}: {expected}", folder.display().to_string())))
+}
+
+/// Returns a module path from which `go build` makes a program with this name.
+///
+/// A path without a domain can conflict with a standard package, such as `go` or `time`. After a domain, Go reads a name such
+/// as `v2` as a version.
+fn go_module(name: &str) -> String {
+    let is_version = name.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
+    if is_version { name.to_owned() } else { format!("example.com/{name}") }
 }
 
 /// Whether the folder is in the variable `GOPATH`, or is its default, `~/go`.

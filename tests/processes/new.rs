@@ -166,13 +166,19 @@ fn existing_files_are_not_changed() {
         (&parent.join("1st"), "python", "a letter first"),
         (&parent.join("a node"), "python", "letters, digits, - and _"),
         (&parent.join("build"), "rust", "Cargo reserves this name"),
-        (&parent.join("v2"), "go", "the version of a module"),
     ] {
         let output = run(messenger(&["new", path.to_str().unwrap(), "--lang", lang]), b"");
         assert_eq!(output.status.code(), Some(254));
         assert!(text(&output.stderr).contains(reason), "{}", text(&output.stderr));
     }
     assert_eq!(fs::read_to_string(folder.join("node.py")).unwrap(), "mine");
+}
+
+#[test]
+fn a_node_in_go_can_have_the_name_of_a_version() {
+    let folder = folder("version").join("v2");
+    assert!(run(messenger(&["new", folder.to_str().unwrap(), "--lang", "go"]), b"").status.success());
+    assert!(fs::read_to_string(folder.join("go.mod")).unwrap().starts_with("module v2\n"));
 }
 
 #[test]
