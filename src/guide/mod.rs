@@ -8,6 +8,7 @@
 //! | [protocol] | messages of each workload and service, error codes, the data folder |
 //! | [test](mod@test) | flags, faults, plans, exit status, recorded histories |
 //! | [explore] | many seeds, smaller failing tests, assertions |
+//! | [debugging] | `messenger logs`; one bug from the search to the fix |
 //! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |
 //! | [report] | the page, files for programs, traces |
 //! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
@@ -38,6 +39,7 @@ pages! {
     protocol: "protocol.md",
     test: "test.md",
     explore: "explore.md",
+    debugging: "debugging.md",
     bench: "bench.md",
     report: "report.md",
     verdicts: "verdicts.md",
