@@ -1,5 +1,6 @@
 //! `messenger new`: creates a folder with a small node.
 
+use std::env;
 use std::fmt::Write as _;
 use std::fs;
 use std::io;
@@ -95,6 +96,11 @@ impl Language {
             Self::Go => Template {
                 files: &[
                     File { path: "main.go", about: "the node", text: include_str!("new/go/main.go") },
+                    File {
+                        path: "node.go",
+                        about: "messages, calls, timers and services",
+                        text: include_str!("new/go/node.go"),
+                    },
                     File { path: "go.mod", about: "its name", text: include_str!("new/go/go.mod.txt") },
                 ],
                 build: Some("go build"),
@@ -125,8 +131,14 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
         return Err(invalid(format!("{} exists: expected a new or an empty folder", folder.display())));
     }
 
+    if *lang == Language::Go && is_gopath(folder) {
+        return Err(invalid(format!("{} is the GOPATH, where Go builds no module", folder.display())));
+    }
+
     let template = lang.template();
-    let fill = |text: &str| text.replace("{name}", &name).replace("{source}", &source);
+    let module = go_module(&name);
+    let fill =
+        |text: &str| text.replace("{name}", &name).replace("{module}", &module).replace("{source}", &source);
     for file in template.files {
         write(&folder.join(file.path), &fill(file.text))?;
     }
@@ -197,6 +209,24 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     Err(invalid(format!("folder {:?}: {expected}", folder.display().to_string())))
 }
 
+/// Returns a module path from which `go build` makes a program with this name.
+///
+/// A path without a domain can conflict with a standard package, such as `go` or `time`. After a domain, Go reads a name such
+/// as `v2` as a version.
+fn go_module(name: &str) -> String {
+    let is_version = name.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
+    if is_version { name.to_owned() } else { format!("example.com/{name}") }
+}
+
+/// Whether the folder is in the variable `GOPATH`, or is its default, `~/go`.
+fn is_gopath(folder: &Path) -> bool {
+    let Ok(folder) = std::path::absolute(folder) else { return false };
+    match env::var_os("GOPATH").filter(|paths| !paths.is_empty()) {
+        Some(paths) => env::split_paths(&paths).any(|path| path == folder),
+        None => env::var_os("HOME").is_some_and(|home| Path::new(&home).join("go") == folder),
+    }
+}
+
 /// Returns the dependency on this crate for `Cargo.toml`. The crate is not in a registry, so the dependency is a path.
 fn dependency_source(given: Option<&Path>, lang: Language) -> io::Result<String> {
     if lang != Language::Rust {
@@ -210,7 +240,8 @@ fn dependency_source(given: Option<&Path>, lang: Language) -> io::Result<String>
     let manifest = fs::read_to_string(sources.join("Cargo.toml")).unwrap_or_default();
     if !manifest.contains(concat!("name = \"", env!("CARGO_PKG_NAME"), "\"")) {
         return Err(invalid(format!(
-            "--path: expected the folder of messenger's sources; {} does not contain them",
+            "--path: expected the folder of messenger's sources; {} does not contain them. A node in Rust needs them; \
+             --lang python, go and js do not",
             sources.display()
         )));
     }

@@ -5,9 +5,10 @@
 //! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
 //! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
 //! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
-//! | [protocol] | requests, responses and errors of each workload |
+//! | [protocol] | messages of each workload and service, error codes, the data folder |
 //! | [test](mod@test) | flags, faults, plans, exit status, recorded histories |
 //! | [explore] | many seeds, smaller failing tests, assertions |
+//! | [debugging] | `messenger logs`; one bug from the search to the fix |
 //! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |
 //! | [report] | the page, files for programs, traces |
 //! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
@@ -39,6 +40,7 @@ pages! {
     protocol: "protocol.md",
     test: "test.md",
     explore: "explore.md",
+    debugging: "debugging.md",
     bench: "bench.md",
     report: "report.md",
     verdicts: "verdicts.md",

@@ -175,6 +175,25 @@ fn existing_files_are_not_changed() {
 }
 
 #[test]
+fn a_node_in_go_can_have_the_name_of_a_version() {
+    let folder = folder("version").join("v2");
+    assert!(run(messenger(&["new", folder.to_str().unwrap(), "--lang", "go"]), b"").status.success());
+    assert!(fs::read_to_string(folder.join("go.mod")).unwrap().starts_with("module v2\n"));
+}
+
+#[test]
+fn a_node_in_go_is_not_created_in_the_gopath() {
+    let home = folder("home");
+    for (name, gopath) in [("go", PathBuf::new()), ("work", home.join("work"))] {
+        let mut command = messenger(&["new", name, "--lang", "go"]);
+        command.current_dir(&home).env("HOME", &home).env("GOPATH", gopath);
+        let output = run(command, b"");
+        assert_eq!(output.status.code(), Some(254));
+        assert!(text(&output.stderr).contains("is the GOPATH"), "{}", text(&output.stderr));
+    }
+}
+
+#[test]
 fn the_folder_can_be_the_current_one_and_have_spaces_in_its_path() {
     let parent = folder("my nodes");
     let new = |path: &str, folder: &Path| {
