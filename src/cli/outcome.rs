@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use super::shell::quoted;
 use super::terminal::print_error;
 use super::text::Text;
 use crate::time::Duration;
@@ -103,6 +104,13 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
         text.push(format_args!("  repeat with: {command}"));
     }
     text
+}
+
+/// Returns the lines after a summary: the command for the events of an invalid test, and the path of its page.
+pub(super) fn references(report: &Report<'_>, folder: &Path, command: &str) -> Vec<String> {
+    let events = format!("  events: {command} logs {}", quoted(folder.as_os_str()));
+    let page = format!("{REPORT_LABEL}{}", folder.join("index.html").display());
+    if report.results.verdict == Verdict::Invalid { vec![events, page] } else { vec![page] }
 }
 
 /// Returns the lines of the summary that count operations, messages and faults.

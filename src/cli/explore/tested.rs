@@ -9,7 +9,7 @@ use std::{fs, io};
 use indicatif::ProgressBar;
 
 use super::args::ExploreArgs;
-use crate::cli::outcome::{REPORT_LABEL, create_folder, publish, summary};
+use crate::cli::outcome::{create_folder, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::slow_start::{Starts, Stopwatch};
@@ -179,7 +179,9 @@ impl Tested<'_> {
         publish(store, load.workload, &folder);
 
         let mut text = summary(&report, true);
-        text.push(format_args!("{REPORT_LABEL}{}", folder.join("index.html").display()));
+        for line in references(&report, &folder, &self.own.command()) {
+            text.push(line);
+        }
         Ok(text)
     }
 

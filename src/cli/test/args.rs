@@ -80,6 +80,7 @@ Faults for --fault:
   partition LINKS at TIME for TIME           drop all messages on LINKS
   loss RATE [LINKS] at TIME for TIME         drop this fraction of the messages, from 0 to 1
   duplicate RATE [LINKS] at TIME for TIME    deliver this fraction of the messages twice, from 0 to 1
+  duplicate RATE [LINKS] TIME at ...         delay each second copy by a random time up to this one
   slow [LINKS] TIME at TIME for TIME         delay messages by a fixed time
   reorder [LINKS] TIME at TIME for TIME      delay each message by a random time up to this one
   kill NODES at TIME for TIME                kill nodes, and start them again with their data folders

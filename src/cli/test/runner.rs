@@ -10,7 +10,7 @@ use super::args::TestArgs;
 use super::progress::Progress;
 use super::replay::{Origin, Replay};
 use crate::cli::interrupt::{Guard, Interrupts};
-use crate::cli::outcome::{REPORT_LABEL, create_folder, link, publish, summary};
+use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::slow_start::{Starts, Stopwatch};
@@ -114,7 +114,7 @@ impl Runner<'_> {
             return Ok(NO_VERDICT);
         }
         if !args.json {
-            print_styled(&footer(&report, &page))?;
+            print_styled(&footer(&report, &folder, &self.own.command()))?;
         }
 
         let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
@@ -264,8 +264,8 @@ fn heading(world: &World, tested: &str) -> Text {
 }
 
 /// Returns the lines that are printed after the report is written.
-fn footer(report: &Report<'_>, page: &Path) -> Text {
-    let mut text = Text::from_line(format_args!("{REPORT_LABEL}{}", page.display()));
+fn footer(report: &Report<'_>, folder: &Path, command: &str) -> Text {
+    let mut text = Text::from_iter(references(report, folder, command));
     if report.cut_short.is_none() {
         text.push("");
         text.push(last_line(report.results.verdict));

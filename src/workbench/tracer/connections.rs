@@ -92,7 +92,9 @@ impl Connections {
             is_outside.get_or_insert_with(|| !own.contains(peer));
         }
         // Many programs try a socket that does not exist. Each outside connection costs calls at each step of time.
-        self.0.retain(|connection| connection.is_outside == Some(false) || own.inodes.contains(&connection.inode));
+        self.0.retain(|connection| {
+            connection.is_outside == Some(false) || own.inodes.contains(&connection.inode)
+        });
     }
 
     /// The connections that leave the test. Some may be closed.

@@ -82,6 +82,11 @@ impl<'a> Evidence<'a> {
         self.response(operation).map_or(operation.interval.completed, |response| response.sent)
     }
 
+    /// Whether the response to an operation came from another node than the one that got the request.
+    pub(super) fn is_delegated(&self, operation: &Invocation) -> bool {
+        self.response(operation).is_some_and(|response| response.src != Address::Node(operation.node))
+    }
+
     fn response(&self, operation: &Invocation) -> Option<&'a Entry> {
         let first = self.first_request(operation)?.request;
         // The previous operation of the client can have a request at the same time.

@@ -40,6 +40,10 @@ struct Cause<'a> {
 pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why> {
     let write = evidence.operation(missed.write)?;
     let read = evidence.operation(missed.read)?;
+    if evidence.is_delegated(write) || evidence.is_delegated(read) {
+        return None;
+    }
+
     let mut reader = Reader {
         evidence,
         missed,

@@ -24,7 +24,9 @@ pub(super) fn why(evidence: Evidence<'_>, node: usize, since: Instant) -> Option
 
     let calls = evidence.calls(address, busy_since(evidence, address, request).unwrap_or(request.sent), end);
     let is_open = |call: &&Call<'_>| call.response.is_none_or(|response| !has_arrived(response, end));
-    if let Some(call) = calls.iter().find(is_open) {
+    // A call after the client's timeout is not the cause.
+    let timeout = arrived + evidence.world.answer_within();
+    if let Some(call) = calls.iter().filter(|call| call.request.sent <= timeout).find(is_open) {
         let sentence = format!(
             "n{node} sent {} to {} at {} and got no response: {}; the first request that n{node} did not answer is {what}",
             header(call.request).kind,
