@@ -55,10 +55,10 @@ impl Scenario {
             (Self::Mixed, Fault::Duplicate | Fault::Stall) => 1.6 * base,
             (Self::Mixed, kind) if kind.kills() => 1.6 * base,
             (Self::Mixed, _) => base,
-            (Self::Takeovers | Self::RestartingBridge, Fault::Partition) => 1.0,
+            (Self::Takeovers | Self::RestartingBridge, Fault::Partition)
+            | (Self::StaleLeader, Fault::Pause) => 1.0,
             (Self::Takeovers, Fault::Duplicate) => 0.6,
             (Self::RestartingBridge, kind) if kind.kills() => 1.0,
-            (Self::StaleLeader, Fault::Pause) => 1.0,
             (Self::StaleLeader, Fault::Clock | Fault::Stall) => 0.5,
             _ => 0.0,
         }

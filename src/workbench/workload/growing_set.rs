@@ -85,8 +85,10 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let missing = self.lost.listed.iter().chain(&self.stale.listed);
-        let mut reads: Vec<usize> = missing.filter_map(|missing| read_without(missing, history)).collect();
+        // Beside a lost value, a stale read is not what is wrong.
+        let missing = if self.lost.listed.is_empty() { &self.stale.listed } else { &self.lost.listed };
+        let mut reads: Vec<usize> =
+            missing.iter().filter_map(|missing| read_without(missing, history)).collect();
 
         let denied = self.denied.listed.iter().map(|denied| denied.read);
         let unexpected = self.unexpected.listed.iter().map(|unexpected| unexpected.read);

@@ -143,7 +143,8 @@ impl<'a> Element<'a> {
 
         let enqueues = self.enqueues.len();
         if self.dequeues > enqueues {
-            let text = format!("{name} was dequeued {} times, but enqueued {enqueues} times", self.dequeues);
+            let enqueues = counted(enqueues, "time");
+            let text = format!("{name} was dequeued {} times, but enqueued {enqueues}", self.dequeues);
             return Some(Wrong::new(operation, "duplicate-element", text));
         }
         None
