@@ -498,8 +498,10 @@ fn the_printed_command_repeats_a_failed_test() {
     let words: Vec<&str> = again.split(' ').skip(2).collect();
     let (status, repeated) = outcome(&run(messenger(&[&["test"][..], &words].concat()), b""));
     assert_eq!(status, Some(1));
+    assert!(repeated.contains("\n  events: messenger logs "), "{repeated}");
+    let has_path = |line: &str| line.contains("report: ") || line.contains("events: ");
     let without_path =
-        |text: &str| text.lines().filter(|line| !line.contains("report: ")).collect::<Vec<_>>().join("\n");
+        |text: &str| text.lines().filter(|line| !has_path(line)).collect::<Vec<_>>().join("\n");
     assert_eq!(without_path(&repeated), title.to_owned() + &without_path(last));
 }
 

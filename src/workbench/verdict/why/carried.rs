@@ -75,8 +75,11 @@ fn path_to_pair(json: &Value, key: &str, value: &str) -> Option<String> {
             if name == key {
                 Some(join_path(name, &path_to_value(member, value)?))
             } else if is_key(name, member, key) {
-                let mut others = members.iter().filter(|(other, _)| *other != name && !is_message_id(other));
-                others.find_map(|(other, member)| Some(join_path(other, &path_to_value(member, value)?)))
+                let others = members.iter().filter(|(other, _)| *other != name && !is_message_id(other));
+                let paths = others
+                    .filter_map(|(other, member)| Some(join_path(other, &path_to_value(member, value)?)));
+                // A struct with the fields of all operations has the value 0 in each unused field.
+                paths.min_by_key(|path| (path != "value", path == "from"))
             } else {
                 Some(join_path(name, &path_to_pair(member, key, value)?))
             }
@@ -133,6 +136,7 @@ mod tests {
             (r#"{"key":3,"value":4}"#, "value"),
             (r#"{"key":"3","msg":4}"#, "msg"),
             (r#"{"key":3,"from":1,"to":4}"#, "to"),
+            (r#"{"key":3,"from":4,"to":4,"value":4}"#, "value"),
             (r#"{"msgs":{"3":[[0,1],[1,4]]}}"#, "msgs.3"),
             (r#"{"txn":[["r",1,null],["append",3,4]]}"#, "txn"),
             (r#"{"log":[{"term":9,"op":{"type":"cas","key":3,"from":1,"to":4}}]}"#, "log.op.to"),
