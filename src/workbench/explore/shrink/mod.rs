@@ -88,7 +88,7 @@ pub(crate) fn shrink_with(plan: Plan, options: Options, trials: &mut dyn Trials)
     let mut index = 0;
     while shrinker.is_in_time
         && let Some(&level) = levels.get(index)
-        && (level.seeds == 1 || shrinker.is_small())
+        && (level.seeds == 1 || shrinker.is_worth_other_seeds())
     {
         let is_reduced = shrinker.pass(level);
         index = if is_reduced { 0 } else { index + 1 };
@@ -139,8 +139,10 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    fn is_small(&self) -> bool {
-        self.plan.operations.as_ref().map_or(0, Vec::len) + self.fault_count() <= SMALL_MAX
+    /// Whether the plan is quick to run, but has more than an operation and a fault between two nodes.
+    fn is_worth_other_seeds(&self) -> bool {
+        let size = self.plan.operations.as_ref().map_or(0, Vec::len) + self.fault_count();
+        size <= SMALL_MAX && (size > 2 || self.plan.settings.nodes > 2)
     }
 
     const fn fault_count(&self) -> usize {
