@@ -287,7 +287,7 @@ fn the_list_of_events_and_the_timeline_follow_each_other() {
     let html = fs::read_to_string(page.folder.join("index.html")).unwrap();
     let options = roxmltree::ParsingOptions { allow_dtd: true, ..roxmltree::ParsingOptions::default() };
     roxmltree::Document::parse_with_options(&html, options).unwrap();
-    page.check(include_str!("browser/events.js"));
+    page.check(concat!(include_str!("browser/events.js"), "await checkEvents();"));
 }
 
 /// The picture has two bars, so its sentence is wider than its lanes.

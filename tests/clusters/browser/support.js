@@ -11,29 +11,31 @@ const detail = () => $("timeline-detail").textContent;
 const callouts = () => $("timeline-canvas").getAttribute("aria-description");
 
 const set = (id, value) => {
-  $(id).value = value;
+  Object.assign($(id), { value });
   for (const type of ["input", "change"]) $(id).dispatchEvent(new Event(type));
 };
+const click = (element) => element.click();
 const press = (id, key) => $(id).dispatchEvent(new KeyboardEvent("keydown", { key }));
 const navigation = () => new Promise((resolve) => addEventListener("hashchange", resolve, { once: true }));
 
 // Checks that each text of the checker's pictures is inside its picture and apart from all other texts and arrows.
 const checkPictures = () => {
   document.querySelectorAll("details").forEach((details) => { details.open = true; });
+  /** @type {NodeListOf<SVGSVGElement>} */
   const pictures = document.querySelectorAll("#timeline .picture svg");
   check(pictures.length > 0, "no picture");
 
   for (const svg of pictures) {
     const { width, height } = svg.viewBox.baseVal;
-    const texts = [...svg.querySelectorAll("text")].map((text) => [text.textContent, text.getBBox()]);
-    const points = [...svg.querySelectorAll("path[marker-end]")].flatMap((arrow) =>
+    const texts = [...svg.querySelectorAll("text")].map((text) => ({ text: text.textContent, box: text.getBBox() }));
+    const points = [...svg.querySelectorAll("path")].filter((path) => path.hasAttribute("marker-end")).flatMap((arrow) =>
       Array.from({ length: arrow.getTotalLength() / 3 }, (_, step) => arrow.getPointAtLength(3 * step)));
     const overlap = (a, b) =>
       a.x < b.x + (b.width ?? 0) && b.x < a.x + a.width && a.y + 2 < b.y + (b.height ?? 0) && b.y < a.y + a.height - 2;
 
-    for (const [text, box] of texts) {
+    for (const { text, box } of texts) {
       check(box.x >= 0 && box.x + box.width <= width && box.y + box.height <= height, text + " is cut off");
-      check(!texts.some(([, other]) => other !== box && overlap(box, other)), text + " overlaps a text");
+      check(!texts.some(({ box: other }) => other !== box && overlap(box, other)), text + " overlaps a text");
       check(!points.some((point) => overlap(box, point)), text + " overlaps an arrow");
     }
   }

@@ -3,9 +3,11 @@
 // Maximum number of messages that are listed for an operation.
 const CAUSED_MAX = 20000;
 
+/** @param {Message} message */
 const clientOf = (message) => [message.src, message.dest].find((name) => /^c\d+$/.test(name));
 
 // Returns the operation of a client's request or response, or null.
+/** @param {Message} message */
 const operationOf = (message) => {
   const list = byClient.get(clientOf(message)) ?? [];
   const operation = list[lowerBound(list, message.at + 0.5, (operation) => operation.invoked) - 1];
@@ -13,6 +15,7 @@ const operationOf = (message) => {
 };
 
 // Returns the values that only this operation writes. If a message contains these values, the operation caused it.
+/** @param {Operation} operation */
 const valuesOf = (operation) => {
   if (!data.once.includes(operation.f)) return [];
   let value = operation.request;
@@ -21,6 +24,7 @@ const valuesOf = (operation) => {
 };
 
 // Returns the messages of an operation's client, and the calls of its node with their responses.
+/** @param {Operation} operation */
 const exchangedFor = (operation) => {
   const { client, invoked, completed } = operation, node = data.nodes[operation.node];
   // The calls of the node belong to this operation if the node has no other operation at the same time.
@@ -39,6 +43,7 @@ const exchangedFor = (operation) => {
 };
 
 // Returns the messages between nodes that have a value, from a time on.
+/** @param {unknown} value @param {number} start */
 const carrying = (value, start) => {
   const plain = JSON.stringify(value).replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
   const pattern = new RegExp("(^|[^\\d.\\w\"-])" + plain + "(?![\\d.\\w])");
@@ -53,16 +58,19 @@ const carrying = (value, start) => {
 };
 
 // Returns the messages that an operation caused, as far as the journal shows.
+/** @param {Operation} operation */
 const causedBy = (operation) => {
   const carriers = valuesOf(operation).flatMap((value) => carrying(value, operation.invoked));
   return [...new Set([...exchangedFor(operation), ...carriers])].sort((a, b) => a - b);
 };
 
 // Returns the invocation and the completion of an operation, as far as the list has them.
+/** @param {Operation} operation */
 const endsOf = ({ index, invoked, completed }) =>
   eventsBetween(invoked, completed, (event) => isOfOperation(event) && events.items[event] === index);
 
 // Returns the lines that an operation's node wrote between the invocation and the completion.
+/** @param {Operation} operation */
 const stderrDuring = (operation) => {
   const [start, end = events.count] = endsOf(operation);
   if (start === undefined) return [];
@@ -70,8 +78,10 @@ const stderrDuring = (operation) => {
   return list.slice(lowerBound(list, start), lowerBound(list, end));
 };
 
+/** @param {number[]} places */
 const eventsOfMessages = (places) => {
   const wanted = new Set(places);
+  /** @param {number} event */
   const isWanted = (event) => isOfMessage(event) && wanted.has(events.items[event]);
   return places.length ? eventsBetween(sent[places[0]], Infinity, isWanted) : [];
 };

@@ -1,30 +1,38 @@
 // The operations and messages in the page. Times are in microseconds. A "place" is an index into the messages.
 
+/** @type {PageData} */
 const data = JSON.parse($("timeline-data").textContent);
+/** @param {string} id */
 const content = (id) => $(id).textContent.trim();
+/** @param {string} id */
 const lines = (id) => (content(id) ? content(id).split("\n") : []);
 
 // One large text is parsed faster than many small ones. An integer above 2^53 keeps its digits if the browser can do that.
+/** @param {string} id @returns {any[]} */
 const parseLines = (id) => {
   const json = "[" + content(id).replaceAll("\n", ",") + "]";
+  /** @type {(key: string, value: unknown, context?: { source: string }) => unknown} */
   const exact = (_, value, { source }) => (Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
   return JSON.parse(json, JSON.rawJSON && /[[,:]-?\d{16}/.test(json) ? exact : undefined);
 };
 
 // In a recorded history without times, show the line of each event instead. The events are one millisecond apart.
 // Other times are rounded down, as in the sentences of the verdict.
+/** @param {number} us @param {number} digits */
 const seconds = (us, digits = 3) => {
   if (data.lines) return "line " + (data.lines[Math.round(us / 1000)] || "?");
   return ((us - (us % 10 ** (6 - digits))) / 1e6).toFixed(digits) + " s";
 };
 
+/** @type {Operation[]} */
 const operations = parseLines("timeline-operations").map((row, index) => {
   const [client, lane, node, invoked, completed, type, f, request, final, result] = row;
   return { index, client, lane, node, invoked, completed, type: ["ok", "fail", "info"][type], f, request, final, result };
 });
 const wrong = new Set(data.offending);
 
-const byLane = Array.from({ length: data.workers }, () => []);
+const byLane = Array.from({ length: data.workers }, () => /** @type {Operation[]} */ ([]));
+/** @type {Map<string, Operation[]>} */
 const byClient = new Map();
 for (const operation of operations) {
   byLane[operation.lane].push(operation);
@@ -32,14 +40,18 @@ for (const operation of operations) {
   byClient.get(operation.client).push(operation);
 }
 
+/** @param {unknown} value */
 const valueText = (value) => (typeof value === "string" ? value : JSON.stringify(value));
+/** @param {Operation} operation */
 const requestText = ({ f, request }) => (request === null ? f : f + " " + valueText(request));
 // A result that repeats its request is shown if it is wrong or has a null, because a null is also what a read can return.
+/** @param {Operation} operation */
 const resultText = (operation) => {
   if (operation.result !== undefined) return valueText(operation.result);
   const request = valueText(operation.request);
   return wrong.has(operation.index) || request.includes("null") ? request : operation.type;
 };
+/** @param {Operation} operation */
 const operationText = (operation) => requestText(operation) + " → " + resultText(operation);
 
 // Messages are parsed on demand: there may be hundreds of thousands.
@@ -51,17 +63,29 @@ const sent = Float64Array.from(messageLines, (line) => {
 });
 
 // Returns JSON without its spaces, and without the escapes that protect the page. Numbers keep their digits.
+/** @param {string} json */
 const plainJson = (json) => {
+  /** @type {Record<string, string>} */
   const ESCAPED = { "\\u003c": "<", "\\u003e": ">", "\\u0026": "&" };
   const unescaped = json.includes("\\") ? json.replace(/\\(u003[ce]|u0026|.)/g, (escape) => ESCAPED[escape] || escape) : json;
   return unescaped.includes(" ") ? unescaped.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g, "$1") : unescaped;
 };
 
 class Message {
+  /** @param {number} place */
   constructor(place) {
     const line = messageLines[place], brace = line.indexOf("{");
     this.place = place;
-    [this.id, this.at, this.received, this.dropped, this.src, this.dest] = JSON.parse(line.slice(0, brace - 1) + "]");
+    /** @type {[number, number, number[], string | null, string, string]} */
+    const [id, at, received, dropped, src, dest] = JSON.parse(line.slice(0, brace - 1) + "]");
+    this.id = id;
+    this.at = at;
+    this.received = received;
+    this.dropped = dropped;
+    this.src = src;
+    this.dest = dest;
+    /** @type {Record<string, unknown> | undefined} */
+    this.parsedBody = undefined;
     this.json = line.slice(brace, -1);
   }
   get text() { return plainJson(this.json); }
@@ -74,6 +98,7 @@ class Message {
 }
 
 const parsed = new Map();
+/** @param {number} place @returns {Message} */
 const message = (place) => {
   if (!parsed.has(place)) {
     if (parsed.size >= PARSED_MAX) parsed.clear();
@@ -83,9 +108,11 @@ const message = (place) => {
 };
 
 // Returns -1 if the page has no message with this id. Messages are numbered in the order in which they were sent.
+/** @param {number} id */
 const placeOfMessage = (id) => {
   const place = lowerBound(messageLines, id, (line) => +line.slice(1, line.indexOf(",")));
   return place < messageLines.length && message(place).id === id ? place : -1;
 };
 
+/** @param {Fault} fault */
 const faultText = (fault) => fault.kind + " " + fault.target;

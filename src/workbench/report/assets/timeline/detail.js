@@ -7,6 +7,7 @@ const STDERR_MAX = 20;
 const HELP = "Click an operation or a message, or a row of the events. Drag or arrow keys move, wheel or + and − zoom, 0 shows all.";
 
 // Returns a JSON object with a line for each of its fields.
+/** @param {string} json */
 const fieldLines = (json) => {
   let depth = 0;
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g, (token) => {
@@ -17,8 +18,10 @@ const fieldLines = (json) => {
   });
 };
 
+/** @param {Message} one */
 const fateOf = (one) => element("strong", { class: one.received.length ? "ok" : "fail" }, one.fate);
 
+/** @param {string} title @param {number[]} list */
 const stderrDetail = (title, list) => {
   if (!list.length) return [];
   const omitted = list.length > STDERR_MAX ? " (the last " + STDERR_MAX + " of " + thousands(list.length) + " lines)" : "";
@@ -26,6 +29,7 @@ const stderrDetail = (title, list) => {
   return [element("p", { class: "note" }, title + omitted), element("pre", {}, lastLines.join("\n"))];
 };
 
+/** @param {number} place */
 const messageRow = (place) => {
   const one = message(place);
   return element("tr", { class: one.received.length ? "" : "lost" },
@@ -34,6 +38,7 @@ const messageRow = (place) => {
     element("td", { class: "body" }, cut(one.text, 300), element("div", { class: "note" }, one.fate)));
 };
 
+/** @param {number[]} places */
 const messagesDetail = (places) => {
   if (!places.length) return messageLines.length ? [element("p", { class: "note" }, "Its messages are not in the journal")] : [];
   const sheets = Math.ceil(places.length / SHEET);
@@ -45,17 +50,20 @@ const messagesDetail = (places) => {
   ];
   if (sheets === 1) return parts;
 
+  /** @param {number} by @param {string} label */
   const turn = (by, label) => element("button", { type: "button", onclick: () => { sheet += by; showDetail(); writeAddress(); } }, label);
   const note = element("span", { class: "note" }, "sheet " + (sheet + 1) + " of " + sheets);
   return [...parts, element("p", { class: "tools" }, turn(-1, "previous messages"), turn(1, "next messages"), note)];
 };
 
+/** @param {number} place */
 const evidenceDetail = (place) => {
   const one = message(place);
   return element("p", {}, "Evidence: ", link("msg=" + one.id, "Message " + one.id + ": " + one.route),
     " " + valueText(one.body.type ?? "") + ", ", fateOf(one));
 };
 
+/** @param {Operation} operation */
 const operationDetail = (operation) => {
   const { index, client, invoked, completed, type } = operation, node = data.nodes[operation.node];
   const result = resultText(operation), isWrong = wrong.has(index);
@@ -70,6 +78,7 @@ const operationDetail = (operation) => {
   ];
 };
 
+/** @param {Message} one */
 const messageDetail = (one) => {
   const operation = operationOf(one);
   const name = operation && link("op=" + operation.index, "operation " + operation.index + ": " + cut(requestText(operation), 120));
@@ -81,6 +90,7 @@ const messageDetail = (one) => {
   ];
 };
 
+/** @param {number} event */
 const eventDetail = (event) => {
   const { who, verb, text } = describe(event);
   const title = verb + (who ? " of " + who : "") + " at " + seconds(events.times[event], 6);

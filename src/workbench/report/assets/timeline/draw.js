@@ -8,11 +8,14 @@ const TEXT_HEIGHT = 14, CALLOUT_WIDTH_MIN = 60, CALLOUT_WIDTH_MAX = 420;
 // Browsers draw nothing on a canvas that is higher.
 const CANVAS_HEIGHT_MAX = 32000;
 
-const canvas = $("timeline-canvas");
+const canvas = /** @type {HTMLCanvasElement} */ ($("timeline-canvas"));
 const pen = canvas.getContext("2d");
+/** @type {Record<string, string>} */
 const colours = {};
 let width = 0, height = 0;
+/** @param {number} at */
 const x = (at) => LABEL + ((at - from) / (to - from)) * (width - LABEL);
+/** @param {number} pixel */
 const timeAt = (pixel) => from + ((pixel - LABEL) / (width - LABEL)) * (to - from);
 
 const readColours = () => {
@@ -22,6 +25,7 @@ const readColours = () => {
   }
 };
 
+/** @param {string} colour @param {number} alpha @param {Rectangle} rectangle */
 const fill = (colour, alpha, ...rectangle) => {
   pen.fillStyle = colour;
   pen.globalAlpha = alpha;
@@ -29,6 +33,7 @@ const fill = (colour, alpha, ...rectangle) => {
   pen.globalAlpha = 1;
 };
 
+/** @param {Point[]} points */
 const stroke = (...points) => {
   pen.beginPath();
   points.forEach((point) => pen.lineTo(...point));
@@ -37,8 +42,12 @@ const stroke = (...points) => {
 
 // Labels are drawn last. A callout has a frame and stands beside its item, or else in a row nearby. Another label is left out
 // if its place is taken.
-let callouts = [], labels = [];
+/** @type {Box[]} */
+let callouts = [];
+/** @type {Box[]} */
+let labels = [];
 
+/** @param {string} text @param {number} pixels */
 const shortenedTo = (text, pixels) => {
   let length = Math.min(text.length, 80);
   while (length > 1 && pen.measureText(cut(text, length)).width > pixels) length--;
@@ -46,11 +55,13 @@ const shortenedTo = (text, pixels) => {
 };
 
 // Returns the possible places of a callout, the best first.
+/** @param {Box} callout @param {Box[]} taken */
 const placesOfCallout = ({ text, left, right, y }, taken) => {
   const row = taken.filter((other) => Math.abs(other.y - y) <= TEXT_HEIGHT);
   const start = Math.max(LABEL, ...row.map((other) => other.right).filter((edge) => edge <= left));
   const end = Math.min(width, ...row.map((other) => other.left).filter((edge) => edge >= right));
 
+  /** @param {number} room @param {number} y @param {(length: number) => number} startOf */
   const box = (room, y, startOf) => {
     const short = shortenedTo(text, Math.min(room, CALLOUT_WIDTH_MAX) - 8), length = pen.measureText(short).width + 8;
     return { text: short, left: startOf(length), right: startOf(length) + length, y };
@@ -65,6 +76,7 @@ const placesOfCallout = ({ text, left, right, y }, taken) => {
 
 const drawLabels = () => {
   const taken = [...callouts];
+  /** @param {Box} box */
   const isFree = (box) => !taken.some((other) =>
     box.left < other.right && other.left < box.right && Math.abs(box.y - other.y) < TEXT_HEIGHT + 1);
 
@@ -73,6 +85,7 @@ const drawLabels = () => {
     if (!box) continue;
     taken.push(box);
 
+    /** @type {Rectangle} */
     const frame = [box.left, box.y - TEXT_HEIGHT / 2 - 1, box.right - box.left, TEXT_HEIGHT + 2];
     fill(colours.paper, 1, ...frame);
     pen.strokeStyle = pen.fillStyle = callout.colour;
@@ -129,6 +142,7 @@ const drawFaults = () => {
 };
 
 // Returns a line for each arrival of a message. A message that did not arrive has a line to the lane of its receiver.
+/** @param {Message} one @returns {Point[][]} */
 const segmentsOf = (one) => {
   const src = laneOf.get(one.src), dest = laneOf.get(one.dest);
   if (!src || !dest) return [];
@@ -136,6 +150,7 @@ const segmentsOf = (one) => {
   return ends.map((end) => [[x(one.at), middle(src)], [end, middle(dest)]]);
 };
 
+/** @param {Message} one @param {number} alpha */
 const drawMessage = (one, alpha = 1) => {
   const isStrong = alpha === 1;
   const arrived = one.received.length > 0;
@@ -150,6 +165,7 @@ const drawMessage = (one, alpha = 1) => {
 
     if (arrived && isStrong) {
       const angle = Math.atan2(endY - start[1], endX - start[0]);
+      /** @param {number} turn @returns {Point} */
       const wing = (turn) => [endX - 7 * Math.cos(angle + turn), endY - 7 * Math.sin(angle + turn)];
       stroke(wing(0.45), [endX, endY], wing(-0.45));
     } else if (one.dropped && !arrived) {
@@ -160,6 +176,7 @@ const drawMessage = (one, alpha = 1) => {
   pen.globalAlpha = 1;
 };
 
+/** @param {Message} one */
 const callOutMessage = (one) => {
   drawMessage(one);
   const [, [endX, y] = []] = segmentsOf(one).at(-1) ?? [];
@@ -186,14 +203,17 @@ const drawMessages = () => {
   return end - start;
 };
 
+/** @param {Operation} operation */
 const barOf = (operation) => {
   const lane = lanes[operation.lane], left = x(operation.invoked), size = Math.max(lane.height * 0.7, 1);
   return { left, right: Math.max(x(operation.completed), left + 3), top: middle(lane) - size / 2, size };
 };
 
 // Only a wrong operation is red: a correct node may also let an operation fail.
+/** @param {Operation} operation */
 const barColour = ({ index, type }) => (wrong.has(index) ? colours.fail : type === "fail" ? colours.faint : colours[type]);
 
+/** @param {Lane} lane */
 const drawOperations = (lane) => {
   const list = lane.operations;
   let drawnTo = -Infinity;
@@ -215,8 +235,10 @@ const drawOperations = (lane) => {
   }
 };
 
+/** @param {Operation} operation */
 const isCalledOut = (operation) => operation === selected.operation || evidence.operations.includes(operation);
 
+/** @param {Operation} operation */
 const callOutOperation = (operation) => {
   const { left, right, top, size } = barOf(operation), isWrong = wrong.has(operation.index);
   if (right < LABEL || left > width) return;
@@ -231,8 +253,9 @@ const callOutOperation = (operation) => {
   callouts.push({ text, left: left - 2, right: right + 2, y: top + size / 2, colour });
 };
 
+/** @param {number[]} list @param {string} name */
 const drawTexts = (list, name) => {
-  const lane = laneOf.get(name), timeOf = (event) => events.times[event];
+  const lane = laneOf.get(name), timeOf = (/** @type {number} */ event) => events.times[event];
   // At most one mark per pixel.
   for (let place = lowerBound(list, from, timeOf); timeOf(list[place]) <= to; ) {
     const left = x(timeOf(list[place])), size = Math.min(5, lane.height / 2);
@@ -252,6 +275,7 @@ const drawSelectedEvent = () => {
   }
 };
 
+/** @param {number} messages */
 const noteText = (messages) => {
   const faults = faultsInView();
   const names = faults.slice(0, 3).map((fault) =>

@@ -5,6 +5,7 @@ const SPACE_MAX = 8e6;
 // Maximum characters of a row. The details have the whole text.
 const ROW_TEXT_MAX = 300;
 
+/** @type {Record<string, number[]>} */
 const KIND_FILTERS = {
   operations: [INVOKE, COMPLETE],
   messages: [SEND, RECEIVE, DROP],
@@ -15,11 +16,14 @@ const KIND_FILTERS = {
 
 const eventList = $("events-list");
 // The events that pass the filters.
+/** @type {number[]} */
 let listedEvents = [];
 // The selection by which the list is filtered, or null. It stays while the reader selects its rows.
+/** @type {Set<number> | null} */
 let onlyRelated = null;
 
 const searchTexts = new Array(events.count);
+/** @param {number} event */
 const searchText = (event) => {
   if (searchTexts[event] === undefined) {
     const { who, verb, text } = describe(event);
@@ -27,7 +31,7 @@ const searchText = (event) => {
   }
   return searchTexts[event];
 };
-const searched = () => $("events-find").value.trim().toLowerCase();
+const searched = () => field("events-find").value.trim().toLowerCase();
 
 const rowHeight = () => parseFloat(getComputedStyle(eventList).getPropertyValue("--row"));
 const visibleRows = () => Math.max(1, Math.floor(eventList.clientHeight / rowHeight()));
@@ -36,6 +40,7 @@ const scrollPerRow = () => (eventList.scrollHeight - eventList.clientHeight) / (
 const topRow = () => clamp(Math.round(eventList.scrollTop / scrollPerRow()), 0, topRowMax());
 
 // Returns the text of a row with the first match marked. If the match is far from the start, the start is left out.
+/** @param {string} text @param {string} word */
 const markedText = (text, word) => {
   const match = word ? text.toLowerCase().indexOf(word) : -1;
   if (match < 0) return [cut(text, ROW_TEXT_MAX)];
@@ -44,6 +49,7 @@ const markedText = (text, word) => {
   return [before, element("mark", {}, text.slice(match, end)), cut(text.slice(end), ROW_TEXT_MAX)];
 };
 
+/** @param {number} event */
 const eventRow = (event) => {
   const { who, verb, text } = describe(event);
   const attributes = {
@@ -61,6 +67,7 @@ const eventRow = (event) => {
 };
 
 // The first row that is shown, and the size of the list then. After a change of its size, the list shows the same row.
+/** @type {{ top: number, size: string | null }} */
 let shown = { top: 0, size: null };
 
 const showEventRows = () => {
@@ -85,6 +92,7 @@ const sizeEventList = () => {
 };
 
 // Scrolls to an event, or to the next one that is listed. Most rows are above it, because causes come first.
+/** @param {number} event */
 const scrollToEvent = (event) => {
   const row = lowerBound(listedEvents, event), top = topRow();
   if (row < top || row >= top + visibleRows()) eventList.scrollTop = (row - Math.floor(visibleRows() * 0.75)) * scrollPerRow();
@@ -92,7 +100,7 @@ const scrollToEvent = (event) => {
 };
 
 const filterEvents = () => {
-  const word = searched(), node = $("events-node").value, kinds = KIND_FILTERS[$("events-kind").value];
+  const word = searched(), node = field("events-node").value, kinds = KIND_FILTERS[field("events-kind").value];
   listedEvents = eventsBetween(0, Infinity, (event) =>
     (!onlyRelated || onlyRelated.has(event))
     && (!kinds || kinds.includes(events.kinds[event]))
@@ -108,9 +116,9 @@ const filterEvents = () => {
 
 // Follows a new selection, and the button that filters by it.
 const showEventList = () => {
-  const button = $("events-related"), previous = onlyRelated;
+  const button = field("events-related"), previous = onlyRelated;
   button.disabled = !selected.address;
-  if (!selected.address) button.setAttribute("aria-pressed", false);
+  if (!selected.address) button.setAttribute("aria-pressed", "false");
 
   const isRowOfList = selected.address?.startsWith("event=") && previous?.has(selected.event);
   onlyRelated = !isPressed(button) ? null : isRowOfList ? previous : selected.related;

@@ -16,11 +16,15 @@ const events = (() => {
   return { count, times, kinds, items };
 })();
 
+/** @param {number} event */
 const isOfOperation = (event) => events.kinds[event] <= COMPLETE;
+/** @param {number} event */
 const isOfMessage = (event) => events.kinds[event] >= SEND && events.kinds[event] <= DROP;
+/** @param {number} event */
 const isText = (event) => events.kinds[event] >= STDERR;
 
 // Returns the events that match, from the first one at or after a time, up to another time.
+/** @param {number} start @param {number} end @param {(event: number) => boolean} matches */
 const eventsBetween = (start, end, matches) => {
   const found = [];
   for (let event = lowerBound(events.times, start); event < events.count && events.times[event] <= end; event++) {
@@ -30,6 +34,7 @@ const eventsBetween = (start, end, matches) => {
 };
 
 // Returns where an event happened, a verb, and the rest of its text.
+/** @param {number} event */
 const describe = (event) => {
   const kind = events.kinds[event], item = events.items[event];
   if (isText(event)) return { who: texts[item][0] ?? "", verb: KINDS[kind], text: texts[item][1] };
@@ -52,6 +57,7 @@ const describe = (event) => {
 };
 
 // Whether an event happened at a node or service, or concerns it. A fault of the network concerns every node.
+/** @param {number} event @param {string} name */
 const concerns = (event, name) => {
   const kind = events.kinds[event], item = events.items[event];
   if (isText(event)) return (texts[item][0] ?? name) === name;
@@ -66,5 +72,5 @@ const concerns = (event, name) => {
 };
 
 // The lines of stderr and the notes of each node.
-const textsByNode = new Map(data.nodes.map((name) => [name, []]));
+const textsByNode = new Map(data.nodes.map((name) => [name, /** @type {number[]} */ ([])]));
 for (const event of eventsBetween(0, Infinity, isText)) textsByNode.get(texts[events.items[event]][0])?.push(event);

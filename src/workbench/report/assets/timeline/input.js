@@ -10,21 +10,26 @@ const refresh = () => {
   turnToSelectedOperation();
 };
 
+/** @param {string} address */
 const go = (address) => { location.hash = address; };
 
-const moveTo = (start, end) => {
+/** @param {number} start @param {number} end */
+const showSpan = (start, end) => {
   view(start, end);
   draw();
   writeAddress();
 };
+/** @param {number} times @param {number} [centre] */
 const zoom = (times, centre) => {
   const at = events.times[selected.event];
   centre ??= at >= from && at <= to ? at : (from + to) / 2;
-  moveTo(centre - (centre - from) * times, centre + (to - centre) * times);
+  showSpan(centre - (centre - from) * times, centre + (to - centre) * times);
 };
-const pan = (share) => moveTo(from + (to - from) * share, to + (to - from) * share);
+/** @param {number} share */
+const pan = (share) => showSpan(from + (to - from) * share, to + (to - from) * share);
 
 // Returns the item with the smallest distance, if it is within reach.
+/** @type {<T>(items: T[], distanceOf: (item: T) => number) => T | null} */
 const nearest = (items, distanceOf) => {
   let best = null, least = REACH;
   for (const item of items) {
@@ -34,11 +39,13 @@ const nearest = (items, distanceOf) => {
   return best;
 };
 
+/** @param {number} px @param {number} py @param {Point[]} segment */
 const distanceToSegment = (px, py, [[ax, ay], [bx, by]]) => {
   const along = clamp(((px - ax) * (bx - ax) + (py - ay) * (by - ay)) / ((bx - ax) ** 2 + (by - ay) ** 2 || 1), 0, 1);
   return Math.hypot(px - ax - along * (bx - ax), py - ay - along * (by - ay));
 };
 
+/** @param {number} px @param {Lane} lane */
 const operationNear = (px, { operations: list }) => {
   const start = lowerBound(list, timeAt(px - REACH - 3), (operation) => operation.completed);
   const end = lowerBound(list, timeAt(px + REACH), (operation) => operation.invoked);
@@ -49,11 +56,13 @@ const operationNear = (px, { operations: list }) => {
   });
 };
 
+/** @param {number} px @param {Lane} lane */
 const textNear = (px, lane) => {
   const list = textsByNode.get(lane.name) ?? [], place = lowerBound(list, timeAt(px), (event) => events.times[event]);
   return nearest(list.slice(Math.max(0, place - 1), place + 1), (event) => Math.abs(x(events.times[event]) - px));
 };
 
+/** @param {number} px @param {number} py */
 const messageNear = (px, py) => {
   const start = lowerBound(sent, from - (to - from) / 10), end = lowerBound(sent, to);
   const drawn = end - start <= DRAWN_MAX ? Array.from({ length: end - start }, (_, index) => start + index) : [];
@@ -61,12 +70,14 @@ const messageNear = (px, py) => {
   return nearest(messages, (one) => Math.min(...segmentsOf(one).map((segment) => distanceToSegment(px, py, segment))));
 };
 
+/** @param {MouseEvent} event @returns {Point} */
 const pointOf = (event) => {
   const box = canvas.getBoundingClientRect();
   return [event.clientX - box.left, event.clientY - box.top];
 };
 
 // Returns the address of the item at a point of the canvas, or null.
+/** @param {number} px @param {number} py */
 const addressAt = (px, py) => {
   const lane = lanes.find(({ top, height }) => py >= top && py < top + height);
   const operation = lane?.operations && operationNear(px, lane);
@@ -79,12 +90,14 @@ const addressAt = (px, py) => {
 };
 
 // A click beside all items selects nothing, and moves the list to that time.
+/** @param {Point} point */
 const clickCanvas = ([px, py]) => {
   const address = addressAt(px, py);
   if (!address) scrollToEvent(lowerBound(events.times, timeAt(px)));
   go(withSpan(address));
 };
 
+/** @type {{ x: number, from: number, to: number, moved: boolean } | null} */
 let grabbed = null;
 canvas.addEventListener("pointerdown", (event) => {
   grabbed = { x: event.clientX, from, to, moved: false };
@@ -115,23 +128,26 @@ canvas.addEventListener("wheel", (event) => {
   else zoom(1.0015 ** event.deltaY, timeAt(pointOf(event)[0]));
 }, { passive: false });
 
+/** @param {HTMLElement} target @param {Record<string, () => void>} actions */
 const onKeys = (target, actions) => target.addEventListener("keydown", (event) => {
   if (!Object.hasOwn(actions, event.key) || event.ctrlKey || event.metaKey || event.altKey) return;
   event.preventDefault();
   actions[event.key]();
 });
 
+/** @param {number} by */
 const stepOperation = (by) => {
   const index = selected.operation ? selected.operation.index + by : by > 0 ? 0 : operations.length - 1;
   if (operations[index]) go("op=" + index);
 };
 onKeys(canvas, {
   ArrowLeft: () => pan(-0.2), ArrowRight: () => pan(0.2),
-  "+": () => zoom(0.6), "=": () => zoom(0.6), "-": () => zoom(1 / 0.6), "0": () => moveTo(first, last),
+  "+": () => zoom(0.6), "=": () => zoom(0.6), "-": () => zoom(1 / 0.6), "0": () => showSpan(first, last),
   n: () => stepOperation(1), p: () => stepOperation(-1), Escape: () => go(withSpan()),
 });
 
 // Selects a row. The timeline keeps its scale.
+/** @param {number} event */
 const selectEvent = (event) => {
   selected = selectionOfEvent(event);
   sheet = 0;
@@ -139,6 +155,7 @@ const selectEvent = (event) => {
   writeAddress();
   refresh();
 };
+/** @param {number} by */
 const stepEvent = (by) => {
   if (!listedEvents.length) return;
   const row = selected.event === null ? topRow() : lowerBound(listedEvents, selected.event);
@@ -156,20 +173,22 @@ onKeys(eventList, {
 onKeys($("events-find"), { Enter: () => stepEvent(1) });
 eventList.addEventListener("scroll", showEventRows);
 eventList.addEventListener("click", ({ target }) => {
-  const row = target.closest(".row");
+  /** @type {HTMLElement | null} */
+  const row = /** @type {Element} */ (target).closest(".row");
   // Dragging over a row selects its text.
   if (row && getSelection().isCollapsed) selectEvent(+row.dataset.event);
 });
 
+/** @param {string} id @param {string} type @param {(event: Event) => void} act */
 const on = (id, type, act) => $(id).addEventListener(type, act);
 on("timeline-in", "click", () => zoom(0.5));
 on("timeline-out", "click", () => zoom(2));
-on("timeline-all", "click", () => moveTo(first, last));
-on("timeline-lanes", "click", ({ target }) => { toggle(target); draw(); });
+on("timeline-all", "click", () => showSpan(first, last));
+on("timeline-lanes", "click", () => { toggle($("timeline-lanes")); draw(); });
 on("events-find", "input", filterEvents);
 on("events-node", "change", filterEvents);
 on("events-kind", "change", filterEvents);
-on("events-related", "click", ({ target }) => { toggle(target); showEventList(); });
+on("events-related", "click", () => { toggle($("events-related")); showEventList(); });
 on("timeline-previous", "click", () => { page--; showOperationList(); });
 on("timeline-next", "click", () => { page++; showOperationList(); });
 on("timeline-filter", "change", () => { page = 0; showOperationList(); });
@@ -177,9 +196,10 @@ on("timeline-find", "input", () => { page = 0; showOperationList(); });
 
 // A link to an operation or a message can be far from the timeline, and a picture's link names the page's file.
 document.addEventListener("click", (event) => {
-  const address = event.target.closest("a")?.getAttribute("href")?.match(/^(?:index\.html)?#((?:op|msg)=\d+)$/)?.[1];
+  const target = /** @type {Element} */ (event.target);
+  const address = target.closest("a")?.getAttribute("href")?.match(/^(?:index\.html)?#((?:op|msg)=\d+)$/)?.[1];
   if (!address || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
   go(address);
-  if (!event.target.closest("#timeline-panes")) $("timeline-panes").scrollIntoView({ block: "nearest" });
+  if (!target.closest("#timeline-panes")) $("timeline-panes").scrollIntoView({ block: "nearest" });
 });

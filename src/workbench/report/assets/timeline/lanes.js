@@ -9,6 +9,7 @@ const THIN_LANES_HEIGHT_MIN = 80;
 const FEW_NODES = 8;
 
 // After an indeterminate result, the next client takes the same lane.
+/** @type {Lane[]} */
 const lanes = [
   ...byLane.map((list) => ({ name: [...new Set(list.map((operation) => operation.client))].join(" "), operations: list })),
   ...[...data.nodes, ...data.services].map((name) => ({ name })),
@@ -17,8 +18,11 @@ const nodeLanes = lanes.slice(data.workers);
 const laneOf = new Map(nodeLanes.map((lane) => [lane.name, lane]));
 byClient.forEach((list, client) => laneOf.set(client, lanes[list[0].lane]));
 
+/** @param {Lane} lane */
 const middle = (lane) => lane.top + lane.height / 2;
+/** @param {Lane} lane */
 const fullHeight = (lane) => (lane.operations ? CLIENT_HEIGHT : NODE_HEIGHT);
+/** @param {Iterable<Lane>} list */
 const totalHeight = (list) => [...list].reduce((sum, lane) => sum + fullHeight(lane), 0);
 
 const importantLanes = () => {

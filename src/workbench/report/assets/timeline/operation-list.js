@@ -3,13 +3,14 @@
 const PAGE = 50;
 
 const listedOperations = () => {
-  const filter = $("timeline-filter").value, word = $("timeline-find").value.trim();
+  const filter = field("timeline-filter").value, word = field("timeline-find").value.trim();
   const chosen = filter === "offending" ? data.offending.map((index) => operations[index])
     : filter === "not ok" ? operations.filter((operation) => operation.type !== "ok")
     : operations;
   return word ? chosen.filter((operation) => operationText(operation).includes(word)) : chosen;
 };
 
+/** @param {Operation} operation */
 const operationRow = (operation) => {
   const { index, type } = operation, isWrong = wrong.has(index);
   return element("tr", { id: "op-" + index, class: (operation === selected.operation ? "selected " : "") + (isWrong ? "offending" : "") },

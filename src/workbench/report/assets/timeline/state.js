@@ -9,6 +9,7 @@ let from = first, to = last, page = 0, sheet = 0;
 
 // `address` is null if nothing is selected. `places` are the selected messages and `related` the selected events.
 // `event` is the one event that the list shows.
+/** @type {Selected} */
 const NOTHING = { address: null, operation: null, message: null, event: null, places: [], related: new Set() };
 let selected = NOTHING;
 
@@ -18,17 +19,20 @@ const evidence = {
   places: (data.opening?.messages ?? []).map(placeOfMessage).filter((place) => place >= 0),
 };
 
+/** @param {Operation} operation */
 const selectionOfOperation = (operation) => {
   const places = causedBy(operation), ends = endsOf(operation);
   const related = new Set([...ends, ...stderrDuring(operation), ...eventsOfMessages(places)]);
   return { ...NOTHING, address: "op=" + operation.index, operation, event: ends.at(-1) ?? null, places, related };
 };
 
+/** @param {number} place */
 const selectionOfMessage = (place) => {
   const related = eventsOfMessages([place]), one = message(place);
   return { ...NOTHING, address: "msg=" + one.id, message: one, event: related[0] ?? null, places: [place], related: new Set(related) };
 };
 
+/** @param {number} event */
 const selectionOfEvent = (event) => {
   const item = events.items[event], own = { address: "event=" + event, event };
   if (isOfOperation(event)) return { ...selectionOfOperation(operations[item]), ...own };
@@ -36,7 +40,9 @@ const selectionOfEvent = (event) => {
   return { ...NOTHING, ...own, related: new Set([event]) };
 };
 
+/** @param {URLSearchParams} parts */
 const selectionOf = (parts) => {
+  /** @param {string} name */
   const number = (name) => (/^\d+$/.test(parts.get(name)) ? +parts.get(name) : NaN);
   if (number("event") < events.count) return selectionOfEvent(number("event"));
   if (operations[number("op")]) return selectionOfOperation(operations[number("op")]);
@@ -44,6 +50,7 @@ const selectionOf = (parts) => {
   return place >= 0 ? selectionOfMessage(place) : NOTHING;
 };
 
+/** @param {number} start @param {number} end */
 const view = (start, end) => {
   const span = clamp(end - start, 20, last - first);
   from = clamp(start, first, last - span);
@@ -64,11 +71,13 @@ const viewSelection = () => {
 };
 
 // Moves the span, if it does not contain a time.
+/** @param {number} at */
 const reveal = (at) => {
   if (at < from || at > to) view(at - (to - from) / 2, at + (to - from) / 2);
 };
 
 // Returns the address of a selection with the visible span.
+/** @param {(string | 0 | null)[]} parts */
 const withSpan = (...parts) =>
   "#" + [...parts, "from=" + (from / 1e6).toFixed(6), "to=" + (to / 1e6).toFixed(6)].filter(Boolean).join("&");
 
@@ -80,8 +89,8 @@ const writeAddress = () => {
 const readAddress = () => {
   const parts = new URLSearchParams(location.hash.slice(1));
   selected = selectionOf(parts);
-  sheet = parts.get("sheet") - 1 > 0 ? Math.floor(parts.get("sheet")) - 1 : 0;
-  if (parts.get("page") >= 1) page = Math.floor(parts.get("page")) - 1;
+  sheet = +parts.get("sheet") - 1 > 0 ? Math.floor(+parts.get("sheet")) - 1 : 0;
+  if (+parts.get("page") >= 1) page = Math.floor(+parts.get("page")) - 1;
 
   const [start, end] = ["from", "to"].map((name) => parseFloat(parts.get(name)) * 1e6);
   if (Number.isFinite(start + end)) view(start, end);

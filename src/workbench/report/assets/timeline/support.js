@@ -1,13 +1,21 @@
 // Helpers for texts, sorted lists and elements.
 
+/** @param {string} id */
 const $ = (id) => document.getElementById(id);
+/** @param {string} id */
+const field = (id) => /** @type {HTMLInputElement} */ ($(id));
 
+/** @param {string} text @param {number} length */
 const cut = (text, length) => (text.length > length ? text.slice(0, length - 1) + "…" : text);
+/** @param {number} count */
 const thousands = (count) => count.toLocaleString("en");
+/** @param {number} count @param {string} noun */
 const counted = (count, noun) => thousands(count) + " " + noun + (count === 1 ? "" : "s");
+/** @param {number} value @param {number} low @param {number} high */
 const clamp = (value, low, high) => Math.max(low, Math.min(value, high));
 
 // Returns the first place in a sorted list whose item is not below a value.
+/** @type {<T>(list: ArrayLike<T>, value: number, of?: (item: any) => number) => number} */
 const lowerBound = (list, value, of = (item) => item) => {
   let low = 0, high = list.length;
   while (low < high) {
@@ -19,6 +27,7 @@ const lowerBound = (list, value, of = (item) => item) => {
 };
 
 // Creates an element. A child that is a string becomes text, never markup.
+/** @type {(name: string, attributes?: Record<string, any>, ...children: (Node | string)[]) => HTMLElement} */
 const element = (name, attributes = {}, ...children) => {
   const made = document.createElement(name);
   Object.entries(attributes).forEach(([key, value]) => {
@@ -28,7 +37,10 @@ const element = (name, attributes = {}, ...children) => {
   made.append(...children);
   return made;
 };
+/** @param {string} address @param {string} label */
 const link = (address, label) => element("a", { href: "#" + address }, label);
 
+/** @param {HTMLElement} button */
 const isPressed = (button) => button.getAttribute("aria-pressed") === "true";
-const toggle = (button) => button.setAttribute("aria-pressed", !isPressed(button));
+/** @param {HTMLElement} button */
+const toggle = (button) => button.setAttribute("aria-pressed", String(!isPressed(button)));

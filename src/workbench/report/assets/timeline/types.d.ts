@@ -1,0 +1,84 @@
+// The types that the scripts of this folder share. Times are in microseconds, and lengths in pixels.
+
+interface Operation {
+  index: number;
+  client: string;
+  lane: number;
+  node: number | null;
+  invoked: number;
+  completed: number;
+  type: string;
+  f: string;
+  request: unknown;
+  final: boolean;
+  result: unknown;
+}
+
+interface Fault {
+  kind: string;
+  target: string;
+  nodes: number[];
+  from: number;
+  to: number | null;
+}
+
+/** What the page shows first. */
+interface Opening {
+  operation: number | null;
+  operations: number[];
+  messages: number[];
+  node: string | null;
+  at: number;
+  from: number;
+  to: number;
+}
+
+interface PageData {
+  from: number;
+  to: number;
+  workers: number;
+  nodes: string[];
+  services: string[];
+  faults: Fault[];
+  offending: number[];
+  /** The kinds of operations whose values are unique. */
+  once: string[];
+  /** The line of each event of a history without times. */
+  lines: number[] | null;
+  opening: Opening | null;
+}
+
+interface Lane {
+  name: string;
+  /** Only the lane of clients has operations. */
+  operations?: Operation[];
+  top?: number;
+  height?: number;
+}
+
+interface Selected {
+  address: string | null;
+  operation: Operation | null;
+  message: Message | null;
+  event: number | null;
+  places: number[];
+  related: Set<number>;
+}
+
+/** A text on the canvas. */
+interface Box {
+  text?: string;
+  left: number;
+  right?: number;
+  y: number;
+  colour?: string;
+  hasBackground?: boolean;
+}
+
+type Point = [x: number, y: number];
+type Rectangle = [x: number, y: number, width: number, height: number];
+
+interface JSON {
+  /** Only some browsers have it. */
+  rawJSON?(text: string): unknown;
+}
