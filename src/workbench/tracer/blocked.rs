@@ -29,7 +29,7 @@ impl Node {
 
     /// Whether a thread waits in a call that something outside the node could end.
     pub(super) fn has_blocked_call(&self) -> bool {
-        self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Kernel)))
+        self.blocked_threads().next().is_some()
     }
 
     /// Handles a thread whose call was interrupted with this `result`, because it would block.

@@ -52,7 +52,7 @@ impl Node {
         }
 
         match stop {
-            Stop::Call => self.handle_call(index, &call.expect("it was read for this stop")),
+            Stop::Call => self.handle_call(index, call.expect("it was read for this stop")),
             Stop::CallEdge => self.handle_call_edge(index),
             Stop::Child { is_vfork } => self.handle_child(index, is_vfork),
             Stop::VforkDone => self.handle_vfork_done(index),

@@ -17,7 +17,7 @@ use crate::workbench::text::format::{counted, list};
 /// Maximum number of groups that are described. The errors of the others are counted.
 const LISTED_MAX: usize = 5;
 
-/// Maximum number of texts that are told apart. Beyond it, the errors of a route and code are one group.
+/// Maximum number of different texts. Beyond it, the errors of a route and code are one group.
 const TEXTS_MAX: usize = 100;
 
 /// Maximum characters of a text.

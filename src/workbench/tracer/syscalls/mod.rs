@@ -32,9 +32,8 @@ use super::thread::{ExitStop, NEVER, Position, Resume, Wait};
 
 impl Node {
     /// Handles a thread that is about to make a traced system call.
-    pub(super) fn handle_call(&mut self, index: usize, call: &Call) -> std::io::Result<()> {
+    pub(super) fn handle_call(&mut self, index: usize, call: Call) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
-        let call = *call;
         // A tick may have found the call blocked.
         thread.progress.is_repeated |= thread.progress.untraced == Some(call.number());
         thread.begin_call(call);
