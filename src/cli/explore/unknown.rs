@@ -145,6 +145,7 @@ fn lacks_only_successes(world: &World, results: &Results) -> bool {
     !results.stats.without_success.is_empty()
         && results.failure.is_none()
         && results.unread.is_empty()
+        && results.unapplied.is_none()
         && world.slow_nodes().is_empty()
         && world
             .history()

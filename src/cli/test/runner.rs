@@ -240,6 +240,7 @@ fn is_idle(world: &World, results: &Results) -> bool {
     let stats = &results.stats.all;
     world.settings().rate == Some(0.0)
         && results.verdict == Verdict::Unknown
+        && results.unapplied.is_none()
         && stats.ok == stats.total()
         && world.history().iter().all(|operation| operation.is_final)
 }

@@ -8,7 +8,7 @@ use super::simulation::node_seed;
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Loss};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::tracer::{Faults, Node, Scope};
+use crate::workbench::tracer::{Faults, Node, Scope, TracedWrites};
 use crate::workbench::world::World;
 
 /// The faults of the nodes that do not run. A running node has its own.
@@ -22,8 +22,10 @@ impl Injector {
         for node in settings.node_numbers() {
             let mut faults =
                 Faults::new(&program.data_folder(node)?, node_seed(!settings.seed, node, Instant::START))?;
-            if settings.has_fault(|fault| matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss)) {
-                faults.watch_disk()?;
+            if settings.has_fault(|fault| fault == Fault::StrictPowerLoss) {
+                faults.watch_disk(Loss::DataAndNames);
+            } else if settings.has_fault(|fault| fault == Fault::PowerLoss) {
+                faults.watch_disk(Loss::Data);
             }
             faults.may_stall = settings.has_fault(|fault| fault == Fault::Stall);
             by_node.insert(node, faults);
@@ -33,7 +35,7 @@ impl Injector {
 
     /// Gives a node that has started its faults.
     pub(super) fn attach(&mut self, node: &mut Node, number: usize, world: &World) {
-        node.faults = self.by_node.remove(&number).unwrap_or_default();
+        node.inherit(self.by_node.remove(&number).unwrap_or_default());
         update(node, number, world);
     }
 
@@ -47,14 +49,15 @@ impl Injector {
 
     /// Undoes a part of what a killed node has not synced.
     pub(super) fn lose_power(&mut self, number: usize, loss: Loss, world: &mut World) {
-        if let Some(Faults { disk: Some(disk), rng, .. }) = self.by_node.get_mut(&number) {
-            let losses = disk.lose_power(loss, rng);
-            let now = world.now();
-            for loss in &losses {
-                world.event_log().note(now, Some(number), loss);
-            }
-            world.note_losses(number, losses);
+        let now = world.now();
+        let Some(effect) = self.by_node.get_mut(&number).and_then(|faults| faults.lose_power(loss, now))
+        else {
+            return;
+        };
+        for sentence in effect.sentences() {
+            world.event_log().note(now, Some(number), &sentence);
         }
+        world.note_disk_effect(number, effect);
     }
 }
 
@@ -67,11 +70,18 @@ pub(super) fn update(node: &mut Node, number: usize, world: &World) {
 
 /// Returns the calls that the tracer has to see in a test.
 pub(super) fn scope(world: &World) -> Scope {
-    if world.settings().has_fault(|fault| fault == Fault::Stall) {
-        Scope::AllWrites
+    let settings = world.settings();
+    let writes = if settings.has_fault(|fault| fault == Fault::Stall) {
+        TracedWrites::All
     } else if world.journal().events.is_exact {
-        Scope::Stderr
+        TracedWrites::Stderr
     } else {
-        Scope::Time
-    }
+        TracedWrites::None
+    };
+
+    let counts_writes = settings.planned_faults.iter().any(|planned| planned.action.is_armed())
+        || (settings.search.kills_between_writes && settings.faults.contains(&Fault::Kill));
+    let changes_files = settings
+        .has_fault(|fault| matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss | Fault::DiskError));
+    Scope { writes, has_disk_faults: counts_writes || changes_files }
 }

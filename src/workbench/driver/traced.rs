@@ -49,7 +49,7 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut tracer = Tracer::new(1, 0, Scope::Time)?;
+    let mut tracer = Tracer::new(1, 0, Scope::default())?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))

@@ -36,8 +36,27 @@ pub struct Window {
     pub(crate) planned_at: Instant,
     /// Whether the fault is a crash that still waits for writes.
     pub(crate) is_armed: bool,
-    /// What the files of the nodes lost, as sentences.
+    /// What a power loss did to the data folder of each node, if the nodes are programs.
+    pub(crate) disks: Vec<(usize, DiskEffect)>,
+}
+
+/// What a power loss did to a data folder.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DiskEffect {
+    /// Whether the folder had any file.
+    pub(crate) has_files: bool,
+    /// What the files lost, as sentences.
     pub(crate) losses: Vec<String>,
+    /// Why the power loss could not be applied.
+    pub(crate) failure: Option<String>,
+}
+
+impl DiskEffect {
+    /// The losses and the failure.
+    pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
+        let failure = self.failure.iter().map(|reason| format!("unsynced data may have survived: {reason}"));
+        self.losses.iter().cloned().chain(failure)
+    }
 }
 
 /// A command for the process of a node.
@@ -222,7 +241,7 @@ impl Nemesis {
             to: None,
             planned_at: now,
             is_armed: action.is_armed(),
-            losses: Vec::new(),
+            disks: Vec::new(),
             action,
         });
         commands
@@ -238,11 +257,11 @@ impl Nemesis {
     }
 
     /// Adds what a node's files have lost to its latest crash.
-    pub(crate) fn note_losses(&mut self, node: usize, losses: Vec<String>) {
+    pub(crate) fn note_disk_effect(&mut self, node: usize, effect: DiskEffect) {
         let crash =
             self.windows.iter_mut().rfind(|window| window.fault.kills() && window.nodes.contains(&node));
         if let Some(window) = crash {
-            window.losses.extend(losses.into_iter().map(|loss| format!("on n{node}, {loss}")));
+            window.disks.push((node, effect));
         }
     }
 

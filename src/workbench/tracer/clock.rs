@@ -22,7 +22,7 @@ impl Node {
         self.processor_clock += READ_TIME;
         match clock {
             Clock::Realtime => self.epochs.realtime + self.clock,
-            Clock::Monotonic => self.epochs.monotonic + self.clock,
+            Clock::Monotonic => self.epochs.monotonic_at(self.clock),
             Clock::Processor => self.processor_clock,
         }
     }

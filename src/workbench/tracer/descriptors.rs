@@ -51,6 +51,8 @@ pub(super) enum File {
     Random,
     /// The file in `/proc` that has another UUID at each read.
     Uuid,
+    /// The file in `/proc` that has another UUID after each boot.
+    BootId,
     /// The file `stat` or `status` of a process or thread in `/proc`.
     Status,
     /// A regular file.
@@ -116,6 +118,7 @@ impl Descriptors {
             // The files of `/proc` are empty. Some kernels report an `eventfd` as an empty file, too.
             FileType::RegularFile => match file_name(tid, fd) {
                 name if name.as_os_str() == "/proc/sys/kernel/random/uuid" => File::Uuid,
+                name if name.as_os_str() == "/proc/sys/kernel/random/boot_id" => File::BootId,
                 name if name.starts_with("/proc") && (name.ends_with("stat") || name.ends_with("status")) => {
                     File::Status
                 }

@@ -46,21 +46,27 @@ impl Clock {
 #[derive(Clone, Copy)]
 pub(super) struct Epochs {
     pub(super) realtime: u64,
-    pub(super) monotonic: u64,
+    /// It is negative if the machine has booted during the test.
+    pub(super) monotonic: i64,
 }
 
 impl Epochs {
     pub(super) fn new(seed: u64) -> Self {
         let offset = Rng::with_seed(seed).u64(..SPREAD);
-        Self { realtime: FIRST_DATE + offset, monotonic: UPTIME_MIN + offset }
+        Self { realtime: FIRST_DATE + offset, monotonic: (UPTIME_MIN + offset).cast_signed() }
+    }
+
+    /// What the monotonic clock shows at a time of the test.
+    pub(super) const fn monotonic_at(self, now: u64) -> u64 {
+        now.saturating_add_signed(self.monotonic)
     }
 
     /// Converts a time of a clock to the time since the start of the test. Earlier times become 0.
     pub(super) const fn since_start(self, clock: Clock, nanos: u64) -> u64 {
-        nanos.saturating_sub(match clock {
-            Clock::Realtime => self.realtime,
-            Clock::Monotonic => self.monotonic,
-            Clock::Processor => 0,
-        })
+        match clock {
+            Clock::Realtime => nanos.saturating_sub(self.realtime),
+            Clock::Monotonic => nanos.saturating_add_signed(-self.monotonic),
+            Clock::Processor => nanos,
+        }
     }
 }

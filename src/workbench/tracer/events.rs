@@ -14,6 +14,7 @@ use super::node::{Node, ignore_killed};
 use super::procfs::state_letter;
 use super::signals::Receiver;
 use super::stop::{Stop, new_child, wait};
+use super::syscalls::disk_call;
 use super::thread::{Resume, State, Thread};
 
 impl Node {
@@ -34,7 +35,7 @@ impl Node {
         let tid = self.threads[index].tid;
         let call = if matches!(stop, Stop::Call) { Some(Call::read(tid)?) } else { None };
         if let Some(call) = &call
-            && self.pass_log_write(index, call)?
+            && self.pass_additional_stop(index, call)?
         {
             return Ok(());
         }
@@ -69,19 +70,25 @@ impl Node {
         }
     }
 
-    /// Marks a write to stderr. Returns whether the thread was resumed, because it had stopped only for the mark.
+    /// Notes a call at which only some [scopes](super::Scope) stop. Returns whether its thread was resumed.
     ///
-    /// Such a stop has no other effect, so a test is the same in each [`Scope`](super::Scope) without stalls.
-    fn pass_log_write(&mut self, index: usize, call: &Call) -> io::Result<bool> {
+    /// Such a stop has no other effect, so a test is the same in each scope without stalls.
+    fn pass_additional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
         let [fd, _buffer, count, ..] = call.args();
-        if !matches!(call.number(), libc::SYS_write | libc::SYS_writev) || int(fd) != libc::STDERR_FILENO {
+        if matches!(call.number(), libc::SYS_write | libc::SYS_writev) && int(fd) == libc::STDERR_FILENO {
+            self.pipes.mark();
+        }
+
+        let is_short_output = call.number() == libc::SYS_write
+            && (0..=libc::STDERR_FILENO).contains(&int(fd))
+            && count <= libc::PIPE_BUF as u64;
+        let is_additional = (is_short_output && !self.faults.may_stall) || disk_call::is_additional(call);
+        if !is_additional || self.examine_additional_call(index, call) {
             return Ok(false);
         }
-        self.pipes.mark();
 
         let Thread { tid, progress, activity, .. } = &self.threads[index];
-        let is_short = call.number() == libc::SYS_write && count <= libc::PIPE_BUF as u64;
-        if !is_short || self.faults.may_stall || progress.untraced.is_some() || progress.is_repeated {
+        if progress.untraced.is_some() || progress.is_repeated {
             return Ok(false);
         }
         // The stop has cancelled the interrupt.

@@ -1,12 +1,16 @@
 //! The faults that the tracer injects into one node.
 
-use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::{io, mem};
 
 use fastrand::Rng;
 
+use super::boot::Boot;
 use super::disk::Disk;
-use crate::workbench::environment::fault::{Action, Crash, Skew};
+use crate::time::Instant;
+use crate::workbench::environment::fault::{Action, Crash, Loss, Skew};
+use crate::workbench::environment::nemesis::DiskEffect;
 
 /// The faults of a node. They outlast its processes.
 #[derive(Default)]
@@ -15,11 +19,12 @@ pub(crate) struct Faults {
     /// The node's data folder, without symbolic links.
     folder: PathBuf,
     /// What a power loss would leave. Only a test with power losses has it.
-    pub(crate) disk: Option<Disk>,
-    /// A file that becomes durable when the running call has returned.
-    pub(super) synced_write: Option<PathBuf>,
+    pub(super) disk: Option<Disk>,
+    /// Whether the present processes have mapped a file of the data folder that they may write.
+    pub(super) has_mapped_file: bool,
+    pub(super) boot: Boot,
     /// The random numbers of faults are apart from the node's, so a fault changes none of these.
-    pub(crate) rng: Rng,
+    rng: Rng,
     /// Whether the test has stalls.
     pub(crate) may_stall: bool,
     /// The longest stall of a thread, in nanoseconds.
@@ -27,6 +32,8 @@ pub(crate) struct Faults {
     /// Whether the node has not responded to `init`. Then it does not stall, because that would use up its time.
     pub(crate) is_starting: bool,
     error_rate: f64,
+    /// Whether the latest write was short. The next one reports the reason.
+    is_full: bool,
     /// Number of calls that may change files before the node crashes.
     writes_left: Option<u32>,
     /// The error of the date, in nanoseconds.
@@ -44,13 +51,23 @@ pub(crate) struct Faults {
 impl Faults {
     /// Returns the state of a node without an active fault.
     pub(crate) fn new(folder: &Path, seed: u64) -> io::Result<Self> {
-        Ok(Self { folder: folder.canonicalize()?, rng: Rng::with_seed(seed), ..Self::default() })
+        Ok(Self {
+            folder: folder.canonicalize()?,
+            rng: Rng::with_seed(seed),
+            boot: Boot::first(seed),
+            ..Self::default()
+        })
     }
 
-    /// Begins to record what is durable.
-    pub(crate) fn watch_disk(&mut self) -> io::Result<()> {
-        self.disk = Some(Disk::new(&self.folder)?);
-        Ok(())
+    /// Begins to record what is durable, for power losses up to this kind.
+    pub(crate) fn watch_disk(&mut self, worst: Loss) {
+        self.disk = Some(Disk::new(&self.folder, worst));
+    }
+
+    /// Undoes a part of what the killed node has not synced, and boots its machine.
+    pub(crate) fn lose_power(&mut self, loss: Loss, now: Instant) -> Option<DiskEffect> {
+        self.boot = self.boot.next(super::nanos(now));
+        Some(self.disk.as_mut()?.lose_power(loss, &mut self.rng))
     }
 
     /// Replaces the active faults. A crash that is still active keeps its count of writes.
@@ -77,8 +94,8 @@ impl Faults {
 
     /// Notes that the node's processes have ended.
     pub(crate) fn end_processes(&mut self) {
-        // The write may or may not have reached the disk.
-        self.synced_write = None;
+        self.has_mapped_file = false;
+        self.is_full = false;
         self.applied_offset = 0;
         self.writes_left = None;
         self.has_crashed = false;
@@ -95,6 +112,10 @@ impl Faults {
     /// Whether a fault needs to see the calls that change files.
     pub(super) fn watches_files(&self) -> bool {
         self.disk.is_some() || self.writes_left.is_some() || self.error_rate > 0.0
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     pub(super) fn is_in_folder(&self, path: &Path) -> bool {
@@ -117,9 +138,29 @@ impl Faults {
         fails
     }
 
+    /// Draws what happens to a call that needs space. A short write has a count in this range.
+    pub(super) fn draw_space(&mut self, short: Range<u64>) -> Space {
+        if mem::take(&mut self.is_full) && self.error_rate > 0.0 {
+            return Space::None;
+        }
+        if !self.fails_call() {
+            return Space::Enough;
+        }
+        self.is_full = !short.is_empty() && self.rng.bool();
+        if self.is_full { Space::Only(self.rng.u64(short)) } else { Space::None }
+    }
+
     /// Draws whether a thread stalls, and for how many nanoseconds.
     pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
         (self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance)
             .then(|| self.rng.u64(1..=self.stall_max))
     }
+}
+
+/// The free space that a call finds on the disk.
+pub(super) enum Space {
+    Enough,
+    /// This number of bytes.
+    Only(u64),
+    None,
 }

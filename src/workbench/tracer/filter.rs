@@ -10,7 +10,7 @@ use seccompiler::{
 
 use super::arch::{self, TARGET};
 use super::condition::Condition;
-use super::syscalls::{file, path, process};
+use super::syscalls::{disk_call, file, path, process};
 
 /// Maximum bytes that one write puts into a pipe completely or not at all.
 const PIPE_BUF: u64 = 4096;
@@ -21,6 +21,8 @@ const TRACED: &[i64] = &[
     libc::SYS_gettimeofday,
     libc::SYS_clock_settime,
     libc::SYS_settimeofday,
+    libc::SYS_adjtimex,
+    libc::SYS_clock_adjtime,
     arch::SYS_TIME,
     libc::SYS_clock_nanosleep,
     libc::SYS_nanosleep,
@@ -94,15 +96,23 @@ const TRACED: &[i64] = &[
     arch::SYS_FUTEX_WAIT,
 ];
 
-/// The calls that a filter stops.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
-    /// Those that virtual time needs.
-    Time,
-    /// Also short writes to stderr, to find their places among the writes to stdout.
+/// The calls that a filter stops, in addition to those that virtual time needs.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Scope {
+    pub(crate) writes: TracedWrites,
+    /// Whether it stops every call that can change the data folder. That includes all writes.
+    pub(crate) has_disk_faults: bool,
+}
+
+/// The short writes to stdout and stderr that a filter stops.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum TracedWrites {
+    #[default]
+    None,
+    /// Those to stderr, to find their places among the writes to stdout.
     Stderr,
-    /// Also short writes to stdout and stderr, at which a thread can stall.
-    AllWrites,
+    /// All, because a thread can stall at them.
+    All,
 }
 
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
@@ -133,10 +143,16 @@ fn compile(scope: Scope) -> Result<BpfProgram, BackendError> {
     for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
         rules.insert(call, condition.rules()?);
     }
+    if scope.has_disk_faults {
+        for (call, condition) in disk_call::traced() {
+            rules.insert(call, condition.rules()?);
+        }
+    }
+    let writes = rules.entry(libc::SYS_write).or_default();
     match scope {
-        Scope::Time => {}
-        Scope::Stderr => rules.entry(libc::SYS_write).or_default().push(rule(0, SeccompCmpOp::Eq, STDERR)?),
-        Scope::AllWrites => drop(rules.insert(libc::SYS_write, Vec::new())),
+        Scope { writes: TracedWrites::All, .. } | Scope { has_disk_faults: true, .. } => writes.clear(),
+        Scope { writes: TracedWrites::Stderr, .. } => writes.push(rule(0, SeccompCmpOp::Eq, STDERR)?),
+        Scope { writes: TracedWrites::None, .. } => {}
     }
 
     assemble(rules)
@@ -188,6 +204,9 @@ mod tests {
     #[test]
     fn the_filter_fits_below_the_stack_pointer() {
         const RED_ZONE: u64 = 128;
-        assert!(filter(Scope::Time).as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+        for has_disk_faults in [false, true] {
+            let filter = filter(Scope { writes: TracedWrites::Stderr, has_disk_faults });
+            assert!(filter.as_flattened().len() as u64 + RED_ZONE <= FILTER_BYTES_MAX);
+        }
     }
 }

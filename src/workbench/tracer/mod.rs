@@ -13,6 +13,7 @@ mod action;
 mod arch;
 mod awaited;
 mod blocked;
+mod boot;
 mod busy;
 mod clock;
 mod condition;
@@ -64,8 +65,8 @@ use nix::unistd::Pid;
 
 use self::epoch::Epochs;
 pub(crate) use self::faults::Faults;
-pub(crate) use self::filter::Scope;
 use self::filter::filter;
+pub(crate) use self::filter::{Scope, TracedWrites};
 use self::ids::Ids;
 pub(crate) use self::launch::stub::sleeper;
 pub(crate) use self::node::Node;
@@ -150,8 +151,7 @@ impl Tracer {
             }
         }
 
-        if let Some(node) = &mut self.nodes[number] {
-            node.finish_synced_write();
+        if let Some(node) = &self.nodes[number] {
             self.clock = node.clock;
         }
         Ok(())

@@ -131,6 +131,13 @@ impl Node {
         Ok(node)
     }
 
+    /// Gives a node that has not run yet the faults of its earlier processes.
+    pub(crate) fn inherit(&mut self, faults: Faults) {
+        self.epochs = faults.boot.epochs(self.epochs);
+        self.pages.iter_mut().for_each(ClockPage::invalidate);
+        self.faults = faults;
+    }
+
     /// Returns the index of a thread.
     pub(super) fn find(&self, tid: Pid) -> Option<usize> {
         self.threads.iter().position(|thread| thread.tid == tid)

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Read as _;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use nix::libc;
@@ -43,16 +44,31 @@ pub(super) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 /// Whether an open file is non-blocking.
 pub(super) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
-    open_flags(tid, fd) & libc::O_NONBLOCK != 0
+    OpenFile::read(tid, fd).has(libc::O_NONBLOCK)
 }
 
-/// The flags of an open file, such as `O_APPEND`.
-pub(super) fn open_flags(tid: Pid, fd: i32) -> i32 {
-    // The flags are in the second line, so one short read is enough.
-    let mut info = [0; 64];
-    let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
-    let info = String::from_utf8_lossy(&info[..length.unwrap_or(0)]);
-    field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok()).unwrap_or(0)
+/// The state of an open file.
+pub(super) struct OpenFile {
+    pub(super) position: u64,
+    flags: i32,
+}
+
+impl OpenFile {
+    pub(super) fn read(tid: Pid, fd: i32) -> Self {
+        // They are the first two lines, so one short read is enough.
+        let mut info = [0; 64];
+        let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
+        let info = String::from_utf8_lossy(&info[..length.unwrap_or(0)]);
+        Self {
+            position: field(&info, "pos:").and_then(|position| position.parse().ok()).unwrap_or(0),
+            flags: field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok()).unwrap_or(0),
+        }
+    }
+
+    /// Whether the file has a flag such as `O_APPEND`.
+    pub(super) const fn has(&self, flag: i32) -> bool {
+        self.flags & flag != 0
+    }
 }
 
 /// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.
@@ -65,36 +81,46 @@ pub(super) fn timerfd_clock(tid: Pid, fd: i32) -> Option<i32> {
 #[derive(PartialEq, Eq)]
 pub(super) struct Location {
     device: String,
-    inode: String,
+    inode: u64,
     offset: u64,
 }
 
 /// Returns the location of an address, if it is in shared memory.
 pub(super) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
-    shared_mapping(process, addr).map(|(location, _)| location)
+    let Mapping { device, inode, bytes, .. } =
+        shared_mappings(process, addr..addr.saturating_add(1)).pop()?;
+    Some(Location { device, inode, offset: bytes.start })
 }
 
-/// Returns the file that writes to an address change.
-pub(super) fn mapped_file(process: Pid, addr: u64) -> Option<PathBuf> {
-    shared_mapping(process, addr).map(|(_, path)| path)
+/// A part of a file that a process shares through its memory.
+pub(super) struct Mapping {
+    device: String,
+    pub(super) inode: u64,
+    pub(super) path: PathBuf,
+    pub(super) bytes: Range<u64>,
 }
 
-fn shared_mapping(process: Pid, addr: u64) -> Option<(Location, PathBuf)> {
+/// Returns the parts of files that are at these addresses.
+pub(super) fn shared_mappings(process: Pid, addresses: Range<u64>) -> Vec<Mapping> {
     let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
-
-    let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
-    for line in String::from_utf8_lossy(&maps).lines() {
+    let parse = |line: &str| {
         let fields: Vec<&str> = line.splitn(6, ' ').collect();
-        let [range, permissions, offset, device, inode, path] = fields[..] else { continue };
-        let (start, end) = range.split_once('-')?;
-        let start = number(start)?;
-        if permissions.ends_with('s') && (start..number(end)?).contains(&addr) {
-            let offset = number(offset)? + addr - start;
-            let location = Location { device: device.to_owned(), inode: inode.to_owned(), offset };
-            return Some((location, path.trim_start().into()));
-        }
-    }
-    None
+        let [range, permissions, offset, device, inode, path] = fields[..] else { return None };
+        let (start, end) = range.split_once('-').filter(|_| permissions.ends_with('s'))?;
+        let (start, end) = (number(start)?, number(end)?);
+
+        let part = start.max(addresses.start)..end.min(addresses.end);
+        let offset = number(offset).filter(|_| !part.is_empty())?;
+        Some(Mapping {
+            device: device.to_owned(),
+            inode: inode.parse().ok()?,
+            path: path.trim_start().into(),
+            bytes: offset + (part.start - start)..offset + (part.end - start),
+        })
+    };
+
+    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
 }
 
 /// The highest signal that is not a real-time signal.

@@ -92,7 +92,7 @@ impl Node {
         let thread = &mut self.threads[index];
         let tid = thread.tid;
         if number == libc::SIGSEGV
-            && let Some(registers) = after_rdtsc(tid, self.epochs.monotonic + self.clock)
+            && let Some(registers) = after_rdtsc(tid, self.epochs.monotonic_at(self.clock))
         {
             registers.write(tid)?;
             return self.handle_rdtsc(index);

@@ -32,7 +32,7 @@ impl Node {
             return;
         }
         self.epochs.realtime = self.epochs.realtime.saturating_add_signed(gain);
-        self.epochs.monotonic = self.epochs.monotonic.saturating_add_signed(gain);
+        self.epochs.monotonic += gain;
 
         let waiting =
             self.threads.iter_mut().filter(|thread| !matches!(thread.state, State::Held(Wait::Stall)));

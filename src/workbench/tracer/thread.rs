@@ -5,6 +5,7 @@ use nix::unistd::Pid;
 use super::arch::Call;
 use super::descriptors::Watch;
 use super::fifo::FifoEnds;
+use super::syscalls::disk::Unfinished;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
 pub(super) const NEVER: u64 = u64::MAX;
@@ -115,6 +116,8 @@ pub(super) struct Progress {
     pub(super) transferred: u64,
     /// Whether the call writes to a regular file.
     pub(super) writes_file: bool,
+    pub(super) reads_boot_id: bool,
+    pub(super) disk_call: Option<Unfinished>,
     /// What can end the wait of a call that would block.
     pub(super) watch: Watch,
     /// The number of [changes](super::blocked) at which the call could not succeed.

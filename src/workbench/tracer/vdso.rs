@@ -80,7 +80,7 @@ impl ClockPage {
         self.counted = 0;
 
         let realtime = epochs.realtime + now;
-        let monotonic = epochs.monotonic + now;
+        let monotonic = epochs.monotonic_at(now);
         // The functions do not carry nanoseconds over into seconds.
         let until_next_second = SECOND - 1 - (realtime % SECOND).max(monotonic % SECOND);
 

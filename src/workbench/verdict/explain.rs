@@ -26,6 +26,7 @@ impl Results {
         // The excuse is the reason for the verdict, unless there are wrong results.
         let is_excused = self.verdict == Verdict::Unknown;
         sentences.extend(self.excuse.clone().filter(|_| is_excused));
+        sentences.extend(self.unapplied.clone().filter(|_| is_excused));
         self.explain_unresponsive(&mut sentences);
         sentences.extend_from_slice(&self.stuck);
         self.explain_unsupported(&mut sentences);

@@ -1,6 +1,7 @@
 //! What the faults of a test did to files, and whether the nodes recovered from them.
 
 use crate::time::{Duration, Instant};
+use crate::workbench::environment::nemesis::{DiskEffect, Window};
 use crate::workbench::history::Outcome;
 use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::world::{World, is_served};
@@ -51,10 +52,43 @@ pub(super) fn missing_recovery(world: &World) -> Option<String> {
 /// Lists what files lost in power losses.
 pub(super) fn losses(world: &World) -> Vec<String> {
     let mut sentences = Vec::new();
-    for window in world.faults() {
-        let name = window.fault.name();
-        sentences
-            .extend(window.losses.iter().map(|loss| format!("{name} at {}: {loss}", Seconds(window.from))));
+    for (window, node, effect) in disk_effects(world) {
+        let (name, at) = (window.fault.name(), Seconds(window.from));
+        sentences.extend(effect.sentences().map(|loss| format!("{name} at {at}: on n{node}, {loss}")));
     }
     sentences.split_off(sentences.len().saturating_sub(LOSSES_MAX))
+}
+
+/// Describes the first power loss that could not be applied. A test with one has not shown what it was asked to.
+pub(super) fn unapplied_power_loss(world: &World) -> Option<String> {
+    let mut failures = disk_effects(world)
+        .filter_map(|(window, node, effect)| Some((window, node, effect.failure.as_ref()?)));
+    let (window, node, reason) = failures.next()?;
+    let others = match failures.count() {
+        0 => String::new(),
+        count => format!(" (and {count} more)"),
+    };
+    Some(format!(
+        "{} at {} could not be applied to n{node}{others}, so unsynced data may have survived: {reason}",
+        window.fault.name(),
+        Seconds(window.from),
+    ))
+}
+
+/// Returns a note if no power loss found a file.
+pub(super) fn empty_data_folders(world: &World) -> Option<String> {
+    let mut effects = disk_effects(world).map(|(.., effect)| effect).peekable();
+    effects.peek()?;
+    effects.all(|effect| !effect.has_files && effect.sentences().next().is_none()).then(|| {
+        "the power losses lost nothing: the data folders (MESSENGER_DATA) were empty, and files elsewhere are not \
+         tested"
+            .to_owned()
+    })
+}
+
+fn disk_effects(world: &World) -> impl Iterator<Item = (&Window, usize, &DiskEffect)> {
+    world
+        .faults()
+        .iter()
+        .flat_map(|window| window.disks.iter().map(move |(node, effect)| (window, *node, effect)))
 }

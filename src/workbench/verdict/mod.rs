@@ -83,6 +83,8 @@ pub struct Results {
     pub(crate) stuck: Vec<String>,
     /// What files lost in the power losses of an invalid test, as sentences.
     losses: Vec<String>,
+    /// A power loss that could not be applied, as a sentence.
+    pub(crate) unapplied: Option<String>,
     /// The error messages by code and text, as sentences.
     pub(crate) errors: Vec<String>,
     pub(crate) names: Arc<Names>,
@@ -386,6 +388,7 @@ impl Results {
             polling: world.polling().clone(),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
+            unapplied: faults::unapplied_power_loss(world),
             errors: errors::describe(world.journal(), &names),
             names,
             is_test: !world.is_recorded(),
@@ -405,6 +408,7 @@ impl Results {
             results.why = results.find_causes(world);
         } else {
             results.notes.extend(faults::missing_recovery(world));
+            results.notes.extend(faults::empty_data_folders(world));
         }
         results
     }
@@ -458,7 +462,7 @@ impl Results {
         if self.is_test {
             verdict = verdict.max(self.stats.verdict);
         }
-        if !self.unread.is_empty() {
+        if !self.unread.is_empty() || self.unapplied.is_some() {
             verdict = verdict.max(Verdict::Unknown);
         }
         verdict

@@ -36,7 +36,7 @@ impl Results {
     fn lacks_only_operations(&self, world: &World) -> bool {
         let is_checked = self.finding.verdict() == Verdict::Valid
             || self.finding.unknown_cause() == UnknownCause::NothingToCheck;
-        let has_run = self.failure.is_none() && self.cut_short.is_none();
+        let has_run = self.failure.is_none() && self.cut_short.is_none() && self.unapplied.is_none();
         let has_responded =
             self.unread.is_empty() && self.excuse.is_none() && world.starved_nodes().is_empty();
         self.verdict == Verdict::Unknown && is_checked && has_run && has_responded

@@ -22,7 +22,7 @@ use crate::workbench::cluster::{Agreements, FailureKind};
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, EventLog, Journal};
-use crate::workbench::environment::nemesis::{ProcessCommand, Window};
+use crate::workbench::environment::nemesis::{DiskEffect, ProcessCommand, Window};
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::counted;
@@ -133,8 +133,8 @@ impl World {
     }
 
     /// Notes what a node's files have lost in a power loss.
-    pub(crate) fn note_losses(&mut self, node: usize, losses: Vec<String>) {
-        self.cluster.nemesis.note_losses(node, losses);
+    pub(crate) fn note_disk_effect(&mut self, node: usize, effect: DiskEffect) {
+        self.cluster.nemesis.note_disk_effect(node, effect);
     }
 
     /// The last probe of each node that responded after the faults, but served no request.

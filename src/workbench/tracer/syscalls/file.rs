@@ -18,7 +18,7 @@ use crate::workbench::tracer::procfs::file_name;
 const OUTPUTS: [i32; 2] = [libc::STDOUT_FILENO, libc::STDERR_FILENO];
 
 /// The flags by which `open` can change a file.
-const CHANGING_FLAGS: [i32; 2] = [libc::O_CREAT, libc::O_TRUNC];
+const CHANGING_FLAGS: [i32; 3] = [libc::O_CREAT, libc::O_TRUNC, libc::O_TMPFILE];
 
 /// What a call changes, by the indices of its arguments.
 #[derive(Clone, Copy)]
@@ -82,7 +82,7 @@ fn targets(call: &Call) -> &'static [Target] {
 /// Whether a call of `open` or `openat` can create or truncate a file.
 fn may_change(call: &Call) -> bool {
     let ((libc::SYS_openat, [_, _, flags, ..]) | (_, [_, flags, ..])) = (call.number(), call.args());
-    CHANGING_FLAGS.iter().any(|flag| int(flags) & flag != 0)
+    CHANGING_FLAGS.iter().any(|&flag| int(flags) & flag == flag)
 }
 
 impl Node {

@@ -6,11 +6,11 @@ use super::status::read_status;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::descriptors::File;
-use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::timerfd_clock;
+use crate::workbench::tracer::procfs::{OpenFile, timerfd_clock};
 use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
 use crate::workbench::tracer::timers::TimerId;
+use crate::workbench::tracer::{memory, paths};
 
 impl Node {
     /// Returns what a descriptor of a thread refers to.
@@ -28,6 +28,7 @@ impl Node {
             File::Stdin { is_nonblocking } => self.read_stdin(index, is_nonblocking),
             File::Random => self.read_random(index, call),
             File::Uuid => Action::Observe(*call),
+            File::BootId => self.read_boot_id(index, call),
             File::Status if call.number() == libc::SYS_read => read_status(call),
             File::Stream { is_nonblocking: true }
                 if self.timers.find(process, TimerId::File(int(fd))).is_none() =>
@@ -93,12 +94,14 @@ impl Node {
         }
     }
 
-    /// `fsync` and `fdatasync`. The real disk need not keep the files of a test, and it is slow.
+    /// `fsync`, `fdatasync` and `syncfs`. They succeed without the kernel, unless the descriptor is unsuitable.
     pub(super) fn fsync(&mut self, index: usize, call: &Call) -> Action {
         let [fd, ..] = call.args();
-        let is_stored = std::fs::metadata(format!("/proc/{}/fd/{}", self.threads[index].tid, int(fd)))
+        let tid = self.threads[index].tid;
+        let is_stored = std::fs::metadata(paths::of_descriptor(tid, int(fd)))
             .is_ok_and(|file| file.is_file() || file.is_dir());
-        if is_stored { Action::Return(0) } else { Action::Make }
+        let is_open = !OpenFile::read(tid, int(fd)).has(libc::O_PATH);
+        if is_stored && is_open { Action::Return(0) } else { Action::Make }
     }
 
     /// Whether a thread is in a call that may write to stdout or stderr.

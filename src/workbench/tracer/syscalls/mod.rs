@@ -4,7 +4,8 @@
 //! are invalid, it lets the kernel make the call, which returns the error.
 
 mod cpu;
-mod faults;
+pub(super) mod disk;
+pub(super) mod disk_call;
 pub(super) mod file;
 mod futex;
 mod io;
@@ -15,6 +16,7 @@ pub(super) mod process;
 mod random;
 mod signal;
 mod socket;
+mod stall;
 mod status;
 mod time;
 mod timer;
@@ -105,7 +107,7 @@ impl Node {
     /// Handles the call at whose entry a thread is stopped.
     pub(super) fn dispatch(&mut self, index: usize) -> std::io::Result<()> {
         let call = self.threads[index].call();
-        let action = self.inject_disk_fault(index, &call).unwrap_or_else(|| self.decide(index, &call));
+        let action = self.begin_disk_call(index, &call).unwrap_or_else(|| self.decide(index, &call));
         self.perform(index, action)
     }
 
@@ -115,6 +117,8 @@ impl Node {
         self.threads[index].progress.fifo.close();
         let call = self.threads[index].call();
         let action = self.decide_on_result(index, &call, result);
+        // The file has the node's time by now, which a sync has to keep.
+        self.finish_disk_call(index, result);
         self.perform(index, action)
     }
 
@@ -130,7 +134,10 @@ impl Node {
             libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_sendto | libc::SYS_sendmsg => {
                 self.transfer(index, call)
             }
-            libc::SYS_fsync | libc::SYS_fdatasync => self.fsync(index, call),
+            // The real disk need not keep the files of a test, and it is slow.
+            libc::SYS_fsync | libc::SYS_fdatasync | libc::SYS_syncfs => self.fsync(index, call),
+            libc::SYS_msync => disk::msync(call),
+            libc::SYS_sync => Action::Return(0),
             libc::SYS_connect => self.connect(index, call),
             libc::SYS_listen => self.listen(index, call),
             libc::SYS_getrandom => self.getrandom(tid, call),
@@ -146,6 +153,7 @@ impl Node {
             arch::SYS_TIME => self.time(index, call),
             // A node that runs as root would set the clock of the machine to a virtual time.
             libc::SYS_clock_settime | libc::SYS_settimeofday => Action::error(libc::EPERM),
+            libc::SYS_adjtimex | libc::SYS_clock_adjtime => self.adjtimex(index, call),
             libc::SYS_nanosleep => self.nanosleep(index, call),
             libc::SYS_clock_nanosleep => self.clock_nanosleep(index, call),
 
@@ -210,6 +218,9 @@ impl Node {
         let tid = self.threads[index].tid;
         match call.number() {
             libc::SYS_read if self.reads_signals(tid, call) => self.finish_read_signals(tid, call, result),
+            libc::SYS_read | libc::SYS_readv if self.reads_boot_id(index) => {
+                self.finish_read_boot_id(tid, call, result)
+            }
             libc::SYS_read => self.finish_read(index, call, result),
             libc::SYS_write | libc::SYS_writev => {
                 let action = self.finish_write(index, call, result);

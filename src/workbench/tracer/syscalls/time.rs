@@ -1,5 +1,7 @@
 //! Calls that read a clock or sleep.
 
+use std::mem::offset_of;
+
 use nix::libc;
 use nix::unistd::Pid;
 
@@ -51,6 +53,30 @@ impl Node {
                 memory::write_words(tid, time, [now / SECOND]);
             }
             (now / SECOND).cast_signed()
+        })
+    }
+
+    /// `adjtimex` and `clock_adjtime`. A call that only reads sees the node's time, on a clock that needs no correction.
+    pub(super) fn adjtimex(&mut self, index: usize, call: &Call) -> Action {
+        const TICK_MICROS: u64 = 10_000;
+
+        let (clock_id, timex) = match (call.number(), call.args()) {
+            (libc::SYS_clock_adjtime, [clock_id, timex, ..]) => (int(clock_id), timex),
+            (_, [timex, ..]) => (libc::CLOCK_REALTIME, timex),
+        };
+        let mut modes = [0; 4];
+        let is_readable = memory::read(self.threads[index].tid, timex, &mut modes) == modes.len();
+        if let Some(errno) = refuse_adjustment(clock_id, is_readable.then_some(u32::from_ne_bytes(modes))) {
+            return Action::error(errno);
+        }
+
+        self.read_time(index, Clock::Realtime, |tid, now| {
+            let field = |offset: usize| timex + offset as u64;
+            memory::write(tid, timex, &[0; size_of::<libc::timex>()]);
+            memory::write(tid, timex, &modes);
+            memory::write_timeval(tid, field(offset_of!(libc::timex, time)), now);
+            memory::write_words(tid, field(offset_of!(libc::timex, tick)), [TICK_MICROS]);
+            libc::TIME_OK.into()
         })
     }
 
@@ -132,5 +158,31 @@ impl Node {
         } else {
             memory::write_timespec(thread.tid, addr, left);
         }
+    }
+}
+
+/// Returns the error for a call of `clock_adjtime`, unless it only reads the date. `modes` is `None` for a bad address.
+const fn refuse_adjustment(clock_id: i32, modes: Option<u32>) -> Option<i32> {
+    match (Clock::from_id(clock_id), modes) {
+        (_, None) => Some(libc::EFAULT),
+        (None, _) => Some(libc::EINVAL),
+        _ if clock_id != libc::CLOCK_REALTIME => Some(libc::EOPNOTSUPP),
+        (_, Some(0 | libc::ADJ_OFFSET_SS_READ)) => None,
+        _ => Some(libc::EPERM),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A test with a process would change the real clock if it failed.
+    #[test]
+    fn each_adjustment_of_a_clock_is_refused() {
+        for modes in (0..u32::BITS).map(|bit| 1 << bit).chain([libc::ADJ_OFFSET_SINGLESHOT]) {
+            assert_eq!(refuse_adjustment(libc::CLOCK_REALTIME, Some(modes)), Some(libc::EPERM), "{modes:#x}");
+        }
+        assert_eq!(refuse_adjustment(libc::CLOCK_REALTIME, Some(0)), None);
+        assert_eq!(refuse_adjustment(libc::CLOCK_TAI, Some(0)), Some(libc::EOPNOTSUPP));
     }
 }

@@ -1,0 +1,58 @@
+//! Holds threads at system calls, so that other threads overtake them.
+
+use nix::libc;
+
+use crate::workbench::tracer::action::Action;
+use crate::workbench::tracer::arch::Call;
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::thread::{Resume, Wait};
+
+/// The chance that a fault stalls a thread at a call. After a wake-up it is higher, because a system often runs the
+/// woken thread first.
+const STALL_CHANCE: f64 = 0.1;
+const WAKE_STALL_CHANCE: f64 = 0.3;
+
+impl Node {
+    /// Draws whether a thread stalls before its call.
+    pub(super) fn stall_before(&mut self, call: &Call) -> Option<Action> {
+        if !may_stall(call) {
+            return None;
+        }
+        Some(stall(self.clock + self.faults.draw_stall(STALL_CHANCE)?, Resume::Dispatch))
+    }
+
+    /// Returns from a write. The thread may stall first, when other nodes can already see its output.
+    pub(super) fn stall_after(&mut self, action: Action) -> Action {
+        if let Action::Return(result) = action
+            && let Some(nanos) = self.faults.draw_stall(STALL_CHANCE)
+        {
+            return stall(self.clock + nanos, Resume::Return(result));
+        }
+        action
+    }
+
+    /// Returns from a call that has woken threads. If the thread stalls, they overtake it.
+    pub(super) fn stall_after_wake(&mut self, woken: i64) -> Action {
+        match self.faults.draw_stall(WAKE_STALL_CHANCE) {
+            Some(nanos) => stall(self.clock + nanos, Resume::Return(woken)),
+            None => Action::Return(woken),
+        }
+    }
+}
+
+/// Whether a stall at this call can change the order of threads. Runtimes make the other calls for their own purposes.
+const fn may_stall(call: &Call) -> bool {
+    !matches!(
+        call.number(),
+        libc::SYS_nanosleep
+            | libc::SYS_clock_nanosleep
+            | libc::SYS_clock_gettime
+            | libc::SYS_gettimeofday
+            | libc::SYS_sched_yield
+            | libc::SYS_exit
+    )
+}
+
+pub(super) const fn stall(deadline: u64, expiry: Resume) -> Action {
+    Action::Hold { wait: Wait::Stall, deadline, expiry }
+}
