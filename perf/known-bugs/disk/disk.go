@@ -100,13 +100,12 @@ func (l *Log[Record]) Open() (records []Record) {
 			panic("damaged log")
 		}
 	}
+	// The previous process may have died before its sync, or after a failed one. Only a new write makes such bytes durable.
+	Replace("log", data[:l.size])
 	retry(func() (err error) {
-		l.file, err = os.OpenFile(filepath.Join(folder, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+		l.file, err = os.OpenFile(filepath.Join(folder, "log"), os.O_WRONLY|os.O_APPEND, 0o644)
 		return err
 	})
-	l.trim()
-	retry(l.file.Sync) // The previous process may have died before its sync.
-	retry(syncFolder)
 	return records
 }
 
