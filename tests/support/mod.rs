@@ -178,6 +178,16 @@ pub fn interpreter() -> Option<&'static str> {
     PATH.as_deref().or_else(|| missing("python3"))
 }
 
+/// The path of an interpreter that can import this module, or `None` if it is [missing].
+pub fn python_with(module: &str) -> Option<&'static str> {
+    let can_import = |python: &&str| {
+        let output = Command::new(python).args(["-c", &format!("import {module}")]).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    // The packages of a distribution are for its own interpreter.
+    [interpreter()?, "/usr/bin/python3"].into_iter().find(can_import).or_else(|| missing(module))
+}
+
 /// Returns the first of these programs that is on the path, or `None` if all are [missing].
 pub fn installed(names: &[&str]) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();

@@ -1,0 +1,53 @@
+//! Searches for lost writes in the durable nodes of this crate, as processes with their real logs.
+
+use crate::support::{folder, is_ci, messenger, run_text};
+
+/// Searches one node. `DURABLE_SEEDS` sets the number of seeds.
+fn explore(node: &str, options: &str) {
+    let default = if is_ci() { "8" } else { "2" };
+    let seeds = std::env::var("DURABLE_SEEDS").unwrap_or_else(|_| default.to_owned());
+
+    let mut command = messenger(&["explore", "--sim", "--seeds", &seeds, "--shrink", "0"]);
+    command.args(["--nemesis", "kill,power-loss,strict-power-loss,disk-error"]).args(options.split(' '));
+    command.arg("--store").arg(folder(node));
+    command.args(["--bin", env!("CARGO_BIN_EXE_messenger"), "--", "node", node]);
+
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(0), "{stdout}{stderr}");
+    assert!(stdout.contains("no seed failed") && !stdout.contains("nothing to act on"), "{stdout}");
+}
+
+#[test]
+fn broadcast_loses_nothing() {
+    explore("broadcast", "-w broadcast");
+}
+
+#[test]
+fn g_set_loses_nothing() {
+    explore("g-set", "-w g-set");
+}
+
+#[test]
+fn g_counter_loses_nothing() {
+    explore("g-counter", "-w g-counter");
+}
+
+#[test]
+fn pn_counter_loses_nothing() {
+    explore("pn-counter", "-w pn-counter");
+}
+
+#[test]
+fn kafka_loses_nothing() {
+    explore("kafka", "-w kafka");
+}
+
+#[test]
+fn raft_loses_nothing() {
+    explore("raft", "-w lin-kv");
+}
+
+#[test]
+fn txn_rw_register_loses_nothing() {
+    explore("txn-rw-register", "-w txn-rw-register --consistency-models read-atomic");
+}
