@@ -88,9 +88,9 @@ pub trait Store {
     /// If the log cannot be read or is damaged, or `take` returns an error.
     fn recover(&mut self, take: TakeRecord<'_>) -> Result<(), StoreError>;
 
-    /// Appends all records or, after an error, no record. When this method returns, the records survive a crash of the machine.
+    /// Appends records atomically. When this method returns `Ok`, they survive a crash of the machine.
     ///
     /// # Errors
-    /// If the log cannot be written.
+    /// If the log cannot be written. The next start finds all of these records, or none.
     fn commit(&mut self, records: &Records) -> Result<(), StoreError>;
 }

@@ -1,275 +1,179 @@
-//! A log in a folder, stored in an embedded database.
-//!
-//! The database is redb: one file, one crate, durable transactions, and a lock on the file.
-//!
-//! After a kill, redb cannot distinguish a damaged last commit from an unfinished one, and drops it without an error.
+//! A log in a folder: the names of its files, and the lock that keeps other processes out.
 
 use std::fs::{self, File, TryLockError};
-use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
 
 use log::warn;
-use redb::{Database, DatabaseError};
+use redb::backends::FileBackend;
 
 use super::backend::{Store, StoreError, TakeRecord};
+use super::database::Database;
+use super::error::LogError;
+use super::mark::{self, Found, Mark};
+use super::names::{sync_folder, sync_parents};
 use super::record::{BadRecord, Records};
-use super::tables::{self, ReadError, VERSION};
 
 /// The log's file in the folder.
 const FILE: &str = "log.redb";
 
-/// The file that stores when the log's file was created, in nanoseconds since 1970: see [`Folder::claim`].
-const ORIGINAL: &str = "log.redb.created";
-
 /// The name of the log's file until the database is complete. If the node is killed before that, this file remains. It has
 /// no acknowledged records.
 const UNFINISHED: &str = "log.redb.begun";
-
-/// The file is compacted if it exceeds the log's length times this factor, plus [`SPARE_BYTES`]. redb doubles a full file.
-const GROWTH_MAX: u64 = 3;
-
-const SPARE_BYTES: u64 = 4 << 20;
-
-/// A log is read only once, so redb's default cache of 1 GiB would waste memory.
-const CACHE_BYTES: usize = 16 << 20;
 
 /// A log in a folder.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// `None` until the first commit creates the database.
-    database: Option<Database>,
-    /// Whether the database certainly has the current format.
-    is_migrated: bool,
+    /// `None` until the first commit creates the log.
+    log: Option<Log>,
 }
 
+/// The fields are dropped in this order, so the database is closed under the lock.
+#[derive(Debug)]
+struct Log {
+    database: Database,
+    lock: Lock,
+}
+
+/// A file with a lock of flock(2). Released versions take this lock, and do not notice the range locks of redb 5.
+#[derive(Debug)]
+struct Lock(File);
+
 impl Folder {
-    /// Opens the log in a folder. Creates the folder if necessary.
+    /// Opens the log in a folder. Creates the folder if necessary. An existing log does not change until it is recovered.
     ///
     /// # Errors
     /// If the folder cannot be created, or the log is damaged or open in another process.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
-        let mut folder = Self { path: path.to_owned(), database: None, is_migrated: false };
-        create_folder(path, |parent| File::open(parent)?.sync_all()).map_err(|error| folder.io(error))?;
+        let log = Log::open(path).map_err(|error| error.in_folder(path))?;
+        Ok(Self { path: path.to_owned(), log })
+    }
 
-        let file = path.join(FILE);
-        // `exists` returns `false` after an error, and the node would start without its data.
-        if file.try_exists().map_err(|error| folder.io(error))? {
-            folder.database = Some(folder.catch_damage(|| folder.open_database(&file))?);
+    /// Marks the folder as the original, and detects a copy by the creation time of the log's file.
+    ///
+    /// # Errors
+    /// If the folder is a copy and the node does not accept copies, or if the mark cannot be written.
+    pub fn claim(&self, accepts_copies: bool) -> Result<(), StoreError> {
+        let Some(log) = &self.log else { return Ok(()) };
+        let Some(mark) = Mark::of(&log.lock.0).map_err(|error| self.error(error))? else { return Ok(()) };
+
+        match mark.find(&self.path).map_err(|error| self.error(error))? {
+            Found::Same => Ok(()),
+            Found::Other if !accepts_copies => {
+                Err(StoreError::Copy { folder: self.path.clone(), mark: mark::FILE })
+            }
+            Found::Other | Found::Missing => {
+                // A damaged folder stays as it is.
+                log.database.read(&mut |_| Ok(())).map_err(|error| self.error(error))?;
+                mark.write(&self.path).map_err(|error| self.error(error))
+            }
         }
-        Ok(folder)
-    }
-
-    /// Opens an existing database, and verifies its checksums.
-    fn open_database(&self, file: &Path) -> Result<Database, StoreError> {
-        let database = Database::builder().set_cache_size(CACHE_BYTES).open(file);
-        let mut database = database.map_err(|error| self.open_error(error))?;
-        match database.check_integrity() {
-            Ok(true) => Ok(database),
-            Ok(false) => Err(self.damaged("its checksums are wrong".to_owned())),
-            Err(error) => Err(self.open_error(error)),
-        }
-    }
-
-    /// Runs code that reads the database, which can panic if the file is damaged.
-    fn catch_damage<T>(&self, read: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
-        catch_unwind(AssertUnwindSafe(read))
-            .unwrap_or_else(|_| Err(self.damaged("log.redb is not a valid database".to_owned())))
-    }
-
-    fn io(&self, error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> StoreError {
-        StoreError::Io { folder: self.path.clone(), error: error.into() }
-    }
-
-    fn damaged(&self, what: String) -> StoreError {
-        StoreError::Damaged { folder: self.path.clone(), what }
     }
 
     pub(crate) fn bad_record(&self, number: u64, error: BadRecord) -> StoreError {
-        StoreError::Record { folder: self.path.clone(), number, error }
+        self.error(LogError::Record(number, error))
     }
 
-    fn read_error(&self, error: ReadError) -> StoreError {
-        match error {
-            ReadError::Database(error) => self.database_error(error),
-            ReadError::UnknownVersion(version) => {
-                self.io(format!("unknown format: found version {version}, expected 1 or {VERSION}"))
-            }
-            ReadError::Damaged(what) => self.damaged(what),
-            ReadError::Record(number, error) => self.bad_record(number, error),
-        }
+    fn error(&self, error: impl Into<LogError>) -> StoreError {
+        error.into().in_folder(&self.path)
     }
-
-    fn database_error(&self, error: redb::Error) -> StoreError {
-        match error {
-            // Show the system's error, such as a full disk, without redb's prefix.
-            redb::Error::Io(error) => self.io(error),
-            error => self.io(error),
-        }
-    }
-
-    /// Converts an error from opening the database.
-    fn open_error(&self, error: DatabaseError) -> StoreError {
-        match error {
-            DatabaseError::DatabaseAlreadyOpen => self.io("another process has its log open"),
-            DatabaseError::Storage(redb::StorageError::Corrupted(what)) => self.damaged(what),
-            // The file has no header of a database.
-            DatabaseError::Storage(redb::StorageError::Io(error))
-                if error.kind() == std::io::ErrorKind::InvalidData =>
-            {
-                self.damaged(error.to_string())
-            }
-            error => self.io(error),
-        }
-    }
-
-    /// Marks the folder as the original, and detects a copy.
-    ///
-    /// The mark is a file with the creation time of the log's file. In a copy, the log's file has another creation time. If
-    /// the file system does not store this time, copies are not detected.
-    ///
-    /// # Errors
-    /// If the folder is a copy and the node does not accept copies.
-    pub fn claim(&self, accepts_copies: bool) -> Result<(), StoreError> {
-        let created = fs::metadata(self.path.join(FILE)).and_then(|file| file.created());
-        let Ok(created) = created else { return Ok(()) };
-        let created = created.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-
-        let mark = self.path.join(ORIGINAL);
-        let marked = fs::read_to_string(&mark).ok().and_then(|text| text.trim().parse().ok());
-        if marked == Some(created) {
-            return Ok(());
-        }
-        if marked.is_some() && !accepts_copies {
-            return Err(StoreError::Copy { folder: self.path.clone(), mark: ORIGINAL });
-        }
-        fs::write(mark, format!("{created}\n")).map_err(|error| self.io(error))
-    }
-
-    /// Rewrites a log of an earlier version, and shrinks its file.
-    fn migrate(&mut self) -> Result<(), StoreError> {
-        if self.is_migrated {
-            return Ok(());
-        }
-        let Some(database) = &self.database else { return Ok(()) };
-
-        let length =
-            self.catch_damage(|| tables::migrate(database).map_err(|error| self.read_error(error)))?;
-        self.is_migrated = true;
-        self.shrink(length);
-        Ok(())
-    }
-
-    /// Compacts the file if it is much longer than the log. The records are durable already, so an error is only logged.
-    fn shrink(&mut self, log_length: u64) {
-        let limit = GROWTH_MAX * log_length + SPARE_BYTES;
-        if fs::metadata(self.path.join(FILE)).is_ok_and(|file| file.len() > limit)
-            && let Some(database) = &mut self.database
-            && let Err(error) = database.compact()
-        {
-            warn!("data folder {}: {FILE} cannot be compacted: {error}", self.path.display());
-        }
-    }
-
-    /// Creates the database under another name, and renames the complete file. So a kill leaves no damaged log.
-    fn create(&self) -> Result<Database, redb::Error> {
-        let unfinished = self.path.join(UNFINISHED);
-        let log = self.path.join(FILE);
-
-        let file = File::options().create(true).truncate(false).read(true).write(true).open(&unfinished)?;
-        // The lock stays with the file when it is renamed.
-        if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || log.try_exists()? {
-            return Err(redb::Error::DatabaseAlreadyOpen);
-        }
-
-        file.set_len(0)?;
-        let database = Database::builder().set_cache_size(CACHE_BYTES).create_file(file)?;
-
-        fs::rename(unfinished, log)?;
-        File::open(&self.path)?.sync_all()?;
-        Ok(database)
-    }
-
-    /// Commits records, and returns the length of the log in bytes.
-    fn append(&mut self, records: &Records) -> Result<u64, redb::Error> {
-        if let Some(database) = &self.database {
-            return tables::write(database, records, records.replaces());
-        }
-
-        let database = self.create()?;
-        // The log works without the mark, and the next start writes it, so an error is ignored.
-        let _ = self.claim(true);
-        tables::write(self.database.insert(database), records, true)
-    }
-}
-
-/// Creates a folder, and syncs the parent of each new folder. Without that, a crash of the machine could lose the folder.
-fn create_folder(path: &Path, sync: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-    let new: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
-    fs::create_dir_all(path)?;
-
-    for parent in new.iter().filter_map(|folder| folder.parent()) {
-        // The parent of a relative path can be empty.
-        let parent = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-        sync(parent)?;
-    }
-    Ok(())
 }
 
 impl Store for Folder {
     fn recover(&mut self, take: TakeRecord<'_>) -> Result<(), StoreError> {
-        let Some(database) = &self.database else { return Ok(()) };
-        self.catch_damage(|| tables::read(database, take).map_err(|error| self.read_error(error)))?;
-        self.migrate()
+        let Some(log) = &mut self.log else { return Ok(()) };
+        log.recover(&self.path, take).map_err(|error| self.error(error))
     }
 
     fn commit(&mut self, records: &Records) -> Result<(), StoreError> {
-        self.migrate()?;
-        let length = self.append(records).map_err(|error| self.database_error(error))?;
-        self.shrink(length);
-        Ok(())
+        let log = match &mut self.log {
+            Some(log) => log,
+            none => none.insert(Log::create(&self.path).map_err(|error| error.in_folder(&self.path))?),
+        };
+        log.commit(&self.path, records).map_err(|error| self.error(error))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::cell::RefCell;
-
-    use super::*;
-
-    fn folder(name: &str) -> PathBuf {
-        let path = std::env::temp_dir().join(format!("messenger-store-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        path
-    }
-
-    #[test]
-    fn an_unknown_version_is_refused() {
-        let path = folder("version");
-        let mut store = Folder::open(&path).unwrap();
-        store.commit(&Records::default()).unwrap();
-        let transaction = store.database.as_ref().unwrap().begin_write().unwrap();
-        transaction.open_table(tables::FORMAT).unwrap().insert((), 3).unwrap();
-        transaction.commit().unwrap();
-        let error = store.recover(&mut |_| Ok(())).unwrap_err().to_string();
-        assert!(error.ends_with("unknown format: found version 3, expected 1 or 2"), "{error}");
-        fs::remove_dir_all(&path).unwrap();
-    }
-
-    #[test]
-    fn the_parents_of_new_folders_are_synced() {
-        let path = folder("parents");
-        let synced = RefCell::new(Vec::new());
-        let sync = |parent: &Path| {
-            synced.borrow_mut().push(parent.to_owned());
-            Ok(())
+impl Log {
+    /// Returns `None` if the folder has no log.
+    fn open(folder: &Path) -> Result<Option<Self>, LogError> {
+        fs::create_dir_all(folder)?;
+        let file = match File::options().read(true).write(true).open(folder.join(FILE)) {
+            Ok(file) => file,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(error.into()),
         };
-        create_folder(&path.join("a/b"), sync).unwrap();
-        create_folder(&path.join("a/b"), sync).unwrap();
-        assert_eq!(synced.into_inner(), [&path.join("a"), &path, path.parent().unwrap()]);
-        fs::remove_dir_all(&path).unwrap();
+
+        let lock = Lock::take(&file)?;
+        Ok(Some(Self { database: Database::open(FileBackend::new(file))?, lock }))
     }
+
+    /// Creates the log under another name, and renames it last. So a log is complete, marked, and in a durable folder.
+    fn create(folder: &Path) -> Result<Self, LogError> {
+        let (unfinished, finished) = (folder.join(UNFINISHED), folder.join(FILE));
+        let file = File::options().create(true).truncate(false).read(true).write(true).open(&unfinished)?;
+        // The lock and the creation time stay with the file when it is renamed.
+        let lock = Lock::take(&file)?;
+        if finished.try_exists()? {
+            return Err(in_use().into());
+        }
+
+        file.set_len(0)?;
+        let log = Self { database: Database::create(FileBackend::new(file))?, lock };
+        if let Some(mark) = Mark::of(&log.lock.0)? {
+            mark.write(folder)?;
+        }
+        sync_parents(folder, sync_folder)?;
+
+        fs::rename(unfinished, finished)?;
+        sync_folder(folder)?;
+        Ok(log)
+    }
+
+    fn recover(&mut self, folder: &Path, take: TakeRecord<'_>) -> Result<(), LogError> {
+        // The last process may have ended between a rename and its sync.
+        sync_folder(folder)?;
+        self.database.recover(take)?;
+        self.shrink(folder);
+        Ok(())
+    }
+
+    fn commit(&mut self, folder: &Path, records: &Records) -> Result<(), LogError> {
+        if !self.database.is_recovered() {
+            self.recover(folder, &mut |_| Ok(()))?;
+        }
+        self.database.commit(records)?;
+        self.shrink(folder);
+        Ok(())
+    }
+
+    /// The records are durable already, so an error is only logged.
+    fn shrink(&mut self, folder: &Path) {
+        if let Err(error) = self.database.shrink() {
+            warn!("{FILE} cannot be compacted: {}", error.in_folder(folder));
+        }
+    }
+}
+
+impl Lock {
+    fn take(file: &File) -> io::Result<Self> {
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => Err(in_use()),
+            Err(TryLockError::Error(error)) if error.kind() != ErrorKind::Unsupported => Err(error),
+            _ => file.try_clone().map(Self),
+        }
+    }
+}
+
+impl Drop for Lock {
+    /// Closing the file is not enough while a child process, between its `fork` and its `exec`, shares the lock.
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
+}
+
+fn in_use() -> io::Error {
+    io::Error::other("another process has its log open")
 }

@@ -5,9 +5,14 @@
 
 mod backend;
 mod blocks;
+mod database;
+mod error;
 mod folder;
+mod mark;
 mod memory;
+mod names;
 mod record;
+mod staged;
 mod tables;
 
 pub use self::backend::{Store, StoreError, TakeRecord};

@@ -14,10 +14,11 @@ use redb::{
 
 use super::backend::TakeRecord;
 use super::blocks::{BLOCK_LEN, Decoder, encode};
-use super::record::{BadRecord, Records};
+use super::error::LogError;
+use super::record::Records;
 
 /// The version that this program writes.
-pub(super) const VERSION: u64 = 2;
+const VERSION: u64 = 2;
 
 /// The version of the log's format. A log without this table has version 1.
 pub(super) const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
@@ -26,34 +27,20 @@ const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records
 
 const BLOCKS: TableDefinition<'_, u64, (u32, &[u8])> = TableDefinition::new("records");
 
-/// Why the tables cannot be read.
-#[derive(Debug)]
-pub(super) enum ReadError {
-    Database(redb::Error),
-    UnknownVersion(u64),
-    Damaged(String),
-    /// The number of a record, from 1, and the handler's error.
-    Record(u64, BadRecord),
-}
-
-impl<E: Into<redb::Error>> From<E> for ReadError {
-    fn from(error: E) -> Self {
-        Self::Database(error.into())
-    }
-}
-
 /// Passes all records to `take`, the oldest first.
-pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), ReadError> {
+pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), LogError> {
     let transaction = database.begin_read()?;
     match version(&transaction)? {
         1 => read_version_1(&transaction, take),
         VERSION => read_blocks(&transaction, take),
-        other => Err(ReadError::UnknownVersion(other)),
+        other => Err(LogError::Io(
+            format!("unknown format: found version {other}, expected 1 or {VERSION}").into(),
+        )),
     }
 }
 
 /// Rewrites a log of an earlier version, in one transaction. Returns the length of the log in bytes.
-pub(super) fn migrate(database: &Database) -> Result<u64, ReadError> {
+pub(super) fn migrate(database: &Database) -> Result<u64, LogError> {
     let transaction = database.begin_read()?;
     if version(&transaction)? == VERSION {
         let blocks = transaction.open_table(BLOCKS)?;
@@ -68,14 +55,13 @@ pub(super) fn migrate(database: &Database) -> Result<u64, ReadError> {
         records.push(record);
         Ok(())
     })?;
-    Ok(write(database, &records, true)?)
+    write(database, &records, true)
 }
 
 /// Commits records. If `replaces` is `true`, they start a new log. Returns the length of the log in bytes.
-pub(super) fn write(database: &Database, records: &Records, replaces: bool) -> Result<u64, redb::Error> {
+pub(super) fn write(database: &Database, records: &Records, replaces: bool) -> Result<u64, LogError> {
     let transaction = database.begin_write()?;
     if replaces {
-        // `Table::retain` would copy pages for each entry that it removes.
         transaction.delete_table(BLOCKS)?;
         transaction.open_table(FORMAT)?.insert((), VERSION)?;
     }
@@ -102,7 +88,7 @@ const fn length(whole_blocks: u64, rest: &[u8]) -> u64 {
     whole_blocks * BLOCK_LEN as u64 + rest.len() as u64
 }
 
-fn version(transaction: &ReadTransaction) -> Result<u64, ReadError> {
+fn version(transaction: &ReadTransaction) -> Result<u64, LogError> {
     match transaction.open_table(FORMAT) {
         Ok(format) => Ok(format.get(())?.map_or(1, |version| version.value())),
         Err(TableError::TableDoesNotExist(_)) => Ok(1),
@@ -110,7 +96,7 @@ fn version(transaction: &ReadTransaction) -> Result<u64, ReadError> {
     }
 }
 
-fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), ReadError> {
+fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), LogError> {
     let mut decoder = Decoder::default();
     let mut next = 1;
     for (entry, expected) in transaction.open_table(BLOCKS)?.iter()?.zip(0..) {
@@ -120,14 +106,14 @@ fn read_blocks(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<()
 
         decoder.push(block);
         while let Some(record) = decoder.next_record() {
-            take(record).map_err(|error| ReadError::Record(next, error))?;
+            take(record).map_err(|error| LogError::Record(next, error))?;
             next += 1;
         }
     }
     check(next, decoder.is_complete(), true)
 }
 
-fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), ReadError> {
+fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result<(), LogError> {
     let records = match transaction.open_table(RECORDS_1) {
         Ok(records) => records,
         // The process was killed before the first commit.
@@ -139,18 +125,18 @@ fn read_version_1(transaction: &ReadTransaction, take: TakeRecord<'_>) -> Result
         let (number, sealed) = entry?;
         let (checksum, record) = sealed.value().split_at_checked(4).unwrap_or_default();
         check(next, number.value() == next - 1, crc32fast::hash(record).to_le_bytes() == checksum)?;
-        take(record).map_err(|error| ReadError::Record(next, error))?;
+        take(record).map_err(|error| LogError::Record(next, error))?;
     }
     Ok(())
 }
 
 /// Returns an error for the record with this number unless it is present and intact.
-fn check(number: u64, is_present: bool, is_intact: bool) -> Result<(), ReadError> {
+fn check(number: u64, is_present: bool, is_intact: bool) -> Result<(), LogError> {
     if !is_present {
-        return Err(ReadError::Damaged(format!("record {number} is missing")));
+        return Err(LogError::Damaged(format!("record {number} is missing")));
     }
     if !is_intact {
-        return Err(ReadError::Damaged(format!("record {number} has a wrong checksum")));
+        return Err(LogError::Damaged(format!("record {number} has a wrong checksum")));
     }
     Ok(())
 }

@@ -1,0 +1,121 @@
+//! A log in one file, stored in an embedded database.
+//!
+//! The database is redb: one file, one crate, and durable transactions with checksums.
+//!
+//! After a kill, redb cannot distinguish a damaged last commit from an unfinished one, and drops it without an error. An
+//! orderly exit ends with a two-phase commit, which redb never drops.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use redb::{Builder, CompactionMode, StorageBackend};
+
+use super::backend::TakeRecord;
+use super::error::LogError;
+use super::record::Records;
+use super::staged::StagedFile;
+use super::tables;
+
+/// The file is compacted if it exceeds the log's length times this factor, plus [`SPARE_BYTES`]. redb doubles a full file.
+const GROWTH_MAX: u64 = 3;
+
+const SPARE_BYTES: u64 = 4 << 20;
+
+/// A log is read only once, so redb's default cache of 1 GiB would waste memory.
+const CACHE_BYTES: usize = 16 << 20;
+
+/// A log in a file.
+#[derive(Debug)]
+pub(super) struct Database {
+    redb: redb::Database,
+    file: StagedFile,
+    /// The length of the log in bytes. `None` until the log is recovered.
+    length: Option<u64>,
+}
+
+impl Database {
+    /// Creates an empty log in an empty file. The log is durable when this function returns.
+    pub(super) fn create(file: impl StorageBackend) -> Result<Self, LogError> {
+        let file = StagedFile::new(file)?;
+        file.release()?;
+
+        let redb = builder().create_with_backend(file.clone())?;
+        tables::write(&redb, &Records::default(), true)?;
+        Ok(Self { redb, file, length: Some(0) })
+    }
+
+    /// Opens a log, and verifies the checksums of redb. The file does not change until the log is recovered.
+    pub(super) fn open(file: impl StorageBackend) -> Result<Self, LogError> {
+        let file = StagedFile::new(file)?;
+        // redb would create a database in it.
+        if file.len()? == 0 {
+            return Err(LogError::Damaged("its log is an empty file".to_owned()));
+        }
+
+        let open = || Ok(builder().set_check_integrity_on_open(true).create_with_backend(file.clone())?);
+        Ok(Self { redb: catch_damage(open)?, file, length: None })
+    }
+
+    /// Passes all records to `take`, the oldest first. The file does not change.
+    pub(super) fn read(&self, take: TakeRecord<'_>) -> Result<(), LogError> {
+        catch_damage(|| tables::read(&self.redb, take))
+    }
+
+    /// Passes all records to `take`. If all are intact, makes them durable in the current format.
+    pub(super) fn recover(&mut self, take: TakeRecord<'_>) -> Result<(), LogError> {
+        self.read(take)?;
+        self.file.release()?;
+        self.length = Some(tables::migrate(&self.redb)?);
+        Ok(())
+    }
+
+    pub(super) const fn is_recovered(&self) -> bool {
+        self.length.is_some()
+    }
+
+    /// Commits records to a recovered log.
+    pub(super) fn commit(&mut self, records: &Records) -> Result<(), LogError> {
+        assert!(self.is_recovered(), "a commit before the recovery would be held in memory");
+        self.length = Some(tables::write(&self.redb, records, records.replaces())?);
+        Ok(())
+    }
+
+    /// Compacts the file if it is much longer than the log.
+    pub(super) fn shrink(&mut self) -> Result<(), LogError> {
+        if let Some(length) = self.length
+            && self.file.len()? > GROWTH_MAX * length + SPARE_BYTES
+        {
+            self.redb.compact(CompactionMode::Balanced)?;
+        }
+        Ok(())
+    }
+}
+
+fn builder() -> Builder {
+    let mut builder = Builder::new();
+    builder.set_cache_size(CACHE_BYTES);
+    builder
+}
+
+/// Runs code that reads the database, which can panic if the file is damaged.
+fn catch_damage<T>(read: impl FnOnce() -> Result<T, LogError>) -> Result<T, LogError> {
+    catch_unwind(AssertUnwindSafe(read))
+        .unwrap_or_else(|_| Err(LogError::Damaged("its log is not a valid database".to_owned())))
+}
+
+#[cfg(test)]
+mod tests {
+    use redb::backends::InMemoryBackend;
+
+    use super::*;
+
+    #[test]
+    fn an_unknown_version_is_refused() {
+        let mut database = Database::create(InMemoryBackend::new()).unwrap();
+        let transaction = database.redb.begin_write().unwrap();
+        transaction.open_table(tables::FORMAT).unwrap().insert((), 3).unwrap();
+        transaction.commit().unwrap();
+
+        let error = database.recover(&mut |_| Ok(())).unwrap_err().in_folder("n1".as_ref());
+        assert_eq!(error.to_string(), "data folder n1: unknown format: found version 3, expected 1 or 2");
+    }
+}

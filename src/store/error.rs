@@ -1,0 +1,71 @@
+//! The errors of a log, sorted into damage and failures of the system.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use redb::{BackendError, StorageError};
+
+use super::backend::StoreError;
+use super::record::BadRecord;
+
+/// A [`StoreError`] without its folder.
+#[derive(Debug)]
+pub(super) enum LogError {
+    /// The log may be intact.
+    Io(Box<dyn std::error::Error + Send + Sync>),
+    Damaged(String),
+    /// The number of a record, from 1, and the handler's error.
+    Record(u64, BadRecord),
+}
+
+impl LogError {
+    pub(super) fn in_folder(self, folder: &Path) -> StoreError {
+        let folder = folder.to_owned();
+        match self {
+            Self::Io(error) => StoreError::Io { folder, error },
+            Self::Damaged(what) => StoreError::Damaged { folder, what },
+            Self::Record(number, error) => StoreError::Record { folder, number, error },
+        }
+    }
+}
+
+impl From<redb::Error> for LogError {
+    fn from(error: redb::Error) -> Self {
+        match error {
+            redb::Error::Corrupted(what) => Self::Damaged(what),
+            // No released version wrote such a file.
+            redb::Error::UpgradeRequired(_) => Self::Damaged("its log has a wrong header".to_owned()),
+            // No error of the system has one of these two kinds.
+            redb::Error::Io(error) => match error.kind() {
+                ErrorKind::InvalidData => Self::Damaged(error.to_string()),
+                ErrorKind::UnexpectedEof => Self::Damaged("its log is truncated".to_owned()),
+                _ => error.into(),
+            },
+            error => Self::Io(error.into()),
+        }
+    }
+}
+
+impl From<io::Error> for LogError {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error.into())
+    }
+}
+
+impl From<BackendError> for LogError {
+    fn from(error: BackendError) -> Self {
+        StorageError::from(error).into()
+    }
+}
+
+macro_rules! from_redb {
+    ($($name:ident),*) => {$(
+        impl From<redb::$name> for LogError {
+            fn from(error: redb::$name) -> Self {
+                redb::Error::from(error).into()
+            }
+        }
+    )*};
+}
+
+from_redb!(CommitError, CompactionError, DatabaseError, StorageError, TableError, TransactionError);
