@@ -35,12 +35,12 @@ impl From<redb::Error> for LogError {
             redb::Error::Corrupted(what) => Self::Damaged(what),
             // No released version wrote such a file.
             redb::Error::UpgradeRequired(_) => Self::Damaged("its log has a wrong header".to_owned()),
-            // No error of the system has one of these two kinds.
-            redb::Error::Io(error) => match error.kind() {
-                ErrorKind::InvalidData => Self::Damaged(error.to_string()),
-                ErrorKind::UnexpectedEof => Self::Damaged("its log is truncated".to_owned()),
-                _ => error.into(),
-            },
+            // The file has no header of a database. No error of the system has this kind.
+            redb::Error::Io(error) if error.kind() == ErrorKind::InvalidData => {
+                Self::Damaged(error.to_string())
+            }
+            // Show the system's error, such as a full disk, without redb's prefix.
+            redb::Error::Io(error) => error.into(),
             error => Self::Io(error.into()),
         }
     }

@@ -136,11 +136,12 @@ impl Held {
         })
     }
 
+    /// Reads zeros beyond the end of the file, where redb expects an error.
+    ///
+    /// Versions up to 0fd28b9 sync a longer file together with its commit, so a power loss can keep the header and lose the
+    /// length. An error would stop redb. For zeros it finds a wrong checksum, and drops the unfinished commit.
     fn read(&mut self, file: &dyn StorageBackend, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let end = offset.saturating_add(out.len() as u64);
-        if end > self.len() {
-            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
-        }
         // The index in `out` that is nearest to a position in the file.
         let nearest = |position: u64| index(position.clamp(offset, end) - offset);
 
@@ -228,7 +229,9 @@ mod tests {
         for offset in 0..=12 {
             assert_eq!(read_from(&staged, offset), changed[index(offset)..]);
         }
-        assert!(staged.read(12, &mut [0]).is_err());
+        let mut end = [b'?'; 4];
+        staged.read(10, &mut end).unwrap();
+        assert_eq!(&end, b"g\0\0\0");
         assert_eq!(read_from(&*staged.file, 0), b"0123456789");
 
         staged.release().unwrap();
