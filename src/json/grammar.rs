@@ -8,21 +8,21 @@ use super::index::{PADDING, Tokens};
 use super::lanes::WIDTH;
 use super::scalar::{find_invalid_escape, leading_digits, literal_len, negative_len, scalar_len};
 use super::tape::{Entry, Tag, Tape, narrow};
-use super::text::{MAX_DEPTH, excerpt};
+use super::text::excerpt;
 
 /// Checks the array or object at the first token, and appends it to the tape. Returns its end in the line.
 ///
-/// The value is inside `depth` arrays and objects. `escapes` is whether the text can have a backslash.
+/// The value can have `depth_max` levels. `escapes` is whether the text can have a backslash.
 pub(crate) fn check_nested(
     tokens: &Tokens<'_>,
-    depth: usize,
+    depth_max: usize,
     escapes: bool,
     tape: &mut Tape,
 ) -> Result<usize, Violation> {
     // Each entry has a token, and a comma, colon or bracket after it. Only unfinished entries lack the second token.
     let token_count = tokens.starts.len();
-    let room = tape.room(token_count.min(token_count / 2 + MAX_DEPTH));
-    let count = Checker::new(tokens, depth, room).nested()?;
+    let room = tape.room(token_count.min(token_count / 2 + depth_max + 1));
+    let count = Checker::new(tokens, depth_max, room).nested()?;
 
     let entries = tape.commit(count);
     if escapes {
@@ -59,7 +59,8 @@ struct Checker<'a> {
     open: u32,
     /// The tag of the entry `open`.
     open_tag: Tag,
-    depth: usize,
+    /// Number of arrays and objects that can be opened inside the open ones.
+    levels_left: usize,
 }
 
 /// The parent of the outermost value.
@@ -67,7 +68,7 @@ const NO_PARENT: u32 = u32::MAX;
 
 impl<'a> Checker<'a> {
     #[inline(always)]
-    fn new(tokens: &Tokens<'a>, depth: usize, tape: &'a mut [Entry]) -> Self {
+    fn new(tokens: &Tokens<'a>, depth_max: usize, tape: &'a mut [Entry]) -> Self {
         let mut checker = Self {
             text: tokens.text,
             base: tokens.base,
@@ -78,7 +79,7 @@ impl<'a> Checker<'a> {
             count: 0,
             open: NO_PARENT,
             open_tag: Tag::Array,
-            depth,
+            levels_left: depth_max,
         };
         checker.advance();
         checker
@@ -136,14 +137,14 @@ impl<'a> Checker<'a> {
     #[inline(always)]
     fn open(&mut self, tag: Tag) -> Result<(), Violation> {
         let start = self.base + self.at;
-        if self.depth == MAX_DEPTH {
+        if self.levels_left == 0 {
             return Err(Violation::TooDeep(start));
         }
 
         let entry = Entry { inner: self.open, ..Entry::new(tag, start..0) };
         self.open = narrow(self.count);
         self.open_tag = tag;
-        self.depth += 1;
+        self.levels_left -= 1;
         self.push(entry);
         self.advance();
         Ok(())
@@ -161,7 +162,7 @@ impl<'a> Checker<'a> {
         let inner = narrow(self.count) - self.open - 1;
         let entry = &mut self.tape[self.open as usize];
         self.open = entry.inner;
-        self.depth -= 1;
+        self.levels_left += 1;
         entry.inner = inner;
         entry.end = narrow(self.base + self.at + 1);
         Ok(())
@@ -321,6 +322,7 @@ fn unexpected(text: &str, at: usize, expected: &'static str) -> SyntaxError {
 mod tests {
     use super::*;
     use crate::json::parser::Parser;
+    use crate::json::text::MAX_DEPTH;
     use crate::json::text::Text;
 
     #[test]

@@ -7,7 +7,7 @@ use super::error::SyntaxError;
 use super::grammar::{Violation, check_nested, is_white_space, not_indexed};
 use super::index::Index;
 use super::tape::{TEXT_MAX, Tape, Tree};
-use super::text::Text;
+use super::text::{MAX_DEPTH, Text};
 use super::value::Value;
 
 /// Runs `read` with the parser of this thread, for a text outside a line.
@@ -54,6 +54,11 @@ impl Parser {
 
     /// Checks a text that is an object or array, and returns its tape.
     pub(crate) fn tree(&mut self, text: Text<'_>) -> Result<Tree<'_>, SyntaxError> {
+        self.tree_within(text, MAX_DEPTH)
+    }
+
+    /// Like [`tree`](Self::tree), with another limit on the nesting.
+    pub(crate) fn tree_within(&mut self, text: Text<'_>, depth_max: usize) -> Result<Tree<'_>, SyntaxError> {
         let line = text.line.as_bytes();
         if line.len() > TEXT_MAX {
             return Err(SyntaxError::TooLong { length: line.len() });
@@ -62,7 +67,7 @@ impl Parser {
         self.shrink();
         self.tape.clear();
         let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
-        let end = check_nested(&tokens, 0, text.escapes, &mut self.tape)
+        let end = check_nested(&tokens, depth_max, text.escapes, &mut self.tape)
             .map_err(|violation| violation.explain(text.line))?;
 
         if let Some(at) = (end..line.len()).find(|&at| !is_white_space(line[at])) {

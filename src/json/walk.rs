@@ -89,6 +89,31 @@ pub(crate) fn value_len(text: &[u8]) -> usize {
     }
 }
 
+/// Whether a text has more than `depth_max` levels of arrays and objects.
+pub(crate) fn is_deeper_than(text: &[u8], depth_max: usize) -> bool {
+    // Each level has two brackets.
+    if text.len() / 2 <= depth_max {
+        return false;
+    }
+
+    let mut at = 0;
+    let mut depth = 0_usize;
+    while let Some(byte) = text.get(at) {
+        match byte {
+            b'"' => {
+                at = string_end(text, at);
+                continue;
+            }
+            b'[' | b'{' if depth == depth_max => return true,
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        at += 1;
+    }
+    false
+}
+
 /// Whether this byte ends a number, `true`, `false` or `null`.
 const fn ends_scalar(byte: u8) -> bool {
     matches!(byte, b',' | b']' | b'}' | b' ' | b'\t' | b'\r' | b'\n')

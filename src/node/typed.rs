@@ -16,6 +16,7 @@ use super::message::Message;
 use super::outcome::{CallError, Reply};
 use super::request::Request;
 use crate::json::typed::{lacks_variant, variant_of, write_body, write_value, write_variant};
+use crate::store::check_readable;
 use crate::wire::error::{ErrorCode, RpcError};
 
 impl Request<'_> {
@@ -140,11 +141,13 @@ impl<H> Context<'_, H> {
 
     /// Appends a record to the node's log, as JSON: see [`persist`](Self::persist).
     ///
-    /// [`parse_record`](crate::store::parse_record) reads it. JSON has two limits: a float that is not finite becomes
-    /// `null`, and a key of a map becomes a string. So an [`OwnedValue`](crate::OwnedValue) as a key loses its type.
+    /// [`parse_record`](crate::store::parse_record) reads it. JSON has two limits. A float that is not finite becomes
+    /// `null`, which is read as NaN. A key of a map becomes a string, so an [`OwnedValue`](crate::OwnedValue) as a key
+    /// loses its type.
     ///
     /// # Errors
-    /// Code 13 if the record cannot be written as JSON. The log is unchanged then.
+    /// Code 13 if the record cannot be written as JSON, or could not be read back: it has more than 1,024 levels of nesting,
+    /// or 2 GiB. The log is unchanged then.
     pub fn persist_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
         self.with_json(record, Self::persist)
     }
@@ -152,7 +155,8 @@ impl<H> Context<'_, H> {
     /// Replaces all earlier records by this record, as JSON: see [`persist_with`](Self::persist_with).
     ///
     /// # Errors
-    /// Code 13 if the record cannot be written as JSON. The log is unchanged then.
+    /// Code 13 if the record cannot be written as JSON, or could not be read back: it has more than 1,024 levels of nesting,
+    /// or 2 GiB. The log is unchanged then.
     pub fn snapshot_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
         self.with_json(record, Self::snapshot)
     }
@@ -165,6 +169,7 @@ impl<H> Context<'_, H> {
         let mut json = self.core.take_buffer();
         write_value(record, &mut json)
             .map_err(|error| RpcError::new(ErrorCode::CRASH, format!("a record is not JSON: {error}")))?;
+        check_readable(&json).map_err(|error| RpcError::new(ErrorCode::CRASH, error.0))?;
 
         store(self, &json);
         self.core.recycle_buffer(json);

@@ -34,7 +34,7 @@ impl Handler for Broadcast {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "broadcast" => {
-                self.gossip.add(request.required("message")?, cx)?;
+                self.gossip.add(request, "message", cx)?;
                 cx.reply(request, "broadcast_ok").send()
             }
             "read" => cx.reply(request, "read_ok").exact_field("messages", &self.gossip.values()).send(),

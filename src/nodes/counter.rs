@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::record::read_record;
 use super::{only_from_peers, start_name};
-use crate::json::read::FromJson as _;
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
 use crate::time::Duration;
@@ -103,7 +102,7 @@ impl Handler for Counter {
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
-        self.totals = read_record(record, "totals as {name: [added, subtracted]}", Totals::from_json)?;
+        self.totals = read_record(record, "totals as {name: [added, subtracted]}")?;
         Ok(())
     }
 

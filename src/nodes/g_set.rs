@@ -19,7 +19,7 @@ impl Handler for GSet {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
             "add" => {
-                self.gossip.add(request.required("element")?, cx)?;
+                self.gossip.add(request, "element", cx)?;
                 cx.reply(request, "add_ok").send()
             }
             "read" => cx.reply(request, "read_ok").exact_field("value", &self.gossip.values()).send(),

@@ -24,12 +24,12 @@
 
 use std::borrow::Cow;
 
+use super::depth::check_depth;
 use super::record::read_record;
 #[cfg(doc)]
 use super::replica::Runs;
 use super::replica::{MESSAGE_BYTES, Replica, Version, covers};
 use super::{only_from_peers, start_name};
-use crate::json::read::FromJson as _;
 use crate::json::value::{OwnedValue, Value};
 use crate::json::write::{WriteJson, write_in_one_line};
 use crate::node::{Context, Handler, Message, Request};
@@ -111,21 +111,26 @@ impl Gossip {
 
     /// Recovers a value that was persisted. Older versions also persisted the name of the node's log, which is ignored.
     pub(super) fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
-        read_record(record, "the name of a log, or [log, place, value]", |record| {
-            if record.as_str().is_none() {
-                let (log, index, value) = <(Box<str>, u64, OwnedValue)>::from_json(record)?;
-                self.replica.put(&log, index, value.raw());
-            }
-            Some(())
-        })
+        if record.starts_with(b"\"") {
+            return Ok(());
+        }
+
+        let (log, index, value): (Box<str>, u64, OwnedValue) =
+            read_record(record, "the name of a log, or [log, place, value]")?;
+        self.replica.put(&log, index, value.raw());
+        Ok(())
     }
 
-    /// Adds a value of a client.
+    /// Adds the value in this field of a client's request.
     pub(super) fn add<W: HasGossip>(
         &mut self,
-        value: Value<'_>,
+        request: &Request<'_>,
+        field: &str,
         cx: &mut Context<'_, W>,
     ) -> Result<(), RpcError> {
+        let value = request.required(field)?;
+        check_depth(field, value)?;
+
         if let Some(index) = self.replica.add(&self.own_log, value.raw()) {
             cx.persist_with(&(&self.own_log, index, value))?;
             self.send_soon(cx);

@@ -3,6 +3,7 @@
 pub mod broadcast;
 pub mod counter;
 pub mod course;
+mod depth;
 mod feed;
 pub mod g_set;
 mod gossip;

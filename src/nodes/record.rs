@@ -1,13 +1,21 @@
 //! The log of a node on its disk. Its records are JSON values.
 
-use crate::json::text::excerpt;
+use serde_core::de::DeserializeOwned;
+
+use super::depth::WRAPPING_MAX;
+use crate::json::parser::with_parser;
+use crate::json::text::{MAX_DEPTH, Text, excerpt};
 use crate::json::to_json::ToJson;
+use crate::json::typed::Parsed;
 use crate::json::value::{OwnedValue, Value};
 use crate::node::Context;
 use crate::store::BadRecord;
 
 /// Minimum bytes of records between two snapshots.
 const LENGTH_MIN: usize = 32 << 10;
+
+/// Maximum nesting of a record that is read. Versions up to 0fd28b9 store each value that a message can have.
+const RECORD_DEPTH_MAX: usize = MAX_DEPTH + WRAPPING_MAX;
 
 /// A log that is replaced by a snapshot when it gets long.
 #[derive(Debug, Default)]
@@ -59,16 +67,24 @@ pub(super) fn to_value(value: &(impl ToJson + ?Sized)) -> OwnedValue {
     Value::of_checked(str::from_utf8(&text).expect("JSON is text")).detach()
 }
 
-/// Parses a record, and converts it with `read`. `expected` describes a valid record in the error.
+/// Reads a record as a type. `expected` describes a valid record in the error.
 ///
 /// # Errors
-/// If the record is not JSON, or if `read` returns `None`.
-pub(super) fn read_record<T>(
+/// If the record is no JSON array or object, or does not fit the type.
+pub(super) fn read_record<T: DeserializeOwned>(record: &[u8], expected: &str) -> Result<T, BadRecord> {
+    read_record_with(record, expected, |parsed| parsed.read("").ok())
+}
+
+/// Like [`read_record`], but converts the record with `read`.
+pub(super) fn read_record_with<T>(
     record: &[u8],
     expected: &str,
-    read: impl FnOnce(Value<'_>) -> Option<T>,
+    read: impl FnOnce(Parsed<'_, '_>) -> Option<T>,
 ) -> Result<T, BadRecord> {
-    Value::from_bytes(record).ok().and_then(read).ok_or_else(|| {
+    let parsed = Text::from_utf8(record).and_then(|text| {
+        with_parser(|parser| read(Parsed { text, tree: parser.tree_within(text, RECORD_DEPTH_MAX).ok()? }))
+    });
+    parsed.ok_or_else(|| {
         let found = String::from_utf8_lossy(record);
         BadRecord(format!("expected {expected}, found `{}`", excerpt(&found)))
     })

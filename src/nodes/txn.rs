@@ -1,5 +1,8 @@
 //! Transactions of clients: lists of micro-operations.
 
+use std::iter;
+
+use super::depth::check_depth;
 use crate::json::value::OwnedValue;
 use crate::node::Request;
 use crate::wire::error::RpcError;
@@ -21,6 +24,10 @@ pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
 /// Code 12 if a micro-operation is invalid.
 pub(super) fn read_txn(request: &Request<'_>, write: &str) -> Result<Vec<MicroOp>, RpcError> {
     let ops: Vec<MicroOp> = request.field("txn")?;
+    for value in ops.iter().flat_map(|(_, key, value)| iter::once(key).chain(value)) {
+        check_depth("txn", value.value())?;
+    }
+
     if ops.len() <= LENGTH_MAX && ops.iter().all(|(kind, ..)| &**kind == "r" || &**kind == write) {
         return Ok(ops);
     }

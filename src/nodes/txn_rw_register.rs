@@ -16,7 +16,6 @@ use super::feed::{self, Feed};
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_value};
 use super::txn::{MicroOp, is_read, read_txn};
-use crate::json::read::FromJson as _;
 use crate::json::value::OwnedValue;
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -90,7 +89,7 @@ impl Handler for TxnRwRegister {
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
         let expected = "[whether this node wrote them, index of the node, writes]";
-        self.apply(read_record(record, expected, Record::from_json)?);
+        self.apply(read_record(record, expected)?);
         Ok(())
     }
 }

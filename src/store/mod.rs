@@ -18,4 +18,5 @@ mod tables;
 pub use self::backend::{Store, StoreError, TakeRecord};
 pub use self::folder::Folder;
 pub use self::memory::Memory;
+pub(crate) use self::record::check_readable;
 pub use self::record::{BadRecord, Records, parse_record};

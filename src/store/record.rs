@@ -4,7 +4,10 @@ use std::fmt;
 
 use serde_core::Deserialize;
 
+use crate::json::tape::TEXT_MAX;
+use crate::json::text::MAX_DEPTH;
 use crate::json::value::Value;
+use crate::json::walk::is_deeper_than;
 
 /// Records that are committed in one atomic step.
 #[doc(hidden)]
@@ -74,6 +77,9 @@ impl std::error::Error for BadRecord {}
 
 /// Reads a record that [`persist_with`](crate::Context::persist_with) or `snapshot_with` wrote. `T` can borrow from it.
 ///
+/// A float that is not finite is stored as `null`. An `f32` or `f64` reads it as NaN, and an `Option` as `None`. One
+/// case is an error: a variant of an `untagged` enum with both such a float and a `None` of another type than a float.
+///
 /// ```
 /// let (key, value): (&str, i64) = messenger::store::parse_record(br#"["x",7]"#)?;
 /// assert_eq!((key, value), ("x", 7));
@@ -84,5 +90,22 @@ impl std::error::Error for BadRecord {}
 /// If the record is not JSON or does not fit `T`: `record[1]: expected an integer of 64 bits, found "7"`.
 pub fn parse_record<'a, T: Deserialize<'a>>(record: &'a [u8]) -> Result<T, BadRecord> {
     let value = Value::from_bytes(record).map_err(|error| BadRecord(format!("not JSON: {error}")))?;
-    value.parse("record").map_err(|error| BadRecord(error.to_string()))
+    value.parse_with_nans("record").map_err(|error| BadRecord(error.to_string()))
+}
+
+/// Checks that a JSON text is within the limits of [`parse_record`].
+pub(crate) fn check_readable(json: &[u8]) -> Result<(), BadRecord> {
+    // A scalar is parsed between two brackets.
+    const LEN_MAX: usize = TEXT_MAX - 2;
+
+    if json.len() > LEN_MAX {
+        return Err(BadRecord(format!(
+            "a record is too long: {} bytes, the maximum is {LEN_MAX}",
+            json.len()
+        )));
+    }
+    if is_deeper_than(json, MAX_DEPTH) {
+        return Err(BadRecord(format!("a record is nested too deeply: the maximum is {MAX_DEPTH} levels")));
+    }
+    Ok(())
 }

@@ -9,6 +9,7 @@ use crate::json::grammar::check_nested;
 use crate::json::index::Index;
 use crate::json::scan::find_line;
 use crate::json::tape::Tape;
+use crate::json::text::MAX_DEPTH;
 
 /// Number of objects around the value of a field: the envelope and the body.
 const FIELD_DEPTH: usize = 2;
@@ -63,14 +64,13 @@ impl NestedReader {
         };
         self.is_indexed = true;
 
-        check_nested(&tokens, FIELD_DEPTH, *escapes, tape).ok()
+        check_nested(&tokens, MAX_DEPTH - FIELD_DEPTH, *escapes, tape).ok()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::json::text::MAX_DEPTH;
 
     /// Returns the end of the value at `start`, in a line that ends at a newline.
     fn value_end(text: &str, start: usize) -> Option<usize> {

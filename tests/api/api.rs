@@ -6,6 +6,7 @@ mod one_node;
 mod node;
 mod panics;
 mod protocols;
+mod records;
 mod released;
 mod retries;
 mod rpc;

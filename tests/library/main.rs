@@ -9,6 +9,7 @@ mod oracle;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod deep_values;
 mod differential;
 mod durability;
 mod faults;

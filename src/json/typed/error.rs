@@ -18,6 +18,8 @@ pub(super) struct Details {
     pub(super) found: Option<String>,
     /// The field that is missing.
     pub(super) missing: Option<&'static str>,
+    /// The index of the [`numbered_nan`] that is the wrong value.
+    pub(super) refused_nan: Option<usize>,
     pub(super) location: Option<Location>,
 }
 
@@ -35,7 +37,13 @@ pub(super) const KIND: usize = 0;
 impl Error {
     #[cold]
     pub(super) fn expected(expected: impl Into<Cow<'static, str>>) -> Self {
-        Self(Box::new(Details { expected: expected.into(), found: None, missing: None, location: None }))
+        Self(Box::new(Details {
+            expected: expected.into(),
+            found: None,
+            missing: None,
+            refused_nan: None,
+            location: None,
+        }))
     }
 
     /// Sets the location of the error, unless the location of an inner value is already set.
@@ -69,6 +77,9 @@ impl de::Error for Error {
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn de::Expected) -> Self {
         let mut error = Self::expected(in_json(expected.to_string()));
+        if let Unexpected::Float(number) = found {
+            error.0.refused_nan = index_of_nan(number);
+        }
         error.0.found = match found {
             Unexpected::Bool(value) => Some(value.to_string()),
             Unexpected::Unsigned(value) => Some(value.to_string()),
@@ -118,6 +129,15 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+/// A NaN with an index as its payload. The error for a wrong type keeps the index.
+pub(super) fn numbered_nan(index: usize) -> f64 {
+    f64::from_bits(f64::NAN.to_bits() | index as u64)
+}
+
+fn index_of_nan(number: f64) -> Option<usize> {
+    usize::try_from(number.to_bits() ^ f64::NAN.to_bits()).ok().filter(|_| number.is_nan())
+}
 
 pub(super) fn array_of(count: usize) -> String {
     format!("an array of {count} element{}", if count == 1 { "" } else { "s" })

@@ -12,6 +12,7 @@ mod error;
 mod exact;
 mod locate;
 mod name;
+mod nan;
 mod probe;
 mod read;
 mod read_body;
@@ -28,6 +29,7 @@ use serde_core::de::Deserialize;
 
 use self::error::Error;
 use self::locate::{explain, superseded};
+use self::nan::read_with_nans;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;
@@ -60,6 +62,23 @@ impl<'a> Value<'a> {
         })
     }
 
+    /// Like [`parse`](Self::parse), but a `null` in place of a float is NaN. A value that `parse` accepts is read the same.
+    pub(crate) fn parse_with_nans<T: Deserialize<'a>>(self, name: &str) -> Result<T, SchemaError> {
+        let error = match self.parse(name) {
+            Err(error) if self.raw().contains("null") => error,
+            result => return result,
+        };
+
+        let text = Text { line: self.raw(), escapes: self.escapes };
+        match self.leaf_tag() {
+            Some(Tag::Scalar) => {
+                read_with_nans(text, &Tree::leaf(Entry::new(Tag::Scalar, 0..text.line.len())), name)
+            }
+            Some(_) => Err(error),
+            None => with_parser(|parser| read_with_nans(text, &parser.tree(text).map_err(|_| error)?, name)),
+        }
+    }
+
     /// The tag of a value that has no entries inside it.
     #[inline]
     fn leaf_tag(self) -> Option<Tag> {
@@ -88,7 +107,7 @@ impl<'de> Parsed<'de, '_> {
     pub(crate) fn read<T: Deserialize<'de>>(self, name: &str) -> Result<T, SchemaError> {
         let mut superseded = Vec::new();
         loop {
-            let source = Source { text: self.text, superseded: &superseded };
+            let source = Source { text: self.text, superseded: &superseded, nans: None };
             match T::deserialize(Reader::new(&source, &self.tree)) {
                 Ok(value) => return Ok(value),
                 Err(error) => superseded = keys_to_skip(&source, self.tree.root, name, None, error)?,
@@ -110,7 +129,7 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     let mut superseded = Vec::new();
     // With only one call, the compiler inlines the derived code, and the result stays in registers.
     loop {
-        let source = Source { text: *line, superseded: &superseded };
+        let source = Source { text: *line, superseded: &superseded, nans: None };
         let body = BodyReader { source: &source, members, kind };
         let error = match T::deserialize(body) {
             Ok(value) => return Ok(value),

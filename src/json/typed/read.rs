@@ -15,7 +15,7 @@ use serde_core::de::{
     Visitor,
 };
 
-use super::error::{Error, array_of};
+use super::error::{Error, array_of, numbered_nan};
 use super::name::{RAW_VALUE, is_exact};
 use crate::json::naturals::Naturals;
 use crate::json::number::{Number, double, natural};
@@ -30,6 +30,8 @@ pub(super) struct Source<'de, 't> {
     pub(super) text: Text<'de>,
     /// The sorted addresses of keys to skip, because they occur again later in their object. Empty in a first attempt.
     pub(super) superseded: &'t [usize],
+    /// With `Some`, a float reads `null` as NaN, and every type reads the nulls at these sorted addresses as NaN.
+    pub(super) nans: Option<&'t [usize]>,
 }
 
 impl<'de> Source<'de, '_> {
@@ -125,7 +127,10 @@ impl<'de, 't> Reader<'de, 't> {
         match self.source.bytes()[range.start] {
             b't' => visitor.visit_bool(true),
             b'f' => visitor.visit_bool(false),
-            b'n' => visitor.visit_unit(),
+            b'n' => match self.listed_nan() {
+                Some(number) => visitor.visit_f64(number),
+                None => visitor.visit_unit(),
+            },
             _ => match Number::decode(self.source.text.line, range) {
                 Some(Number::Unsigned(number)) => visitor.visit_u64(number),
                 Some(Number::Signed(number)) => visitor.visit_i64(number),
@@ -133,6 +138,18 @@ impl<'de, 't> Reader<'de, 't> {
                 None => Err(Error::expected("a number")),
             },
         }
+    }
+
+    /// The NaN that stands for this `null`, if the source lists it.
+    #[inline]
+    fn listed_nan(self) -> Option<f64> {
+        self.source.nans?.binary_search(&self.source.address(self.tree.root)).ok().map(numbered_nan)
+    }
+
+    /// Whether a float reads this value as NaN.
+    #[inline]
+    fn is_nan(self) -> bool {
+        self.source.nans.is_some() && self.tag() == Tag::Scalar && self.first_byte() == b'n'
     }
 
     #[inline(never)]
@@ -294,6 +311,9 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
 
     #[inline]
     fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.is_nan() {
+            return self.locate(visitor.visit_f32(f32::NAN));
+        }
         self.deserialize_number(visitor, |visitor, text| match text.parse() {
             Ok(number) if f32::is_finite(number) => visitor.visit_f32(number),
             _ => Err(Error::expected("a number")),
@@ -304,6 +324,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match self.scalar().and_then(|range| double(self.source.text.line, range)) {
             Some(number) => self.locate(visitor.visit_f64(number)),
+            None if self.is_nan() => self.locate(visitor.visit_f64(f64::NAN)),
             None => self.deserialize_scalar(visitor),
         }
     }

@@ -110,7 +110,7 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
         self.value = value;
 
         let whole = Tree::leaf(Entry::new(Tag::Key, 0..text.line.len()));
-        let key = seed.deserialize(Reader::new(&Source { text, superseded: &[] }, &whole));
+        let key = seed.deserialize(Reader::new(&Source { text, superseded: &[], nans: None }, &whole));
         key.map(Some).map_err(|error| error.in_key(self.source.address(value.root)))
     }
 

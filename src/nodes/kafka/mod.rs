@@ -10,9 +10,10 @@ use std::mem;
 use self::entry::{Entry, Kind, Record, author};
 use self::logs::Logs;
 use self::migration::migrate;
+use super::depth::check_depth;
 use super::feed::{self, Feed};
 use super::only_from_peers;
-use super::record::{DiskLog, read_record, to_value};
+use super::record::{DiskLog, read_record_with, to_value};
 use crate::json::value::{OwnedValue, Value};
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -124,7 +125,8 @@ impl Handler for Kafka {
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.log.note(record);
-        read_record(record, "an entry, entries of a peer, or a stream", |record| {
+        read_record_with(record, "an entry, entries of a peer, or a stream", |parsed| {
+            let record = parsed.value();
             self.needs_migration |=
                 matches!(Record::read(record)?, Record::Batch { has_stream_name: true, .. });
             self.recovered.push(record.detach());
@@ -137,6 +139,7 @@ impl Kafka {
     fn handle_send(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let key = request.string("key")?;
         let message = request.required("msg")?;
+        check_depth("msg", message)?;
         if self.bytes + message.raw().len() > LOG_BYTES_MAX {
             let text = format!("this node has {LOG_BYTES_MAX} bytes of messages, which is the maximum");
             return Err(RpcError::temporarily_unavailable(text));

@@ -101,6 +101,7 @@ impl Handler for Raft {
             self.handle_message(request.src(), request.parse()?, cx)
         } else {
             let command: Command = request.parse()?;
+            command.check_depth()?;
             let client = self.client_of(request, cx.now())?;
             self.handle_command(client, command, cx)
         };
@@ -135,6 +136,10 @@ impl Raft {
         if let Message::Forward { client, client_msg_id, within_us, command } = message {
             let deadline = cx.now() + Duration::from_micros(within_us);
             let client = Client { id: client, msg_id: client_msg_id, deadline };
+            if let Err(error) = command.check_depth() {
+                return refuse(&client, &error, cx);
+            }
+
             let is_read = matches!(command, Command::Read { .. });
             // A forwarded request is not forwarded again.
             return match self.propose(client.clone(), command, cx) {

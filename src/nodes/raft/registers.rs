@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use crate::json::value::OwnedValue;
+use crate::nodes::depth::check_depth;
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// The command of a client. Keys and values can be any JSON, and are compared as JSON texts.
@@ -25,6 +26,18 @@ pub(super) enum Command {
         #[serde(default)]
         create_if_not_exists: bool,
     },
+}
+
+impl Command {
+    /// Returns error 12 if a key or value is too deep for the records and messages of a server.
+    pub(super) fn check_depth(&self) -> Result<(), RpcError> {
+        let fields: &[_] = match self {
+            Self::Read { key } => &[("key", key)],
+            Self::Write { key, value } => &[("key", key), ("value", value)],
+            Self::Cas { key, from, to, .. } => &[("key", key), ("from", from), ("to", to)],
+        };
+        fields.iter().try_for_each(|(name, value)| check_depth(name, value.value()))
+    }
 }
 
 /// The result of a command.

@@ -18,7 +18,6 @@ use fastrand::Rng;
 use super::log::{Entry, Index, Log, Term};
 use super::messages::{Client, Message, Output, Record};
 use super::registers::{Command, Registers, Response};
-use crate::json::read::FromJson as _;
 use crate::json::value::OwnedValue;
 use crate::nodes::record::read_record;
 use crate::store::BadRecord;
@@ -140,7 +139,7 @@ impl Server {
     /// # Errors
     /// If `record` is not a record of Raft.
     pub(super) fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
-        match read_record(record, "a record of Raft", Record::from_json)? {
+        match read_record(record, "a record of Raft")? {
             Record::Vote { term, voted_for } => {
                 self.current_term = term;
                 self.voted_for = voted_for;

@@ -1,0 +1,131 @@
+//! A record that `persist_with` accepts can be read by `parse_record`.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use messenger::json::text::MAX_DEPTH;
+use messenger::store::parse_record;
+use messenger::{Config, OwnedValue, handler_fn};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::one_node::n1;
+
+#[test]
+fn a_record_that_is_too_deep_to_read_leaves_the_log_unchanged() {
+    // The brackets in the string are no levels.
+    let inner = "[".repeat(MAX_DEPTH - 2) + r#"{"\"[[":"{{"}"# + &"]".repeat(MAX_DEPTH - 2);
+    let inner = OwnedValue::parse(&inner).unwrap();
+    let handler = handler_fn(move |request, cx| {
+        match request.kind() {
+            "persist" => cx.persist_with(&[&inner, &inner])?,
+            "snapshot" => cx.snapshot_with(&[&inner])?,
+            "persist_deeper" => cx.persist_with(&[[&inner]])?,
+            _ => cx.snapshot_with(&[[&inner]])?,
+        }
+        cx.reply(request, "ok").send()
+    });
+
+    let mut cluster = n1(handler, Config::default());
+    for kind in ["snapshot", "persist"] {
+        assert_eq!(cluster.ask("n1", json!({"type": kind}))["type"], "ok");
+    }
+    for kind in ["persist_deeper", "snapshot_deeper"] {
+        let response = cluster.ask("n1", json!({"type": kind}));
+        assert_eq!(response["code"], 13);
+        assert_eq!(response["text"], "a record is nested too deeply: the maximum is 1024 levels");
+    }
+
+    let read = |record| parse_record::<Vec<OwnedValue>>(record).unwrap().len();
+    assert_eq!(cluster.records("n1").map(read).collect::<Vec<_>>(), [1, 2]);
+}
+
+/// Persists a value, and checks that it is read back with NaN for each float that is not finite.
+#[track_caller]
+fn check_round_trip<T: Serialize + DeserializeOwned + Debug + 'static>(value: T) {
+    let expected = format!("{value:?}").replace("-inf", "NaN").replace("inf", "NaN");
+    let json = serde_json::to_vec(&value).unwrap();
+    let handler = handler_fn(move |request, cx| {
+        cx.persist_with(&value)?;
+        cx.reply(request, "ok").send()
+    });
+    let mut cluster = n1(handler, Config::default());
+    cluster.ask("n1", json!({"type": "persist"}));
+
+    let record = cluster.records("n1").next().unwrap();
+    assert_eq!(record, json);
+    assert_eq!(format!("{:?}", parse_record::<T>(record).unwrap()), expected);
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Statistics {
+    limit: Option<f64>,
+    mean: f64,
+    name: Option<String>,
+    samples: Vec<f32>,
+    unit: (),
+}
+
+fn statistics() -> Statistics {
+    Statistics {
+        limit: None,
+        mean: f64::NAN,
+        name: None,
+        samples: vec![1.5, f32::INFINITY, f32::NAN],
+        unit: (),
+    }
+}
+
+#[test]
+fn a_float_that_is_not_finite_is_read_as_nan() {
+    check_round_trip(f64::NAN);
+    check_round_trip(f32::NEG_INFINITY);
+    check_round_trip(("null".to_owned(), vec![f64::INFINITY, 2.5], None::<f64>));
+    check_round_trip(BTreeMap::from([(1, Ok(f64::NAN)), (2, Err(statistics()))]));
+}
+
+#[test]
+fn a_float_that_serde_buffers_is_read_as_nan() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        All(Statistics),
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type", content = "value")]
+    enum Adjacent {
+        All(Statistics),
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Flattened {
+        #[serde(flatten)]
+        all: Statistics,
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Text(String),
+        Range { low: f64, high: Option<f64> },
+    }
+
+    check_round_trip(vec![Tagged::All(statistics()), Tagged::All(statistics())]);
+    check_round_trip(Adjacent::All(statistics()));
+    check_round_trip(Flattened { all: statistics() });
+    check_round_trip((None::<String>, Untagged::Range { low: f64::NEG_INFINITY, high: None }));
+    check_round_trip(vec![
+        Untagged::Range { low: 1.0, high: None },
+        Untagged::Range { low: f64::NAN, high: Some(1.0) },
+        Untagged::Text("null".to_owned()),
+    ]);
+}
+
+#[test]
+fn null_is_no_other_type_of_a_record_and_no_float_of_a_message() {
+    let error = parse_record::<(f64, u64)>(b"[null,null]").unwrap_err();
+    assert_eq!(error.0, "record[1]: expected an integer of 64 bits, not negative, found null");
+    assert!(OwnedValue::parse("[null]").unwrap().value().parse::<[f64; 1]>("value").is_err());
+}
