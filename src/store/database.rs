@@ -84,8 +84,14 @@ impl Database {
         if let Some(length) = self.length
             && self.file.len()? > GROWTH_MAX * length + SPARE_BYTES
         {
-            self.redb.compact(CompactionMode::Balanced)?;
+            self.compact()?;
         }
+        Ok(())
+    }
+
+    /// Moves the log to the start of the file, and cuts off the rest.
+    pub(super) fn compact(&mut self) -> Result<(), LogError> {
+        self.redb.compact(CompactionMode::Balanced)?;
         Ok(())
     }
 }

@@ -12,8 +12,12 @@ mod mark;
 mod memory;
 mod names;
 mod record;
+#[cfg(test)]
+mod simulated_disk;
 mod staged;
 mod tables;
+#[cfg(test)]
+mod tests;
 
 pub use self::backend::{Store, StoreError, TakeRecord};
 pub use self::folder::Folder;

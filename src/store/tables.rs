@@ -23,7 +23,7 @@ const VERSION: u64 = 2;
 /// The version of the log's format. A log without this table has version 1.
 pub(super) const FORMAT: TableDefinition<'_, (), u64> = TableDefinition::new("format");
 
-const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
+pub(super) const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
 
 const BLOCKS: TableDefinition<'_, u64, (u32, &[u8])> = TableDefinition::new("records");
 
