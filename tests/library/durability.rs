@@ -1,5 +1,6 @@
 //! Messages of a turn are sent when its records are durable, and the log in a folder keeps them.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -344,6 +345,104 @@ fn a_damaged_log_is_an_error() {
     fs::remove_dir_all(&path).unwrap();
 }
 
+/// The name and the bytes of each file of a folder.
+fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let paths = fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|file| (file.clone(), fs::read(file).unwrap())).collect()
+}
+
+/// Starts as a node does. Returns the records, or checks that the folder is refused twice and stays as it is.
+fn recover_or_refuse(path: &Path) -> Option<Vec<Vec<u8>>> {
+    let start = || {
+        Folder::open(path)?.claim(false)?;
+        recover(path)
+    };
+    let before = files(path);
+    let error = match start() {
+        Ok(records) => return Some(records),
+        Err(error) => error,
+    };
+
+    assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
+    assert_eq!(start().unwrap_err().to_string(), error.to_string());
+    assert!(files(path) == before, "the folder has changed: {error}");
+    None
+}
+
+#[test]
+fn a_log_with_a_changed_bit_is_whole_or_stays_refused_and_unchanged() {
+    let path = folder("bits");
+    let written: Vec<Vec<u8>> = (0..6_u8).map(|n| vec![b'a' + n; 1500]).collect();
+    let mut store = Folder::open(&path).unwrap();
+    for record in &written {
+        store.commit(&records(&[str::from_utf8(record).unwrap()])).unwrap();
+    }
+    drop(store);
+
+    let file = path.join("log.redb");
+    let whole = fs::read(&file).unwrap();
+    // Each bit of redb's flags, which choose the last commit; each byte of its header; the start of each page.
+    let flags = (0..8).map(|bit| (9, bit));
+    let pages = (4096..whole.len()).step_by(4096).flat_map(|page| [0, 2, 4, 8, 30, 1000].map(|at| page + at));
+    let mut refused = 0;
+    for (at, bit) in flags.chain((0..320).chain(pages).map(|at| (at, at % 7))) {
+        let mut bytes = whole.clone();
+        bytes[at] ^= 1 << bit;
+        fs::write(&file, bytes).unwrap();
+        match recover_or_refuse(&path) {
+            Some(records) => assert!(records == written, "bit {bit} of byte {at}"),
+            None => refused += 1,
+        }
+    }
+    assert!(refused > 0);
+
+    for length in (0..whole.len()).step_by(2048).chain([1, 9, 100, 320]) {
+        fs::write(&file, &whole[..length]).unwrap();
+        assert_eq!(recover_or_refuse(&path), None, "{length} bytes");
+    }
+    fs::remove_dir_all(&path).unwrap();
+}
+
+/// After a kill, redb repairs the file before it reads a record.
+#[test]
+fn a_killed_log_that_is_refused_stays_unchanged() {
+    let (path, killed) = (folder("running"), folder("killed"));
+    let mut store = Folder::open(&path).unwrap();
+    for text in ["a".repeat(9000), "b".to_owned(), "c".to_owned()] {
+        store.commit(&records(&[&text])).unwrap();
+    }
+    let mut bytes = fs::read(path.join("log.redb")).unwrap();
+    fs::create_dir(&killed).unwrap();
+
+    fs::write(killed.join("log.redb"), &bytes).unwrap();
+    let before = files(&killed);
+    let refusal = Folder::open(&killed).unwrap().recover(&mut |_| Err(BadRecord("wrong".to_owned())));
+    assert!(matches!(refusal, Err(StoreError::Record { number: 1, .. })));
+    assert!(files(&killed) == before);
+
+    let first_block = bytes.windows(4000).position(|part| part.iter().all(|&byte| byte == b'a')).unwrap();
+    bytes[first_block..].iter_mut().filter(|byte| **byte == b'a').for_each(|byte| *byte = b'z');
+    fs::write(killed.join("log.redb"), &bytes).unwrap();
+    assert_eq!(recover_or_refuse(&killed), None);
+    fs::remove_dir_all(&path).unwrap();
+    fs::remove_dir_all(&killed).unwrap();
+}
+
+/// The lock of released versions is that of flock(2).
+#[test]
+fn a_log_is_locked_against_released_versions() {
+    let path = folder("locked");
+    let mut store = Folder::open(&path).unwrap();
+    store.commit(&records(&["a"])).unwrap();
+    let released = fs::File::open(path.join("log.redb")).unwrap();
+    assert!(released.try_lock().is_err());
+
+    drop(store);
+    released.try_lock().unwrap();
+    assert!(Folder::open(&path).unwrap_err().to_string().ends_with("another process has its log open"));
+    fs::remove_dir_all(&path).unwrap();
+}
+
 fn file_length(path: &Path) -> usize {
     fs::metadata(path.join("log.redb")).unwrap().len().try_into().unwrap()
 }
@@ -424,5 +523,6 @@ fn a_log_of_version_1_with_a_gap_is_not_migrated() {
     write_inflated(&path, &[(0, b"a"), (2, b"c")]);
     assert!(Folder::open(&path).unwrap().commit(&records(&["d"])).is_err());
     assert!(recover(&path).unwrap_err().to_string().contains("record 2 is missing"));
+    assert_eq!(recover_or_refuse(&path), None);
     fs::remove_dir_all(&path).unwrap();
 }

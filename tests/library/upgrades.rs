@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::support::folder;
 
-const VERSIONS: [&str; 2] = ["406e9b6", "b64a6d1"];
+const VERSIONS: [&str; 3] = ["406e9b6", "b64a6d1", "0fd28b9"];
 const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
 fn sample(version: &str, kind: &str) -> PathBuf {
@@ -36,6 +36,8 @@ fn start(mut cluster: TestCluster, version: &str, kind: &str, data: &Path) -> Te
             GzDecoder::new(File::open(sample(version, kind).join(format!("{name}.redb.gz"))).unwrap());
         io::copy(&mut packed, &mut File::create(data.join("log.redb")).unwrap()).unwrap();
 
+        // The first start converts the log, and the second reads the result.
+        Folder::open(data).unwrap().recover(&mut |_| Ok(())).unwrap();
         let mut node = own::node(kind, Config { seed, ..Config::default() }).unwrap();
         Folder::open(data).unwrap().recover(&mut |record| node.recover(record)).unwrap();
         cluster.start_node(name, node);

@@ -40,6 +40,7 @@ mod readme;
 mod reduction;
 mod released_commands;
 mod resources;
+mod restarts;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod scenarios;
 mod serve;
