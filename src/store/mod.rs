@@ -5,12 +5,22 @@
 
 mod backend;
 mod blocks;
+mod database;
+mod error;
 mod folder;
+mod mark;
 mod memory;
+mod names;
 mod record;
+#[cfg(test)]
+mod simulated_disk;
+mod staged;
 mod tables;
+#[cfg(test)]
+mod tests;
 
 pub use self::backend::{Store, StoreError, TakeRecord};
 pub use self::folder::Folder;
 pub use self::memory::Memory;
+pub(crate) use self::record::check_readable;
 pub use self::record::{BadRecord, Records, parse_record};
