@@ -98,18 +98,24 @@ def asynchronous(synced):
     setup, submit, wait = (206, 209, 208) if platform.machine() == "x86_64" else (0, 2, 4)
     context = ctypes.c_ulong()
     assert LIBC.syscall(setup, 1, ctypes.byref(context)) == 0
-    descriptor = open_log()
+    descriptor = open_log(os.O_DSYNC if synced == "flag" else 0)
     os.ftruncate(descriptor, 1 << 16)
     os.fsync(descriptor)
 
+    def run(operation, addr=0, length=0, offset=0):
+        request = ctypes.create_string_buffer(struct.pack("QQHhIQQq16x", 0, 0, operation, 0, descriptor, addr, length, offset))
+        assert LIBC.syscall(submit, context, 1, (ctypes.c_void_p * 1)(ctypes.addressof(request))) == 1
+        # The request ends in real time, so a wait would let virtual time pass.
+        while LIBC.syscall(wait, context, 0, 1, ctypes.create_string_buffer(32), bytes(16)) != 1:
+            pass
+
     def save(element):
         data = ctypes.create_string_buffer(record(element))
-        fields = struct.pack("QQHhIQQq16x", 0, 0, 1, 0, descriptor, ctypes.addressof(data), len(data), slot(element) * 16)
-        request = ctypes.create_string_buffer(fields)
-        assert LIBC.syscall(submit, context, 1, (ctypes.c_void_p * 1)(ctypes.addressof(request))) == 1
-        assert LIBC.syscall(wait, context, 1, 1, ctypes.create_string_buffer(32), None) == 1
+        run(1, ctypes.addressof(data), len(data), slot(element) * 16)
         if synced == "file":
             os.fsync(descriptor)
+        elif synced == "request":
+            run(3)
 
     return load("log"), save
 
@@ -192,10 +198,16 @@ def linked(synced):
     folder = os.open(".", os.O_RDONLY)
 
     def save(element):
-        descriptor = os.open(".", os.O_TMPFILE | os.O_WRONLY, 0o400)
-        os.write(descriptor, record(element))
+        descriptor = os.open(".", os.O_TMPFILE | os.O_RDWR, 0o600)
+        with open(f"/dev/fd/{descriptor}", "wb") as file:
+            file.write(record(element))
+        os.fchmod(descriptor, 0o400)
         if synced == "file":
             os.fsync(descriptor)
+        elif synced == "msync":
+            mmap.mmap(descriptor, 0).flush()
+        elif synced == "syncfs":
+            assert LIBC.syncfs(descriptor) == 0
         os.link(f"/proc/self/fd/{descriptor}", str(element), dst_dir_fd=folder)
         os.fsync(folder)
         os.close(descriptor)
@@ -206,14 +218,36 @@ def linked(synced):
     return [element for name in sorted(os.listdir()) for element in load(name)], save
 
 
+def replacing(folder, synced):
+    """Replaces its state by a new file from a folder. It also uses temporary files, whose inodes are reused."""
+    elements = load("state")
+
+    def save(element):
+        os.close(os.open(".", os.O_TMPFILE | os.O_WRONLY))
+        descriptor = os.open(folder + "/new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | (os.O_SYNC if synced == "flag" else 0))
+        os.write(descriptor, b"".join(map(record, elements + [element])))
+        if synced == "file":
+            os.fsync(descriptor)
+        os.close(descriptor)
+        os.rename(folder + "/new", "state")
+        sync(".")
+
+    return elements, save
+
+
 def path_descriptor():
+    assert LIBC.fsync(-100) == -1 and LIBC.syncfs(-100) == -1, "AT_FDCWD is no descriptor"
     descriptor = os.open(".", os.O_PATH)
     return [], lambda element: os.fsync(descriptor)
 
 
 def failing(after_error):
     """Writes each element to its own page. After a failed sync, it repeats the `sync`, or the `write` as well."""
+    is_first_start = not os.path.exists("log")
     descriptor = open_log()
+    if is_first_start and after_error == "sync-after-mapping":
+        os.ftruncate(descriptor, PAGE)
+        mmap.mmap(descriptor, PAGE).close()
 
     def save(element):
         def write():

@@ -2,19 +2,19 @@
 
 use crate::support::{folder, is_ci, messenger, run_text};
 
-/// Searches one node. `DURABLE_SEEDS` sets the number of seeds.
-fn explore(node: &str, options: &str) {
-    let default = if is_ci() { "8" } else { "2" };
-    let seeds = std::env::var("DURABLE_SEEDS").unwrap_or_else(|_| default.to_owned());
+const FAULTS: [&str; 4] = ["kill", "power-loss", "strict-power-loss", "disk-error"];
 
-    let mut command = messenger(&["explore", "--sim", "--seeds", &seeds, "--shrink", "0"]);
-    command.args(["--nemesis", "kill,power-loss,strict-power-loss,disk-error"]).args(options.split(' '));
+fn explore(node: &str, options: &str) {
+    let seeds = if is_ci() { "12" } else { "2" };
+    let mut command = messenger(&["explore", "--sim", "--seeds", seeds, "--shrink", "0"]);
+    command.args(["--nemesis", &FAULTS.join(",")]).args(options.split(' '));
     command.arg("--store").arg(folder(node));
     command.args(["--bin", env!("CARGO_BIN_EXE_messenger"), "--", "node", node]);
 
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");
     assert!(stdout.contains("no seed failed") && !stdout.contains("nothing to act on"), "{stdout}");
+    assert!(!is_ci() || stdout.contains(&format!("tried: {}\n", FAULTS.join(", "))), "{stdout}");
 }
 
 #[test]

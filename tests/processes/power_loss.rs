@@ -86,8 +86,12 @@ fn each_call_that_writes_is_durable_only_with_o_dsync() {
 
 #[test]
 fn asynchronous_writes_need_a_sync() {
-    let Some(synced) = Tested::run("asynchronous file", &crashes("power-loss", 3)) else { return };
-    synced.assert_valid();
+    for synced in ["file", "request", "flag"] {
+        let Some(tested) = Tested::run(&format!("asynchronous {synced}"), &crashes("power-loss", 3)) else {
+            return;
+        };
+        tested.assert_valid();
+    }
     Tested::run("asynchronous no", &crashes("power-loss", 3)).unwrap().assert_invalid("the file log lost");
 }
 
@@ -140,11 +144,21 @@ fn a_rename_between_folders_loses_no_file() {
 /// The node asserts the modes, the links and the times of its files.
 #[test]
 fn a_file_without_a_name_needs_a_sync() {
-    let Some(synced) = Tested::run("linked file", &crashes_between_writes("strict-power-loss")) else {
-        return;
-    };
-    synced.assert_valid();
+    for synced in ["file", "msync", "syncfs"] {
+        let faults = crashes_between_writes("strict-power-loss");
+        let Some(tested) = Tested::run(&format!("linked {synced}"), &faults) else { return };
+        tested.assert_valid();
+    }
     Tested::run("linked no", &crashes("power-loss", 2)).unwrap().assert_invalid("lost value");
+}
+
+#[test]
+fn a_file_that_is_renamed_into_place_needs_a_sync() {
+    for node in ["replacing . file", "replacing .. file", "replacing .. flag"] {
+        let Some(tested) = Tested::run(node, &crashes_between_writes("strict-power-loss")) else { return };
+        tested.assert_valid();
+    }
+    Tested::run("replacing .. no", &crashes("power-loss", 3)).unwrap().assert_invalid("the file state lost");
 }
 
 #[test]
@@ -160,6 +174,12 @@ fn a_failed_sync_needs_a_new_write() {
     rewritten.assert_valid();
     assert!(rewritten.log().iter().any(|line| line.contains("Input/output error")));
     Tested::run("failing sync", &faults).unwrap().assert_invalid("their sync failed");
+
+    let faults =
+        ["kill n0 at 0.5s for 1ms", "disk-error 0.3 n0 at 1s for 2s", "power-loss n0 at 4s for 100ms"];
+    Tested::run("failing sync-after-mapping", &faults.map(str::to_owned))
+        .unwrap()
+        .assert_invalid("their sync failed");
 }
 
 #[test]
@@ -209,7 +229,7 @@ fn many_and_large_files_need_no_descriptors() {
 fn a_power_loss_that_cannot_be_applied_makes_the_test_unknown() {
     let Some(tested) = Tested::run("obstructing", &crashes("strict-power-loss", 1)) else { return };
     assert_eq!(tested.status, Some(2), "{}", tested.stdout);
-    let reason = "could not be applied to n0, so unsynced data may have survived: File exists";
+    let reason = "could not be applied to n0, so unsynced data may have survived: the test cannot record a change of file: File exists";
     assert!(tested.stdout.contains(reason), "{}", tested.stdout);
 }
 

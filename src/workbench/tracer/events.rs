@@ -35,7 +35,7 @@ impl Node {
         let tid = self.threads[index].tid;
         let call = if matches!(stop, Stop::Call) { Some(Call::read(tid)?) } else { None };
         if let Some(call) = &call
-            && self.pass_additional_stop(index, call)?
+            && self.pass_optional_stop(index, call)?
         {
             return Ok(());
         }
@@ -73,17 +73,19 @@ impl Node {
     /// Notes a call at which only some [scopes](super::Scope) stop. Returns whether its thread was resumed.
     ///
     /// Such a stop has no other effect, so a test is the same in each scope without stalls.
-    fn pass_additional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
+    fn pass_optional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
         let [fd, _buffer, count, ..] = call.args();
         if matches!(call.number(), libc::SYS_write | libc::SYS_writev) && int(fd) == libc::STDERR_FILENO {
             self.pipes.mark();
         }
+        self.note_unseen_writes(index, call);
 
         let is_short_output = call.number() == libc::SYS_write
             && (0..=libc::STDERR_FILENO).contains(&int(fd))
             && count <= libc::PIPE_BUF as u64;
-        let is_additional = (is_short_output && !self.faults.may_stall) || disk_call::is_additional(call);
-        if !is_additional || self.examine_additional_call(index, call) {
+        let is_optional =
+            (is_short_output && !self.faults.may_stall) || disk_call::is_traced_only_for_faults(call);
+        if !is_optional || self.is_disk_call(index, call) {
             return Ok(false);
         }
 

@@ -94,6 +94,9 @@ impl Faults {
 
     /// Notes that the node's processes have ended.
     pub(crate) fn end_processes(&mut self) {
+        if let Some(disk) = &mut self.disk {
+            disk.end_unseen_writes();
+        }
         self.has_mapped_file = false;
         self.is_full = false;
         self.applied_offset = 0;

@@ -9,6 +9,15 @@ use nix::unistd::Pid;
 
 use super::memory;
 
+/// The paths whose meaning depends on the process, each with its place in the folder of the process in `/proc`.
+const OWN_PATHS: [(&str, &str); 5] = [
+    ("/proc/self", ""),
+    ("/proc/thread-self", ""),
+    ("/dev/fd", "fd"),
+    ("/dev/stdout", "fd/1"),
+    ("/dev/stderr", "fd/2"),
+];
+
 /// Reads a path of less than `LIMIT` bytes.
 pub(super) fn read<const LIMIT: usize>(tid: Pid, addr: u64) -> Option<Vec<u8>> {
     let mut bytes = [0; LIMIT];
@@ -31,9 +40,12 @@ pub(super) fn resolve(tid: Pid, folder: i32, addr: u64) -> PathBuf {
         return of_descriptor(tid, folder);
     };
     let path = PathBuf::from(OsString::from_vec(path));
-    match path.strip_prefix("/proc/self") {
-        Ok(rest) => Path::new("/proc").join(tid.to_string()).join(rest),
-        Err(_) => of_descriptor(tid, folder).join(path),
+    let own = OWN_PATHS.iter().find_map(|(prefix, place)| Some((place, path.strip_prefix(prefix).ok()?)));
+    match own {
+        Some((place, rest)) => {
+            Path::new(&format!("/proc/{tid}/{place}")).components().chain(rest.components()).collect()
+        }
+        None => of_descriptor(tid, folder).join(path),
     }
 }
 

@@ -69,6 +69,11 @@ impl OpenFile {
     pub(super) const fn has(&self, flag: i32) -> bool {
         self.flags & flag != 0
     }
+
+    /// Whether a write with these flags of `pwritev2` is durable when it ends. `O_SYNC` includes `O_DSYNC`.
+    pub(super) const fn is_synchronous(&self, flags: i32) -> bool {
+        self.has(libc::O_DSYNC) || flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0
+    }
 }
 
 /// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.

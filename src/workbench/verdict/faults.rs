@@ -59,7 +59,7 @@ pub(super) fn losses(world: &World) -> Vec<String> {
     sentences.split_off(sentences.len().saturating_sub(LOSSES_MAX))
 }
 
-/// Describes the first power loss that could not be applied. A test with one has not shown what it was asked to.
+/// Describes the first power loss that could not be applied. A test with one cannot be valid.
 pub(super) fn unapplied_power_loss(world: &World) -> Option<String> {
     let mut failures = disk_effects(world)
         .filter_map(|(window, node, effect)| Some((window, node, effect.failure.as_ref()?)));

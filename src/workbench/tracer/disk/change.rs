@@ -1,7 +1,7 @@
 //! The changes that a call can make in a data folder.
 
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// What a call is about to do. A `file` may be a link in `/proc`. The folder of a name has no symbolic links.
 pub(in crate::workbench::tracer) enum Change {
@@ -31,4 +31,15 @@ pub(in crate::workbench::tracer) enum Change {
         to: Option<PathBuf>,
         is_exchange: bool,
     },
+}
+
+impl Change {
+    /// The file, or the first name in the data folder.
+    pub(super) fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Write { file, .. } | Self::Resize { file, .. } | Self::Shift { file } => Some(file),
+            Self::Create(name) | Self::Link(name) | Self::Remove(name) => Some(name),
+            Self::Rename { from, to, .. } => from.as_deref().or(to.as_deref()),
+        }
+    }
 }

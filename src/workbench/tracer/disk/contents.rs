@@ -32,7 +32,7 @@ pub(super) struct Contents {
     pub(super) pages: BTreeMap<u64, Page>,
     /// The sum of the lengths of their copies.
     copied_bytes: u64,
-    /// Whether the file can change without a stop, as through `mmap`. Then each page with data has a copy.
+    /// Whether the file can change without a system call, as through `mmap`. Then each page with data has a copy.
     has_unseen_writes: bool,
 }
 
@@ -82,7 +82,7 @@ impl Contents {
         if self.has_unseen_writes { Ok(()) } else { self.copy(file, bytes, room) }
     }
 
-    /// Copies the whole file, because any part of it can change without a stop.
+    /// Copies the whole file, because any part of it can change unseen.
     pub(super) fn expect_unseen_writes(&mut self, file: &File, room: u64) -> io::Result<()> {
         self.preserve(file, &WHOLE_FILE, room)?;
         self.has_unseen_writes = true;
@@ -91,13 +91,23 @@ impl Contents {
         Ok(())
     }
 
-    /// Adds the pages that were zeros on the disk and have got data without a stop.
+    /// Adds the pages that were zeros on the disk and have got data unseen.
     pub(super) fn find_unseen_writes(&mut self, file: &File) -> io::Result<()> {
         if !self.has_unseen_writes {
             return Ok(());
         }
         visit_data(file, page_numbers(&WHOLE_FILE), |number, _| {
             self.pages.entry(number).or_default();
+            Ok(())
+        })
+    }
+
+    /// Keeps only the copies of changed pages, because each further write is seen.
+    pub(super) fn end_unseen_writes(&mut self, file: &File) -> io::Result<()> {
+        self.find_unseen_writes(file)?;
+        self.has_unseen_writes = false;
+        visit_data(file, page_numbers(&WHOLE_FILE), |number, data| {
+            self.forget(number..number + 1, |page| *page.on_disk == *data);
             Ok(())
         })
     }

@@ -12,7 +12,7 @@ mod tear;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, File, Metadata};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
@@ -83,14 +83,16 @@ impl Disk {
     /// Preserves what a call is about to change.
     pub(super) fn begin(&mut self, change: Change) -> Begun {
         let mut begun = Begun { change, length: 0, from: None, to: None, link: None };
-        self.attempt(|disk| disk.preserve(&mut begun));
+        self.attempt(|disk| disk.preserve(&mut begun).map_err(|error| disk.with_place(error, &begun.change)));
         begun
     }
 
     /// Notes the result of a call. For a write, it is the number of bytes.
     pub(super) fn finish(&mut self, begun: &Begun, result: i64) {
         self.attempt(|disk| match u64::try_from(result) {
-            Ok(count) => disk.note_change(begun, count),
+            Ok(count) => {
+                disk.note_change(begun, count).map_err(|error| disk.with_place(error, &begun.change))
+            }
             Err(_) => begun.link.as_ref().map_or(Ok(()), fs::remove_file),
         });
     }
@@ -100,9 +102,28 @@ impl Disk {
         self.attempt(|disk| disk.note_new(&fs::metadata(path)?));
     }
 
-    /// Notes that a file can change without a stop from now on.
+    /// Notes that a file can change without a system call from now on.
     pub(super) fn expect_unseen_writes(&mut self, path: &Path) {
         self.attempt(|disk| disk.update(path, Contents::expect_unseen_writes));
+    }
+
+    /// Notes that the node's processes have ended, and with them their mappings.
+    pub(super) fn end_unseen_writes(&mut self) {
+        if self.files.values().any(Contents::has_unseen_writes) {
+            self.attempt(|disk| {
+                for (path, _) in disk.paths_of(Contents::has_unseen_writes)? {
+                    disk.update(&path, |contents, file, _| contents.end_unseen_writes(file))?;
+                }
+                Ok(())
+            });
+        }
+    }
+
+    /// Lets the whole file count as durable. It is for syncs whose exact effect is not known.
+    pub(super) fn assume_durable(&mut self, path: &Path) {
+        if let Ok(file) = fs::metadata(path) {
+            self.forget(Inode::of(&file));
+        }
     }
 
     /// Makes the names in a folder durable, or these bytes of a file.
@@ -121,11 +142,15 @@ impl Disk {
     pub(super) fn sync_all(&mut self) {
         self.attempt(|disk| {
             disk.update_names(Names::sync_all)?;
-            for (path, metadata) in walk(&disk.root)? {
-                if disk.files.contains_key(&Inode::of(&metadata)) {
-                    disk.try_sync(&path, &WHOLE_FILE)?;
-                }
+            let mut synced = HashSet::new();
+            for (path, inode) in disk.paths_of(|_| true)? {
+                disk.try_sync(&path, &WHOLE_FILE)?;
+                synced.insert(inode);
             }
+
+            // The other files have no name in the data folder, but they may get one.
+            disk.files.retain(|inode, _| synced.contains(inode));
+            disk.bytes = disk.files.values().map(Contents::size).sum();
             Ok(())
         });
     }
@@ -136,7 +161,8 @@ impl Disk {
 
     /// Returns a path of the file with this number of an inode.
     pub(super) fn find(&self, inode: u64) -> Option<PathBuf> {
-        walk(&self.root).ok()?.into_iter().find(|(_, file)| file.ino() == inode).map(|(path, _)| path)
+        let folders = [self.root.as_path()].into_iter().chain(self.names.as_ref().map(Names::attic));
+        folders.flat_map(walk).flatten().find(|(_, file)| file.ino() == inode).map(|(path, _)| path)
     }
 
     /// Undoes a random part of what is not durable. Afterwards, everything is durable.
@@ -151,7 +177,7 @@ impl Disk {
         effect
     }
 
-    /// Runs a step of the model. After an error, the model rests until the next power loss.
+    /// Runs a step of the model. After an error, no step runs until the next power loss.
     fn attempt(&mut self, step: impl FnOnce(&mut Self) -> io::Result<()>) {
         if self.error.is_some() {
             return;
@@ -160,6 +186,21 @@ impl Disk {
         if self.error.is_some() {
             self.clear();
         }
+    }
+
+    /// Returns the names in the data folder whose files have a selected state.
+    fn paths_of(&self, is_selected: impl Fn(&Contents) -> bool) -> io::Result<Vec<(PathBuf, Inode)>> {
+        let all = walk(&self.root)?.into_iter().map(|(path, metadata)| (path, Inode::of(&metadata)));
+        Ok(all.filter(|(_, inode)| self.files.get(inode).is_some_and(&is_selected)).collect())
+    }
+
+    /// Adds the file or name of a change to an error of the system.
+    fn with_place(&self, error: io::Error, change: &Change) -> io::Error {
+        let Some(path) = change.path().filter(|_| error.raw_os_error().is_some()) else { return error };
+        let name = if path.starts_with("/proc") { path.canonicalize().ok() } else { None };
+        let name = name.as_deref().unwrap_or(path);
+        let shown = name.strip_prefix(&self.root).unwrap_or(name).display();
+        io::Error::other(format!("the test cannot record a change of {shown}: {error}"))
     }
 
     fn check_entries(&self) -> io::Result<()> {
@@ -186,7 +227,7 @@ impl Disk {
                     contents.preserve(file, bytes, room)
                 });
             }
-            Change::Shift { file } => return self.try_sync(file, &WHOLE_FILE),
+            Change::Shift { .. } => return Ok(()),
             Change::Create(path) | Change::Link(path) => (None, Some(path)),
             Change::Remove(path) => (Some(path), None),
             Change::Rename { from, to, .. } => (from.as_ref(), to.as_ref()),
@@ -264,7 +305,11 @@ impl Disk {
         // An entry that has left the data folder is out of reach, so it must not be needed again.
         if let Some(Name { path, entry: Some(entry), .. }) = begun.moved_out() {
             self.forget(Inode::of(entry));
-            self.try_sync(path.parent().unwrap_or(path), &WHOLE_FILE)?;
+            if entry.is_dir() {
+                self.update_names(Names::sync_all)?;
+            } else {
+                self.try_sync(path.parent().unwrap_or(path), &WHOLE_FILE)?;
+            }
         }
         Ok(())
     }

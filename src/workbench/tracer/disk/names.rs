@@ -220,7 +220,12 @@ impl Names {
 
     /// The path of a removed file that can return.
     pub(super) fn removed_file(&self, inode: Inode) -> Option<PathBuf> {
-        Some(self.place_in_attic(Entry::File(inode))).filter(|link| link.symlink_metadata().is_ok())
+        Some(self.place_in_attic(Entry::File(inode)))
+            .filter(|link| link.symlink_metadata().is_ok_and(|file| Inode::of(&file) == inode))
+    }
+
+    pub(super) fn attic(&self) -> &Path {
+        &self.attic
     }
 
     /// Gives each folder the names that it had at its latest sync. Passes each change to `report`, with its path.

@@ -18,8 +18,8 @@ use crate::workbench::tracer::{memory, paths};
 /// A call whose result the model of the disk needs.
 pub(in crate::workbench::tracer) enum Unfinished {
     Change(Box<Begun>),
-    /// The result is the descriptor of a file without a name.
-    OpenUnnamed,
+    /// The result is the descriptor of a new file.
+    Open,
 }
 
 impl Node {
@@ -31,7 +31,8 @@ impl Node {
         let disk_call = self.decoder(index).decode(call)?;
         // A call that waits for its input comes here at each attempt.
         let is_new = !self.threads[index].progress.is_repeated;
-        let is_counted = is_new && !matches!(disk_call, DiskCall::Open(_) | DiskCall::OpenUnnamed);
+        let is_counted = is_new
+            && !matches!(disk_call, DiskCall::Open(_) | DiskCall::OpenElsewhere | DiskCall::SyncElsewhere(_));
         if is_counted && self.faults.crashes_at_write() {
             self.is_paused = true;
             return Some(stall(NEVER, Resume::Dispatch));
@@ -44,7 +45,12 @@ impl Node {
             DiskCall::Write { change, .. } | DiskCall::Open(change) | DiskCall::Change(change) => {
                 self.begin_change(index, change);
             }
-            DiskCall::OpenUnnamed => self.threads[index].progress.disk_call = Some(Unfinished::OpenUnnamed),
+            DiskCall::OpenElsewhere => self.threads[index].progress.disk_call = Some(Unfinished::Open),
+            DiskCall::SyncElsewhere(files) => {
+                for path in &files {
+                    self.faults.disk.as_mut()?.assume_durable(path);
+                }
+            }
             DiskCall::Sync(files) if self.faults.fails_call() => {
                 if let Some(disk) = &mut self.faults.disk {
                     for (path, bytes) in &files {
@@ -77,34 +83,17 @@ impl Node {
         };
         match (unfinished, i32::try_from(result)) {
             (Unfinished::Change(begun), _) => disk.finish(&begun, result),
-            (Unfinished::OpenUnnamed, Ok(fd @ 0..)) => disk.add_file(&paths::of_descriptor(thread.tid, fd)),
-            (Unfinished::OpenUnnamed, _) => {}
+            (Unfinished::Open, Ok(fd @ 0..)) => disk.add_file(&paths::of_descriptor(thread.tid, fd)),
+            (Unfinished::Open, _) => {}
         }
     }
 
-    /// Handles a call that stops only for faults of the disk. Returns whether it changes the data folder itself.
-    pub(in crate::workbench::tracer) fn examine_additional_call(
-        &mut self,
-        index: usize,
-        call: &Call,
-    ) -> bool {
-        if !self.faults.watches_files() {
-            return false;
-        }
-        let decoder = self.decoder(index);
-        let (files, maps_file) = (decoder.unseen_writes(call), decoder.maps_file(call));
-        let is_change = decoder.decode(call).is_some();
-
-        self.faults.has_mapped_file |= maps_file;
-        if let Some(disk) = &mut self.faults.disk {
-            for file in &files {
-                disk.expect_unseen_writes(file);
-            }
-        }
-        is_change
+    /// Whether a fault of the disk has to handle a call.
+    pub(in crate::workbench::tracer) fn is_disk_call(&self, index: usize, call: &Call) -> bool {
+        self.faults.watches_files() && self.decoder(index).decode(call).is_some()
     }
 
-    fn decoder(&self, index: usize) -> Decoder<'_> {
+    pub(super) fn decoder(&self, index: usize) -> Decoder<'_> {
         Decoder { tid: self.threads[index].tid, faults: &self.faults }
     }
 

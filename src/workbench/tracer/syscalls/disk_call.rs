@@ -12,7 +12,7 @@ use crate::workbench::tracer::arch::{self, Call, int};
 use crate::workbench::tracer::condition::Condition;
 use crate::workbench::tracer::disk::{Change, PAGE_BYTES, WHOLE_FILE};
 use crate::workbench::tracer::faults::Faults;
-use crate::workbench::tracer::procfs::{OpenFile, file_name, shared_mappings};
+use crate::workbench::tracer::procfs::{Mapping, OpenFile, file_name, shared_mappings};
 use crate::workbench::tracer::{memory, paths};
 
 /// Maximum symbolic links that Linux follows in one path.
@@ -21,7 +21,7 @@ const LINKS_MAX: usize = 40;
 const NEVER_SHORT: Range<u64> = 0..0;
 
 /// The calls that stop a thread only in a test with faults of the disk.
-const ADDITIONAL: &[(i64, Condition)] = &[
+const ONLY_FOR_FAULTS: &[(i64, Condition)] = &[
     (libc::SYS_splice, Condition::Always),
     (libc::SYS_openat2, Condition::Always),
     (libc::SYS_io_submit, Condition::Always),
@@ -30,11 +30,10 @@ const ADDITIONAL: &[(i64, Condition)] = &[
 ];
 
 pub(in crate::workbench::tracer) fn traced() -> impl Iterator<Item = (i64, Condition)> {
-    ADDITIONAL.iter().copied()
+    ONLY_FOR_FAULTS.iter().copied()
 }
 
-/// Whether only a fault of the disk needs to see a call.
-pub(in crate::workbench::tracer) fn is_additional(call: &Call) -> bool {
+pub(in crate::workbench::tracer) fn is_traced_only_for_faults(call: &Call) -> bool {
     traced().any(|(number, _)| number == call.number())
 }
 
@@ -44,8 +43,10 @@ pub(super) enum DiskCall {
     Write { change: Change, short: Range<u64> },
     /// `open`, if it creates or truncates a file.
     Open(Change),
-    /// `open` with `O_TMPFILE`.
-    OpenUnnamed,
+    /// `open`, if it creates a file without a name or outside the data folder. Such a file can get a name in it.
+    OpenElsewhere,
+    /// It syncs files outside the data folder, or a part of them.
+    SyncElsewhere(Vec<PathBuf>),
     /// Another change, which needs no space.
     Change(Change),
     /// It syncs folders, or bytes of files.
@@ -61,7 +62,7 @@ pub(super) struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
-    /// Returns `None` if the call does not concern the data folder, or is certain to fail.
+    /// Returns `None` if the call cannot concern the data folder.
     pub(super) fn decode(&self, call: &Call) -> Option<DiskCall> {
         const CWD: u64 = arch::to_arg(libc::AT_FDCWD);
 
@@ -75,9 +76,7 @@ impl Decoder<'_> {
         };
 
         match (call.number(), call.args()) {
-            (libc::SYS_write, [fd, _, count, ..]) | (libc::SYS_sendfile, [fd, _, _, count, ..]) => {
-                self.write(fd, None, count, 0)
-            }
+            (libc::SYS_write, [fd, _, count, ..]) => self.write(fd, None, count, 0),
             (libc::SYS_pwrite64, [fd, _, count, offset, ..]) => self.write(fd, Some(offset), count, 0),
             (libc::SYS_writev, [fd, vector, count, ..]) => {
                 self.write(fd, None, vector_bytes(vector, count), 0)
@@ -89,8 +88,11 @@ impl Decoder<'_> {
                 let offset = (offset.cast_signed() != -1).then_some(offset);
                 self.write(fd, offset, vector_bytes(vector, count), int(flags))
             }
-            (libc::SYS_copy_file_range, [_, _, fd, offset, count, _]) => {
-                self.write(fd, offset_at(offset), count, 0)
+            (libc::SYS_sendfile, [fd, source, start, count, ..]) => {
+                self.write(fd, None, count.min(self.available(source, offset_at(start))), 0)
+            }
+            (libc::SYS_copy_file_range, [source, start, fd, offset, count, _]) => {
+                self.write(fd, offset_at(offset), count.min(self.available(source, offset_at(start))), 0)
             }
             // It can wait for its input, and would then be repeated with its whole count.
             (libc::SYS_splice, [_, _, fd, offset, count, _]) => {
@@ -104,8 +106,9 @@ impl Decoder<'_> {
                 Some(DiskCall::Change(truncation(self.writable_file(fd)?.0, length)))
             }
             (libc::SYS_truncate, [path, length, ..]) => {
-                let file = self.target(CWD, path).filter(|file| file.is_file())?;
-                Some(DiskCall::Change(truncation(file, length)))
+                let file = paths::resolve(self.tid, libc::AT_FDCWD, path);
+                (file.is_file() && self.target(&file).is_some())
+                    .then(|| DiskCall::Change(truncation(file, length)))
             }
             (libc::SYS_fallocate, [fd, mode, offset, length, ..]) => {
                 self.allocate(fd, int(mode), offset..offset.saturating_add(length))
@@ -141,58 +144,35 @@ impl Decoder<'_> {
         }
     }
 
-    /// Returns the files that can change without a stop after this call.
-    pub(super) fn unseen_writes(&self, call: &Call) -> Vec<PathBuf> {
-        let writable = |fd| self.writable_file(fd).map(|(path, ..)| path);
-        match (call.number(), call.args()) {
-            (libc::SYS_mmap, [_, _, protection, flags, fd, _])
-                if int(protection) & libc::PROT_WRITE != 0 && int(flags) & libc::MAP_ANONYMOUS == 0 =>
-            {
-                Vec::from_iter(writable(fd))
-            }
-            (libc::SYS_mprotect, [addr, length, ..]) if self.faults.has_mapped_file => {
-                self.mapped_files(addr, length).into_iter().map(|(path, _)| path).collect()
-            }
-            (libc::SYS_io_submit, [_, count, requests, ..]) => {
-                let requests =
-                    (0..count).map(|index| memory::read_words(self.tid, requests.wrapping_add(index * 8)));
-                let requests = requests.map(|[request]| request).take_while(|&request| request != 0);
-                requests.filter_map(|request| writable(self.written_by_request(request)?)).collect()
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    /// Whether a call maps a file that can be written, at least after `mprotect`.
-    pub(super) fn maps_file(&self, call: &Call) -> bool {
-        let [.., fd, _offset] = call.args();
-        call.number() == libc::SYS_mmap && self.writable_file(fd).is_some()
-    }
-
-    /// Returns the descriptor of a `struct iocb`, if it is a write.
-    fn written_by_request(&self, request: u64) -> Option<u64> {
-        const PWRITE: u16 = 1;
-        const PWRITEV: u16 = 8;
-
-        let [_data, _key, opcode_and_fd] = memory::read_words(self.tid, request);
-        matches!(opcode_and_fd as u16, PWRITE | PWRITEV).then_some(opcode_and_fd >> 32)
-    }
-
     /// `flags` are those of `pwritev2`. Without an offset, the call writes at the position of the descriptor.
     fn write(&self, fd: u64, offset: Option<u64>, count: u64, flags: i32) -> Option<DiskCall> {
-        let (file, metadata, open) = self.writable_file(fd)?;
+        let Some((file, metadata, open)) = self.writable_file(fd) else {
+            let is_synchronous =
+                self.is_elsewhere(fd) && OpenFile::read(self.tid, int(fd)).is_synchronous(flags);
+            return is_synchronous.then(|| self.sync_elsewhere(fd));
+        };
+
         // On Linux, `O_APPEND` overrides the offset of `pwrite`.
         let appends =
             flags & libc::RWF_APPEND != 0 || (open.has(libc::O_APPEND) && flags & libc::RWF_NOAPPEND == 0);
         let start = if appends { metadata.len() } else { offset.unwrap_or(open.position) };
-        let is_synchronous = open.has(libc::O_DSYNC) || flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0;
-
-        let change = Change::Write { file, bytes: start..start.saturating_add(count), is_synchronous };
+        let bytes = start..start.saturating_add(count);
+        let change = Change::Write { file, bytes, is_synchronous: open.is_synchronous(flags) };
+        if count == 0 {
+            return Some(DiskCall::Change(change));
+        }
 
         // Bytes that the file has in the first page need no space. The rest of a direct write would not be aligned.
         let present = metadata.len().saturating_sub(start).min(PAGE_BYTES - start % PAGE_BYTES);
         let short = if open.has(libc::O_DIRECT) { NEVER_SHORT } else { present.max(1)..count };
         Some(DiskCall::Write { change, short })
+    }
+
+    /// The maximum bytes that a copy can read from a descriptor. The files of `/proc` report no length.
+    fn available(&self, fd: u64, offset: Option<u64>) -> u64 {
+        let file = fs::metadata(paths::of_descriptor(self.tid, int(fd)));
+        let Some(file) = file.ok().filter(|file| file.is_file() && file.len() > 0) else { return u64::MAX };
+        file.len().saturating_sub(offset.unwrap_or_else(|| OpenFile::read(self.tid, int(fd)).position))
     }
 
     fn allocate(&self, fd: u64, mode: i32, bytes: Range<u64>) -> Option<DiskCall> {
@@ -213,14 +193,18 @@ impl Decoder<'_> {
             return None;
         }
         if has(libc::O_TMPFILE) {
-            let folder = paths::resolve(self.tid, int(folder), path).canonicalize().ok()?;
-            return self.faults.is_in_folder(&folder).then_some(DiskCall::OpenUnnamed);
+            return Some(DiskCall::OpenElsewhere);
         }
 
-        let target = self.target(folder, path)?;
-        match fs::metadata(&target) {
-            Ok(file) => (file.is_file() && has(libc::O_TRUNC)).then(|| DiskCall::Open(truncation(target, 0))),
-            Err(_) => has(libc::O_CREAT).then_some(DiskCall::Open(Change::Create(target))),
+        // A link in `/proc` also leads to a file without a name.
+        let path = paths::resolve(self.tid, int(folder), path);
+        match (fs::metadata(&path), self.target(&path)) {
+            (Ok(file), Some(_)) if file.is_file() && has(libc::O_TRUNC) => {
+                Some(DiskCall::Open(truncation(path, 0)))
+            }
+            (Err(_), Some(target)) if has(libc::O_CREAT) => Some(DiskCall::Open(Change::Create(target))),
+            (Err(_), None) if has(libc::O_CREAT) => Some(DiskCall::OpenElsewhere),
+            _ => None,
         }
     }
 
@@ -231,7 +215,9 @@ impl Decoder<'_> {
     }
 
     fn fsync(&self, fd: u64) -> Option<DiskCall> {
-        let (path, metadata, open) = self.open_file(fd)?;
+        let Some((path, metadata, open)) = self.open_file(fd) else {
+            return self.is_elsewhere(fd).then(|| self.sync_elsewhere(fd));
+        };
         let is_valid = (metadata.is_file() || metadata.is_dir()) && !open.has(libc::O_PATH);
         is_valid.then(|| DiskCall::Sync(vec![(path, WHOLE_FILE)]))
     }
@@ -241,30 +227,56 @@ impl Decoder<'_> {
             return None;
         }
         let files = self.mapped_files(addr, length);
-        (!files.is_empty()).then_some(DiskCall::Sync(files))
+        if !files.is_empty() {
+            return Some(DiskCall::Sync(files));
+        }
+        let mappings = shared_mappings(self.tid, addr..addr.saturating_add(length));
+        Some(DiskCall::SyncElsewhere(mappings.iter().filter_map(|mapping| self.path_of(mapping)).collect()))
     }
 
     fn syncfs(&self, fd: u64) -> Option<DiskCall> {
-        let device = fs::metadata(paths::of_descriptor(self.tid, int(fd))).ok()?.dev();
-        let is_valid = !OpenFile::read(self.tid, int(fd)).has(libc::O_PATH);
-        (is_valid && device == fs::metadata(self.faults.folder()).ok()?.dev())
-            .then_some(DiskCall::SyncAll { can_fail: true })
+        if int(fd) < 0 || OpenFile::read(self.tid, int(fd)).has(libc::O_PATH) {
+            return None;
+        }
+        let device = |path: &Path| fs::metadata(path).ok().map(|file| file.dev());
+        // The subvolumes of one file system have different devices.
+        let is_same = self.open_file(fd).is_some()
+            || device(&paths::of_descriptor(self.tid, int(fd))) == device(self.faults.folder());
+        is_same.then_some(DiskCall::SyncAll { can_fail: true })
     }
 
     /// Returns the files in the data folder that a range of memory shows, each with the bytes.
-    fn mapped_files(&self, addr: u64, length: u64) -> Vec<(PathBuf, Range<u64>)> {
+    pub(super) fn mapped_files(&self, addr: u64, length: u64) -> Vec<(PathBuf, Range<u64>)> {
         let mappings = shared_mappings(self.tid, addr..addr.saturating_add(length));
         let in_folder = mappings.into_iter().filter(|mapping| self.faults.is_in_folder(&mapping.path));
-        let files = in_folder.filter_map(|mapping| {
-            // The name by which the file was opened may be gone, while another link remains.
-            let path = Some(mapping.path).filter(|path| path.is_file());
-            Some((path.or_else(|| self.faults.disk.as_ref()?.find(mapping.inode))?, mapping.bytes))
-        });
-        files.collect()
+        in_folder.filter_map(|mapping| Some((self.path_of(&mapping)?, mapping.bytes))).collect()
+    }
+
+    /// Finds a mapped file. If the name by which it was opened is gone, a descriptor or another link can lead to it.
+    fn path_of(&self, mapping: &Mapping) -> Option<PathBuf> {
+        if mapping.path.is_file() {
+            return Some(mapping.path.clone());
+        }
+        let descriptors = fs::read_dir(format!("/proc/{}/fd", self.tid)).ok()?;
+        let mut links = descriptors.flatten().map(|descriptor| descriptor.path());
+        let is_mapped = |link: &PathBuf| {
+            fs::metadata(link).is_ok_and(|file| file.is_file() && file.ino() == mapping.inode)
+        };
+        links.find(is_mapped).or_else(|| self.faults.disk.as_ref()?.find(mapping.inode))
+    }
+
+    /// Whether a descriptor has a path outside the data folder. Pipes and sockets have none.
+    fn is_elsewhere(&self, fd: u64) -> bool {
+        let name = file_name(self.tid, int(fd));
+        name.has_root() && !self.faults.is_in_folder(&name)
+    }
+
+    fn sync_elsewhere(&self, fd: u64) -> DiskCall {
+        DiskCall::SyncElsewhere(vec![paths::of_descriptor(self.tid, int(fd))])
     }
 
     /// Examines a descriptor in the data folder. The path also leads to a file that has been renamed or removed.
-    fn open_file(&self, fd: u64) -> Option<(PathBuf, Metadata, OpenFile)> {
+    pub(super) fn open_file(&self, fd: u64) -> Option<(PathBuf, Metadata, OpenFile)> {
         if !self.faults.is_in_folder(&file_name(self.tid, int(fd))) {
             return None;
         }
@@ -273,7 +285,7 @@ impl Decoder<'_> {
         Some((path, metadata, OpenFile::read(self.tid, int(fd))))
     }
 
-    fn writable_file(&self, fd: u64) -> Option<(PathBuf, Metadata, OpenFile)> {
+    pub(super) fn writable_file(&self, fd: u64) -> Option<(PathBuf, Metadata, OpenFile)> {
         let is_writable = |open: &OpenFile| open.has(libc::O_WRONLY) || open.has(libc::O_RDWR);
         self.open_file(fd).filter(|(_, metadata, open)| metadata.is_file() && is_writable(open))
     }
@@ -283,9 +295,9 @@ impl Decoder<'_> {
         self.in_folder(&paths::resolve(self.tid, int(folder), path))
     }
 
-    /// The same after symbolic links. The file need not exist.
-    fn target(&self, folder: u64, path: u64) -> Option<PathBuf> {
-        let mut path = paths::resolve(self.tid, int(folder), path);
+    /// Returns the name that a path leads to after all symbolic links, if it is in the data folder. It need not exist.
+    fn target(&self, path: &Path) -> Option<PathBuf> {
+        let mut path = path.to_owned();
         for _ in 0..LINKS_MAX {
             let Ok(target) = path.read_link() else { break };
             path = path.parent()?.join(target);

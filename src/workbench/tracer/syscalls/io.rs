@@ -100,7 +100,7 @@ impl Node {
         let tid = self.threads[index].tid;
         let is_stored = std::fs::metadata(paths::of_descriptor(tid, int(fd)))
             .is_ok_and(|file| file.is_file() || file.is_dir());
-        let is_open = !OpenFile::read(tid, int(fd)).has(libc::O_PATH);
+        let is_open = int(fd) >= 0 && !OpenFile::read(tid, int(fd)).has(libc::O_PATH);
         if is_stored && is_open { Action::Return(0) } else { Action::Make }
     }
 

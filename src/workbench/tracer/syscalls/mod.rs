@@ -21,6 +21,7 @@ mod status;
 mod time;
 mod timer;
 mod transfer;
+mod unseen;
 
 use nix::libc;
 use nix::sys::ptrace;

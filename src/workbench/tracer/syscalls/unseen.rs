@@ -1,0 +1,78 @@
+//! Calls after which a file changes while the tracer does not see it: `mmap`, `mprotect` and Linux AIO.
+
+use std::path::PathBuf;
+
+use nix::libc;
+
+use super::disk_call::Decoder;
+use crate::workbench::tracer::arch::{Call, int};
+use crate::workbench::tracer::disk::WHOLE_FILE;
+use crate::workbench::tracer::memory;
+use crate::workbench::tracer::node::Node;
+
+/// The operations of a `struct iocb`, as in `linux/aio_abi.h`.
+const PWRITE: u16 = 1;
+const FSYNC: u16 = 2;
+const FDSYNC: u16 = 3;
+const PWRITEV: u16 = 8;
+
+/// What happens to a file.
+enum Effect {
+    Write,
+    /// A write that is durable when it ends.
+    SynchronousWrite,
+    Sync,
+}
+
+impl Node {
+    /// Passes the effects of such a call to the model of the disk. No fault changes these calls.
+    pub(in crate::workbench::tracer) fn note_unseen_writes(&mut self, index: usize, call: &Call) {
+        if self.faults.disk.is_none() {
+            return;
+        }
+        let decoder = self.decoder(index);
+        let effects = match (call.number(), call.args()) {
+            (libc::SYS_mmap, [_, _, protection, flags, fd, _]) if int(flags) & libc::MAP_ANONYMOUS == 0 => {
+                let Some((file, ..)) = decoder.writable_file(fd) else { return };
+                self.faults.has_mapped_file = true;
+                Vec::from_iter((int(protection) & libc::PROT_WRITE != 0).then_some((file, Effect::Write)))
+            }
+            (libc::SYS_mprotect, [addr, length, ..]) if self.faults.has_mapped_file => decoder
+                .mapped_files(addr, length)
+                .into_iter()
+                .map(|(file, _)| (file, Effect::Write))
+                .collect(),
+            (libc::SYS_io_submit, [_, count, requests, ..]) => (0..count)
+                .map(|index| memory::read_words(decoder.tid, requests.wrapping_add(index * 8)))
+                .take_while(|&[request]| request != 0)
+                .filter_map(|[request]| effect_of_request(&decoder, request))
+                .collect(),
+            _ => return,
+        };
+
+        let Some(disk) = &mut self.faults.disk else { return };
+        for (file, effect) in effects {
+            match effect {
+                Effect::Write => disk.expect_unseen_writes(&file),
+                // The end of the write is not seen either, so no range can be synced after it.
+                Effect::SynchronousWrite => disk.assume_durable(&file),
+                Effect::Sync => disk.sync(&file, &WHOLE_FILE),
+            }
+        }
+    }
+}
+
+/// Reads a `struct iocb`.
+fn effect_of_request(decoder: &Decoder<'_>, request: u64) -> Option<(PathBuf, Effect)> {
+    let [_data, key_and_flags, operation_and_fd] = memory::read_words(decoder.tid, request);
+    let fd = operation_and_fd >> 32;
+    match operation_and_fd as u16 {
+        PWRITE | PWRITEV => {
+            let (file, _, open) = decoder.writable_file(fd)?;
+            let is_synchronous = open.is_synchronous(int(key_and_flags >> 32));
+            Some((file, if is_synchronous { Effect::SynchronousWrite } else { Effect::Write }))
+        }
+        FSYNC | FDSYNC => Some((decoder.open_file(fd)?.0, Effect::Sync)),
+        _ => None,
+    }
+}
