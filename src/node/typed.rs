@@ -147,7 +147,7 @@ impl<H> Context<'_, H> {
     ///
     /// # Errors
     /// Code 13 if the record cannot be written as JSON, or could not be read back: it has more than 1,024 levels of nesting,
-    /// or 2 GiB. The log is unchanged then.
+    /// or is longer than 2 GiB. The log is unchanged then.
     pub fn persist_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
         self.with_json(record, Self::persist)
     }
@@ -156,7 +156,7 @@ impl<H> Context<'_, H> {
     ///
     /// # Errors
     /// Code 13 if the record cannot be written as JSON, or could not be read back: it has more than 1,024 levels of nesting,
-    /// or 2 GiB. The log is unchanged then.
+    /// or is longer than 2 GiB. The log is unchanged then.
     pub fn snapshot_with(&mut self, record: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
         self.with_json(record, Self::snapshot)
     }

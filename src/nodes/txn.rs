@@ -24,7 +24,8 @@ pub(super) fn is_read((kind, ..): &MicroOp) -> bool {
 /// Code 12 if a micro-operation is invalid.
 pub(super) fn read_txn(request: &Request<'_>, write: &str) -> Result<Vec<MicroOp>, RpcError> {
     let ops: Vec<MicroOp> = request.field("txn")?;
-    for value in ops.iter().flat_map(|(_, key, value)| iter::once(key).chain(value)) {
+    for value in ops.iter().filter(|op| !is_read(op)).flat_map(|(_, key, value)| iter::once(key).chain(value))
+    {
         check_depth("txn", value.value())?;
     }
 

@@ -1,4 +1,4 @@
-//! A record that `persist_with` accepts can be read by `parse_record`.
+//! What `persist_with` accepts, and how `parse_record` reads it.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -121,6 +121,40 @@ fn a_float_that_serde_buffers_is_read_as_nan() {
         Untagged::Range { low: f64::NAN, high: Some(1.0) },
         Untagged::Text("null".to_owned()),
     ]);
+}
+
+#[test]
+fn a_nan_is_found_beside_a_none_of_an_untagged_enum() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Id {
+        Number(u64),
+        Named { name: Option<String> },
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Record {
+        Mean { mean: f64, id: Option<Id> },
+    }
+
+    check_round_trip(Record::Mean { mean: f64::NAN, id: None });
+    check_round_trip(Record::Mean { mean: f64::NAN, id: Some(Id::Named { name: None }) });
+}
+
+/// With one trial for each `None`, the search would reach its limit.
+#[test]
+fn a_nan_is_found_in_a_large_snapshot() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Record {
+        Snapshot { all: Vec<Statistics> },
+    }
+
+    let finite = || Statistics { mean: 0.5, samples: Vec::new(), ..statistics() };
+    let mut all: Vec<_> = (0..5_000).map(|_| finite()).collect();
+    all[1_234] = statistics();
+    check_round_trip(Record::Snapshot { all });
 }
 
 #[test]

@@ -2,8 +2,9 @@
 //!
 //! JSON has no number for a float that is not finite, so the writer stores `null`. A float field asks the reader for a
 //! float, and gets NaN. But for `tag`, `untagged` and `flatten`, serde buffers a value before it knows the types. Then only
-//! trials show which `null` is a float and which is `None`. Each trial reads the whole record, and there are a few
-//! for each buffered `null`.
+//! trials show which `null` is a float and which is `None`. Each trial reads the whole record, so their number has a limit.
+
+use std::collections::BTreeSet;
 
 use serde_core::Deserialize;
 
@@ -15,6 +16,19 @@ use crate::json::tape::Tree;
 use crate::json::text::Text;
 use crate::json::walk::Walk;
 
+/// The trials end when they have read this many bytes, unless there were fewer than [`TRIALS_MIN`].
+const TRIAL_BYTES_MAX: usize = 256 << 20;
+
+const TRIALS_MIN: usize = 100;
+
+/// A `null` in the text.
+#[derive(Clone, Copy)]
+struct Null<'a> {
+    address: usize,
+    /// The nearest key before it. Nulls with the same key usually have the same type.
+    key: &'a str,
+}
+
 /// Reads a text with NaN for those nulls that do not fit `T` otherwise.
 pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
     text: Text<'de>,
@@ -22,50 +36,117 @@ pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
     name: &str,
 ) -> Result<T, SchemaError> {
     let superseded = superseded(text.line);
-    let trial = |nans: &[usize]| {
-        T::deserialize(Reader::new(&Source { text, superseded: &superseded, nans: Some(nans) }, tree))
+    let read = |nans: &[Null<'_>]| {
+        let nans: Vec<usize> = nans.iter().map(|null| null.address).collect();
+        T::deserialize(Reader::new(&Source { text, superseded: &superseded, nans: Some(&nans) }, tree))
     };
 
-    trial(&[])
-        .or_else(|error| find_nans(nulls(text.line), trial).map_or(Err(error), |nans| trial(&nans)))
+    let mut search = Search {
+        read: &|nans| read(nans).map(drop),
+        trials_left: TRIALS_MIN.max(TRIAL_BYTES_MAX / text.line.len()),
+    };
+    read(&[])
+        .or_else(|error| search.find_nans(&nulls(text.line)).map_or(Err(error), |nans| read(&nans)))
         .map_err(|error| explain(text.line, name, None, *error.0))
 }
 
-/// Returns those of the nulls that have to be NaN for a trial to succeed.
-fn find_nans<T>(mut nans: Vec<usize>, trial: impl Fn(&[usize]) -> Result<T, Error>) -> Option<Vec<usize>> {
-    // Remove each null whose type refuses a float.
-    while let Err(error) = trial(&nans) {
-        nans.remove(error.0.refused_nan.filter(|&index| index < nans.len())?);
-    }
-
-    // Remove each null whose type accepts both, such as `Option<f64>`. Most do, so begin with large groups.
-    let mut group_len = nans.len().next_power_of_two();
-    while group_len > 0 {
-        let mut start = 0;
-        while start < nans.len() {
-            let end = nans.len().min(start + group_len);
-            let others = [&nans[..start], &nans[end..]].concat();
-            if trial(&others).is_ok() {
-                nans = others;
-            } else {
-                start = end;
-            }
-        }
-        group_len /= 2;
-    }
-    Some(nans)
+/// Finds the nulls that have to be NaN. Each method returns `None` at the limit of trials.
+struct Search<'r, 'a> {
+    /// Reads the text with NaN for these nulls.
+    read: &'r dyn Fn(&[Null<'a>]) -> Result<(), Error>,
+    trials_left: usize,
 }
 
-/// The sorted addresses of the nulls of a text.
-fn nulls(text: &str) -> Vec<usize> {
+impl<'a> Search<'_, 'a> {
+    fn find_nans(&mut self, nulls: &[Null<'a>]) -> Option<Vec<Null<'a>>> {
+        let fitting = self
+            .without_refused(nulls, |one, other| one.key == other.key)
+            .or_else(|| self.of_one_key(nulls))
+            .or_else(|| self.without_refused(nulls, |one, other| one.address == other.address))?;
+        self.without_needless(fitting)
+    }
+
+    fn trial(&mut self, nans: &[Null<'a>]) -> Option<Result<(), Error>> {
+        self.trials_left = self.trials_left.checked_sub(1)?;
+        Some((self.read)(nans))
+    }
+
+    /// Removes each null whose type refuses a float, together with the similar ones, until the text fits.
+    fn without_refused(
+        &mut self,
+        nulls: &[Null<'a>],
+        is_similar: fn(&Null<'a>, &Null<'a>) -> bool,
+    ) -> Option<Vec<Null<'a>>> {
+        let mut nans = nulls.to_vec();
+        while let Err(error) = self.trial(&nans)? {
+            let refused = *nans.get(error.0.refused_nan?)?;
+            nans.retain(|null| !is_similar(null, &refused));
+        }
+        Some(nans)
+    }
+
+    /// Tries the nulls of each key alone, because the error of an `untagged` enum does not name the refused value.
+    fn of_one_key(&mut self, nulls: &[Null<'a>]) -> Option<Vec<Null<'a>>> {
+        for key in nulls.iter().map(|null| null.key).collect::<BTreeSet<_>>() {
+            let nans: Vec<_> = nulls.iter().copied().filter(|null| null.key == key).collect();
+            if self.trial(&nans)?.is_ok() {
+                return Some(nans);
+            }
+        }
+        None
+    }
+
+    /// Removes each null whose type accepts both, such as `Option<f64>`. Most do, so it begins with large groups.
+    fn without_needless(&mut self, mut nans: Vec<Null<'a>>) -> Option<Vec<Null<'a>>> {
+        let mut group_len = nans.len().next_power_of_two();
+        while group_len > 0 {
+            let mut start = 0;
+            while start < nans.len() {
+                let end = nans.len().min(start + group_len);
+                let others = [&nans[..start], &nans[end..]].concat();
+                if self.trial(&others)?.is_ok() {
+                    nans = others;
+                } else {
+                    start = end;
+                }
+            }
+            group_len /= 2;
+        }
+        Some(nans)
+    }
+}
+
+/// The nulls of a text, in their order.
+fn nulls(text: &str) -> Vec<Null<'_>> {
     let mut nulls = Vec::new();
     let mut walk = Walk { text, at: 0, escapes: true };
+    let mut key = "";
     loop {
         match walk.peek() {
             0 => return nulls,
-            b'n' => nulls.push(walk.value().as_ptr().addr()),
-            b'"' => _ = walk.value(),
+            b'n' => nulls.push(Null { address: walk.value().as_ptr().addr(), key }),
+            b'"' => {
+                let string = walk.value();
+                if walk.peek() == b':' {
+                    key = string;
+                }
+            }
             _ => walk.at += 1,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_ends_at_its_limit_of_trials() {
+        let nulls = nulls("[null]");
+        let read =
+            |nans: &[Null<'_>]| if nans.is_empty() { Err(Error::expected("a number")) } else { Ok(()) };
+        let find = |trials_left| Search { read: &read, trials_left }.find_nans(&nulls).map(|nans| nans.len());
+        assert_eq!(find(2), Some(1));
+        assert_eq!(find(1), None);
     }
 }
