@@ -5,6 +5,7 @@
 //! After a kill, redb cannot distinguish a damaged last commit from an unfinished one, and drops it without an error. An
 //! orderly exit ends with a two-phase commit, which redb never drops.
 
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use redb::{Builder, CompactionMode, StorageBackend};
@@ -19,6 +20,13 @@ use super::tables;
 const GROWTH_MAX: u64 = 3;
 
 const SPARE_BYTES: u64 = 4 << 20;
+
+/// The lengths at which a file [grows by half](Database::grow). Doubling a shorter file wastes little, and a longer one
+/// would need a large allocation.
+const GROWS_BY_HALF: Range<u64> = 16 << 20..256 << 20;
+
+/// A file is nearly full if less than this part of it is left beside the log. redb's own pages take half of that.
+const FREE_PART: u64 = 32;
 
 /// A log is read only once, so redb's default cache of 1 GiB would waste memory.
 const CACHE_BYTES: usize = 16 << 20;
@@ -79,14 +87,25 @@ impl Database {
         Ok(())
     }
 
-    /// Compacts the file if it is much longer than the log.
-    pub(super) fn shrink(&mut self) -> Result<(), LogError> {
-        if let Some(length) = self.length
-            && self.file.len()? > GROWTH_MAX * length + SPARE_BYTES
-        {
+    /// Compacts the file if it is much longer than the log, and extends it if it is nearly full.
+    pub(super) fn resize(&mut self) -> Result<(), LogError> {
+        let Some(length) = self.length else { return Ok(()) };
+        let file_len = self.file.len()?;
+
+        if file_len > GROWTH_MAX * length + SPARE_BYTES {
             self.compact()?;
+        } else if GROWS_BY_HALF.contains(&file_len) && length > file_len - file_len / FREE_PART {
+            self.grow()?;
         }
         Ok(())
+    }
+
+    /// Extends a nearly full file by half.
+    ///
+    /// redb doubles a file in which an allocation does not fit. If the new half is empty at the commit, it cuts off half of it.
+    pub(super) fn grow(&self) -> Result<(), LogError> {
+        let bytes = usize::try_from(self.file.len()? / FREE_PART).expect("it is a part of a short file");
+        tables::allocate_and_free(&self.redb, bytes)
     }
 
     /// Moves the log to the start of the file, and cuts off the rest.
@@ -113,6 +132,26 @@ mod tests {
     use redb::backends::InMemoryBackend;
 
     use super::*;
+
+    #[test]
+    fn a_long_file_grows_by_half() {
+        let mut database = Database::create(InMemoryBackend::new()).unwrap();
+        let mut records = Records::default();
+        records.push(&[0; 15_000]);
+
+        let mut lengths = Vec::new();
+        while database.length < Some(30 << 20) {
+            database.commit(&records).unwrap();
+            database.resize().unwrap();
+            lengths.push(database.file.len().unwrap());
+        }
+        lengths.dedup();
+        lengths.retain(|length| GROWS_BY_HALF.contains(length));
+        assert!(
+            lengths.len() > 1 && lengths.is_sorted_by(|short, long| *long <= short / 100 * 151),
+            "{lengths:?}"
+        );
+    }
 
     #[test]
     fn an_unknown_version_is_refused() {

@@ -136,7 +136,7 @@ impl Log {
         // The last process may have ended between a rename and its sync.
         sync_folder(folder)?;
         self.database.recover(take)?;
-        self.shrink(folder);
+        self.resize(folder);
         Ok(())
     }
 
@@ -145,14 +145,14 @@ impl Log {
             self.recover(folder, &mut |_| Ok(()))?;
         }
         self.database.commit(records)?;
-        self.shrink(folder);
+        self.resize(folder);
         Ok(())
     }
 
     /// The records are durable already, so an error is only logged.
-    fn shrink(&mut self, folder: &Path) {
-        if let Err(error) = self.database.shrink() {
-            warn!("{FILE} cannot be compacted: {}", error.in_folder(folder));
+    fn resize(&mut self, folder: &Path) {
+        if let Err(error) = self.database.resize() {
+            warn!("{FILE} cannot be resized: {}", error.in_folder(folder));
         }
     }
 }

@@ -27,6 +27,9 @@ pub(super) const RECORDS_1: TableDefinition<'_, u64, &[u8]> = TableDefinition::n
 
 const BLOCKS: TableDefinition<'_, u64, (u32, &[u8])> = TableDefinition::new("records");
 
+/// A table that no commit contains.
+const SCRATCH: TableDefinition<'_, (), &[u8]> = TableDefinition::new("scratch");
+
 /// Passes all records to `take`, the oldest first.
 pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), LogError> {
     let transaction = database.begin_read()?;
@@ -81,6 +84,14 @@ pub(super) fn write(database: &Database, records: &Records, replaces: bool) -> R
 
     transaction.commit()?;
     Ok(length(first, &stream))
+}
+
+/// Commits a transaction that allocates this many bytes and frees them again.
+pub(super) fn allocate_and_free(database: &Database, bytes: usize) -> Result<(), LogError> {
+    let transaction = database.begin_write()?;
+    transaction.open_table(SCRATCH)?.insert((), &*vec![0; bytes])?;
+    transaction.delete_table(SCRATCH)?;
+    Ok(transaction.commit()?)
 }
 
 /// The length of a log that has `rest` after a number of whole blocks.

@@ -19,6 +19,7 @@ type Contents = Vec<Vec<u8>>;
 enum Step {
     Commit(Records),
     Compact,
+    Grow,
     Exit,
     Crash(Fault),
 }
@@ -104,6 +105,7 @@ impl Processes {
             match step {
                 Step::Commit(records) => self.commit(&mut database, records),
                 Step::Compact => drop(self.check(database.compact())),
+                Step::Grow => drop(self.check(database.grow())),
                 Step::Exit | Step::Crash(_) => {
                     if let Step::Crash(fault) = step {
                         self.disk.crash(*fault);
@@ -175,13 +177,14 @@ impl Processes {
 }
 
 fn draw_steps(count: usize, rng: &mut Rng) -> Vec<Step> {
-    let draw = |_| match rng.u8(..10) {
+    let draw = |_| match rng.u8(..11) {
         0 => Step::Compact,
-        1 => Step::Exit,
-        2 => Step::Crash(rng.choice([Fault::Kill, Fault::PowerLoss]).unwrap()),
+        1 => Step::Grow,
+        2 => Step::Exit,
+        3 => Step::Crash(rng.choice([Fault::Kill, Fault::PowerLoss]).unwrap()),
         kind => {
             let mut records = Records::default();
-            if kind < 5 {
+            if kind < 6 {
                 records.replace(&draw_record(rng));
             }
             (0..rng.usize(1..4)).for_each(|_| records.push(&draw_record(rng)));
