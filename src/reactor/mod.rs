@@ -284,8 +284,7 @@ impl Reactor {
             node.start_trace();
         }
         if let Some(folder) = &mut self.log {
-            folder.claim(node.handler().accepts_copied_data())?;
-            folder.recover(&mut |record| node.recover(record))?;
+            folder.start(node.handler().accepts_copied_data(), &mut |record| node.recover(record))?;
         }
         Ok(())
     }

@@ -56,19 +56,32 @@ impl Folder {
     /// # Errors
     /// If the folder is a copy and the node does not accept copies, or if the mark cannot be written.
     pub fn claim(&self, accepts_copies: bool) -> Result<(), StoreError> {
-        let Some(log) = &self.log else { return Ok(()) };
-        let Some(mark) = Mark::of(&log.lock.0).map_err(|error| self.error(error))? else { return Ok(()) };
+        let (Some(log), Some(mark)) = (&self.log, self.new_mark(accepts_copies)?) else { return Ok(()) };
+        // A damaged folder stays as it is.
+        if !log.database.is_recovered() {
+            log.database.read(&mut |_| Ok(())).map_err(|error| self.error(error))?;
+        }
+        mark.write(&self.path).map_err(|error| self.error(error))
+    }
+
+    /// Recovers and claims the folder. If it is a copy, or `take` refuses a record, the folder does not change.
+    pub(crate) fn start(&mut self, accepts_copies: bool, take: TakeRecord<'_>) -> Result<(), StoreError> {
+        self.new_mark(accepts_copies)?;
+        self.recover(take)?;
+        self.claim(accepts_copies)
+    }
+
+    /// Returns the mark that the folder lacks, or an error if it is a copy that is not accepted.
+    fn new_mark(&self, accepts_copies: bool) -> Result<Option<Mark>, StoreError> {
+        let Some(log) = &self.log else { return Ok(None) };
+        let Some(mark) = Mark::of(&log.lock.0).map_err(|error| self.error(error))? else { return Ok(None) };
 
         match mark.find(&self.path).map_err(|error| self.error(error))? {
-            Found::Same => Ok(()),
+            Found::Same => Ok(None),
             Found::Other if !accepts_copies => {
                 Err(StoreError::Copy { folder: self.path.clone(), mark: mark::FILE })
             }
-            Found::Other | Found::Missing => {
-                // A damaged folder stays as it is.
-                log.database.read(&mut |_| Ok(())).map_err(|error| self.error(error))?;
-                mark.write(&self.path).map_err(|error| self.error(error))
-            }
+            Found::Other | Found::MissingOrTorn => Ok(Some(mark)),
         }
     }
 
@@ -133,8 +146,9 @@ impl Log {
     }
 
     fn recover(&mut self, folder: &Path, take: TakeRecord<'_>) -> Result<(), LogError> {
-        // The last process may have ended between a rename and its sync.
+        // The last process may have ended between a rename and its sync, and released versions can leave a new parent unsynced.
         sync_folder(folder)?;
+        sync_parents(folder, sync_folder)?;
         self.database.recover(take)?;
         self.resize(folder);
         Ok(())

@@ -28,7 +28,7 @@ pub(super) struct Mark(String);
 pub(super) enum Found {
     Same,
     /// No mark, or a part of this mark. Versions up to 0fd28b9 write a mark in place, so a power loss can tear it.
-    Missing,
+    MissingOrTorn,
     /// The mark of another file.
     Other,
 }
@@ -68,7 +68,7 @@ impl Mark {
         if stored == self.0.as_bytes() {
             Found::Same
         } else if self.0.as_bytes().starts_with(&stored[..digits]) {
-            Found::Missing
+            Found::MissingOrTorn
         } else {
             Found::Other
         }
@@ -84,7 +84,7 @@ mod tests {
         let mark = Mark("1798\n".to_owned());
         assert_eq!(mark.compare(b"1798\n"), Found::Same);
         for torn in ["", "1", "1798", "\0\0\0\0\0", "17\0\0\0", "\x00\x0098\n"] {
-            assert_eq!(mark.compare(torn.as_bytes()), Found::Missing, "{torn:?}");
+            assert_eq!(mark.compare(torn.as_bytes()), Found::MissingOrTorn, "{torn:?}");
         }
         for other in ["1799\n", "18", "18\0\0\0", "17980\n"] {
             assert_eq!(mark.compare(other.as_bytes()), Found::Other, "{other:?}");

@@ -126,7 +126,7 @@ impl StorageBackend for SimulatedDisk {
         let result = state.begin_call();
         match result {
             Ok(()) => state.unsynced.drain(..).for_each(|change| change.apply(&mut state.saved)),
-            Err(Fault::Error) => state.unsynced.retain(|change| matches!(change, Change::Length(_))),
+            Err(Fault::Error) => state.fail_sync(),
             Err(Fault::Kill | Fault::PowerLoss) => {}
         }
         result.map_err(failure)
@@ -167,6 +167,17 @@ impl State {
             Arc::make_mut(&mut self.cached[number])[range.clone()].copy_from_slice(part);
             self.unsynced.push(Change::Page(number, Arc::clone(&self.cached[number]), range));
         }
+    }
+
+    /// Saves none or some of the pages, and forgets the others. The next sync still saves the length.
+    fn fail_sync(&mut self) {
+        let saved_percent = self.rng.choice([0, 50]).unwrap();
+        self.unsynced.retain(|change| {
+            if matches!(change, Change::Page(..)) && self.rng.u8(..100) < saved_percent {
+                change.apply(&mut self.saved);
+            }
+            matches!(change, Change::Length(_))
+        });
     }
 
     fn lose_power(&mut self) {

@@ -111,6 +111,20 @@ fn a_handler_that_is_created_at_init_does_not_start_with_an_unreadable_record() 
 }
 
 #[test]
+fn a_folder_with_the_records_of_another_node_does_not_change() {
+    let folder = folder("foreign");
+    let start = |name| messenger(&["node", name, "--data", folder.to_str().unwrap()]);
+    run(start("g-counter"), format!("{INIT}\n{}\n", request("add", 1)).as_bytes());
+    fs::remove_file(folder.join("log.redb.created")).unwrap();
+    let log = fs::read(folder.join("log.redb")).unwrap();
+
+    let (status, _, stderr) = run_text(start("g-set"), INIT.as_bytes());
+    assert!(status == Some(1) && stderr.contains("record 1: expected"), "{stderr}");
+    assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+    assert!(fs::read(folder.join("log.redb")).unwrap() == log);
+}
+
+#[test]
 fn a_node_can_send_and_persist_when_it_is_stopped() {
     let folder = folder("stopped");
     for (stop, value) in [("end of stdin", 0), ("TERM", 1000), ("end of stdin", 2000)] {
