@@ -129,7 +129,7 @@ fn a_new_folder_needs_a_sync_of_its_parent() {
     synced.assert_valid();
     Tested::run("subfolder no", &crashes("strict-power-loss", 3))
         .unwrap()
-        .assert_invalid("the folder wal is gone");
+        .assert_invalid("the folder wal is gone, because its parent was not synced");
 }
 
 #[test]
@@ -159,6 +159,15 @@ fn a_file_that_is_renamed_into_place_needs_a_sync() {
         tested.assert_valid();
     }
     Tested::run("replacing .. no", &crashes("power-loss", 3)).unwrap().assert_invalid("the file state lost");
+}
+
+#[test]
+fn the_summary_lists_five_losses_and_counts_the_earlier_ones() {
+    let Some(tested) = Tested::run("linked no", &crashes("power-loss", 2)) else { return };
+    let events = tested.lines("events.jsonl");
+    let losses = events.iter().filter(|event| event.contains("which had no sync")).count();
+    assert_eq!(tested.stdout.matches("which had no sync").count(), 5, "{}", tested.stdout);
+    tested.assert_invalid(&format!("`messenger logs` shows {} earlier changes", losses - 5));
 }
 
 #[test]

@@ -56,7 +56,12 @@ pub(super) fn losses(world: &World) -> Vec<String> {
         let (name, at) = (window.fault.name(), Seconds(window.from));
         sentences.extend(effect.sentences().map(|loss| format!("{name} at {at}: on n{node}, {loss}")));
     }
-    sentences.split_off(sentences.len().saturating_sub(LOSSES_MAX))
+    let mut latest = sentences.split_off(sentences.len().saturating_sub(LOSSES_MAX));
+    if !sentences.is_empty() {
+        let earlier = counted(sentences.len(), "earlier change");
+        latest.push(format!("`messenger logs` shows {earlier} of files by power losses"));
+    }
+    latest
 }
 
 /// Describes the first power loss that could not be applied. A test with one cannot be valid.

@@ -394,12 +394,12 @@ impl Disk {
             }
         }
         names.restore(|path, Restored { is_folder, exists }| {
-            let kind = if is_folder { "folder" } else { "file" };
+            let (kind, parent) = if is_folder { ("folder", "parent") } else { ("file", "folder") };
             let state =
                 if exists { format!("is the earlier {kind} of this name") } else { "is gone".to_owned() };
             effect
                 .losses
-                .push(format!("the {kind} {} {state}, because its folder was not synced", shown(path)));
+                .push(format!("the {kind} {} {state}, because its {parent} was not synced", shown(path)));
         })
     }
 }
