@@ -4,8 +4,8 @@ use nix::unistd::Pid;
 
 use super::arch::Call;
 use super::descriptors::Watch;
+use super::disk::Unfinished;
 use super::fifo::FifoEnds;
-use super::syscalls::disk::Unfinished;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
 pub(super) const NEVER: u64 = u64::MAX;

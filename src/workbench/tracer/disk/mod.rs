@@ -55,6 +55,13 @@ pub(super) struct Disk {
     error: Option<io::Error>,
 }
 
+/// A call whose result the model needs.
+pub(super) enum Unfinished {
+    Change(Box<Begun>),
+    /// The result is the descriptor of a new file.
+    Open,
+}
+
 /// A change that has begun, with what it may destroy.
 pub(super) struct Begun {
     change: Change,

@@ -9,18 +9,11 @@ use super::disk_call::{Decoder, DiskCall};
 use super::stall::stall;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::disk::{Begun, Change};
+use crate::workbench::tracer::disk::{Change, Unfinished};
 use crate::workbench::tracer::faults::Space;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::thread::{NEVER, Resume};
 use crate::workbench::tracer::{memory, paths};
-
-/// A call whose result the model of the disk needs.
-pub(in crate::workbench::tracer) enum Unfinished {
-    Change(Box<Begun>),
-    /// The result is the descriptor of a new file.
-    Open,
-}
 
 impl Node {
     /// Notes a call that is about to change the data folder. Returns the action if a fault changes the call.
