@@ -8,6 +8,7 @@ use fastrand::Rng;
 
 use super::boot::Boot;
 use super::disk::Disk;
+use super::memory::MICROSECOND;
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Action, Crash, Loss, Skew};
 use crate::workbench::environment::nemesis::DiskEffect;
@@ -66,7 +67,7 @@ impl Faults {
 
     /// Undoes a part of what the killed node has not synced, and boots its machine.
     pub(crate) fn lose_power(&mut self, loss: Loss, now: Instant) -> Option<DiskEffect> {
-        self.boot = self.boot.next(super::nanos(now));
+        self.boot = self.boot.next(now.as_micros() * MICROSECOND);
         Some(self.disk.as_mut()?.lose_power(loss, &mut self.rng))
     }
 
