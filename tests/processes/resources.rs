@@ -4,10 +4,14 @@ use std::process::Command;
 
 use crate::support::{folder, run_text};
 
-/// Runs `messenger test` with a file size limit that allows the report. Returns stdout.
-fn test_with_file_size_limit(name: &str, args: &[&str]) -> String {
+/// A file size limit that allows the report, in blocks of 512 bytes.
+const ROOMY: u32 = 400;
+
+/// Runs `messenger test` with a file size limit in blocks. Returns stdout.
+fn test_with_file_size_limit(blocks: u32, name: &str, args: &[&str]) -> String {
     let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -c 0; ulimit -f 400; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_messenger")]);
+    let script = format!("ulimit -c 0; ulimit -f {blocks}; exec \"$@\"");
+    command.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_messenger")]);
     command.args(["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]).args(args);
     command.current_dir(folder(name));
     let (status, stdout, stderr) = run_text(command, b"");
@@ -30,23 +34,24 @@ fn a_node_that_reaches_the_file_size_limit_is_unknown() {
     for script in
         [format!("exec {FILL}"), format!("exec 2>&-; {FILL}"), format!("trap '' XFSZ; LC_ALL=C {FILL}")]
     {
-        assert_unknown(&test_with_file_size_limit("script", &["--bin", "sh", "--", "-c", &script]));
+        assert_unknown(&test_with_file_size_limit(ROOMY, "script", &["--bin", "sh", "--", "-c", &script]));
     }
 }
 
 #[test]
 fn an_own_node_that_reaches_the_file_size_limit_is_unknown() {
-    assert_unknown(&test_with_file_size_limit("own", &[]));
+    // A new log has 72 KiB.
+    assert_unknown(&test_with_file_size_limit(128, "own", &[]));
 }
 
 #[test]
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 fn the_file_size_limit_is_also_found_in_virtual_time() {
-    assert_unknown(&test_with_file_size_limit("virtual", &["--sim", "--bin", "sh", "--", "-c", FILL]));
+    assert_unknown(&test_with_file_size_limit(ROOMY, "virtual", &["--sim", "--bin", "sh", "--", "-c", FILL]));
 }
 
 #[test]
 fn another_crash_under_a_file_size_limit_is_invalid() {
-    let stdout = test_with_file_size_limit("crash", &["--bin", "sh", "--", "-c", "exit 3"]);
+    let stdout = test_with_file_size_limit(ROOMY, "crash", &["--bin", "sh", "--", "-c", "exit 3"]);
     assert!(stdout.contains("broadcast: INVALID\n"), "{stdout}");
 }
