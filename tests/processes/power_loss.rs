@@ -71,40 +71,36 @@ fn crashes_between_writes(kind: &str) -> Vec<String> {
         .collect()
 }
 
+/// Checks that the `durable` nodes survive power losses, and that the log of the `unsynced` node does not.
+#[track_caller]
+fn assert_log_needs_sync(durable: &[&str], unsynced: &str) {
+    let faults = crashes("power-loss", 3);
+    for node in durable {
+        let Some(tested) = Tested::run(node, &faults) else { return };
+        tested.assert_valid();
+    }
+    Tested::run(unsynced, &faults).unwrap().assert_invalid("the file log lost");
+}
+
 #[test]
 fn each_call_that_writes_is_durable_only_with_o_dsync() {
     for call in ["writev", "sendfile", "copy_file_range", "splice", "stdout"] {
-        let Some(synced) = Tested::run(&format!("append {call} flag"), &crashes("power-loss", 3)) else {
-            return;
-        };
-        synced.assert_valid();
-        Tested::run(&format!("append {call} no"), &crashes("power-loss", 3))
-            .unwrap()
-            .assert_invalid("the file log lost");
+        assert_log_needs_sync(&[&format!("append {call} flag")], &format!("append {call} no"));
     }
 }
 
 #[test]
 fn asynchronous_writes_need_a_sync() {
-    for synced in ["file", "request", "flag"] {
-        let Some(tested) = Tested::run(&format!("asynchronous {synced}"), &crashes("power-loss", 3)) else {
-            return;
-        };
-        tested.assert_valid();
-    }
-    Tested::run("asynchronous no", &crashes("power-loss", 3)).unwrap().assert_invalid("the file log lost");
+    assert_log_needs_sync(
+        &["asynchronous file", "asynchronous request", "asynchronous flag"],
+        "asynchronous no",
+    );
 }
 
 #[test]
 fn msync_saves_only_its_range() {
     for access in ["write", "mprotect"] {
-        let Some(right) = Tested::run(&format!("mapped 1 {access}"), &crashes("power-loss", 3)) else {
-            return;
-        };
-        right.assert_valid();
-        Tested::run(&format!("mapped 0 {access}"), &crashes("power-loss", 3))
-            .unwrap()
-            .assert_invalid("the file log lost");
+        assert_log_needs_sync(&[&format!("mapped 1 {access}")], &format!("mapped 0 {access}"));
     }
 }
 

@@ -26,7 +26,7 @@ use self::contents::Contents;
 pub(super) use self::contents::WHOLE_FILE;
 pub(super) use self::file::PAGE_BYTES;
 use self::file::{Inode, open_to_read, open_to_write, walk};
-use self::names::{Name, Names, Restored};
+use self::names::{Name, Names};
 use crate::workbench::environment::fault::Loss;
 use crate::workbench::environment::nemesis::DiskEffect;
 use crate::workbench::text::format::thousands;
@@ -155,7 +155,7 @@ impl Disk {
                 synced.insert(inode);
             }
 
-            // The other files have no name in the data folder, but they may get one.
+            // The other files have no name in the data folder, but they may get one. Without a state, they count as durable.
             disk.files.retain(|inode, _| synced.contains(inode));
             disk.bytes = disk.files.values().map(Contents::size).sum();
             Ok(())
@@ -205,9 +205,8 @@ impl Disk {
     fn with_place(&self, error: io::Error, change: &Change) -> io::Error {
         let Some(path) = change.path().filter(|_| error.raw_os_error().is_some()) else { return error };
         let name = if path.starts_with("/proc") { path.canonicalize().ok() } else { None };
-        let name = name.as_deref().unwrap_or(path);
-        let shown = name.strip_prefix(&self.root).unwrap_or(name).display();
-        io::Error::other(format!("the test cannot record a change of {shown}: {error}"))
+        let name = shown(&self.root, name.as_deref().unwrap_or(path));
+        io::Error::other(format!("the test cannot record a change of {name}: {error}"))
     }
 
     fn check_entries(&self) -> io::Result<()> {
@@ -282,7 +281,9 @@ impl Disk {
         self.forget(Inode::of(metadata));
         if metadata.is_file() {
             self.files.insert(Inode::of(metadata), Contents::new(metadata)?);
-        } else if let (true, Some(names)) = (metadata.is_dir(), &mut self.names) {
+        } else if metadata.is_dir()
+            && let Some(names) = &mut self.names
+        {
             names.note_new_folder(metadata);
         }
         Ok(())
@@ -379,15 +380,12 @@ impl Disk {
     }
 
     fn try_lose_power(&mut self, loss: Loss, rng: &mut Rng, effect: &mut DiskEffect) -> io::Result<()> {
-        let root = self.root.clone();
-        let shown = |path: &Path| path.strip_prefix(&root).unwrap_or(path).display().to_string();
-
         for (path, metadata) in walk(&self.root)? {
             effect.has_files |= !metadata.is_dir();
             if let Some(contents) = self.forget(Inode::of(&metadata))
                 && let Some(loss) = tear::tear(&open_to_write(&path)?, contents, rng)?
             {
-                effect.losses.push(format!("the file {} {loss}", shown(&path)));
+                effect.losses.push(format!("the file {} {loss}", shown(&self.root, &path)));
             }
         }
 
@@ -400,15 +398,13 @@ impl Disk {
                 tear::revert(&open_to_write(&path)?, contents, rng)?;
             }
         }
-        names.restore(|path, Restored { is_folder, exists }| {
-            let (kind, parent) = if is_folder { ("folder", "parent") } else { ("file", "folder") };
-            let state =
-                if exists { format!("is the earlier {kind} of this name") } else { "is gone".to_owned() };
-            effect
-                .losses
-                .push(format!("the {kind} {} {state}, because its {parent} was not synced", shown(path)));
-        })
+        names.restore(|path, restored| effect.losses.push(restored.describe(&shown(&self.root, path))))
     }
+}
+
+/// Returns a path for a sentence: relative to the data folder, if it is inside.
+fn shown(root: &Path, path: &Path) -> String {
+    path.strip_prefix(root).unwrap_or(path).display().to_string()
 }
 
 impl Begun {

@@ -365,6 +365,15 @@ impl Drop for Names {
 /// The state of a name that a power loss has changed.
 #[derive(Clone, Copy)]
 pub(super) struct Restored {
-    pub(super) is_folder: bool,
-    pub(super) exists: bool,
+    is_folder: bool,
+    exists: bool,
+}
+
+impl Restored {
+    pub(super) fn describe(self, name: &str) -> String {
+        let (kind, parent) = if self.is_folder { ("folder", "parent") } else { ("file", "folder") };
+        let state =
+            if self.exists { format!("is the earlier {kind} of this name") } else { "is gone".to_owned() };
+        format!("the {kind} {name} {state}, because its {parent} was not synced")
+    }
 }

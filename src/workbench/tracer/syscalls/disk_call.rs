@@ -226,11 +226,11 @@ impl Decoder<'_> {
         if flags & !libc::MS_INVALIDATE != libc::MS_SYNC || !addr.is_multiple_of(PAGE_BYTES) {
             return None;
         }
-        let files = self.mapped_files(addr, length);
+        let mappings = shared_mappings(self.tid, addr..addr.saturating_add(length));
+        let files = self.mapped_files(&mappings);
         if !files.is_empty() {
             return Some(DiskCall::Sync(files));
         }
-        let mappings = shared_mappings(self.tid, addr..addr.saturating_add(length));
         Some(DiskCall::SyncElsewhere(mappings.iter().filter_map(|mapping| self.path_of(mapping)).collect()))
     }
 
@@ -245,11 +245,10 @@ impl Decoder<'_> {
         is_same.then_some(DiskCall::SyncAll { can_fail: true })
     }
 
-    /// Returns the files in the data folder that a range of memory shows, each with the bytes.
-    pub(super) fn mapped_files(&self, addr: u64, length: u64) -> Vec<(PathBuf, Range<u64>)> {
-        let mappings = shared_mappings(self.tid, addr..addr.saturating_add(length));
-        let in_folder = mappings.into_iter().filter(|mapping| self.faults.is_in_folder(&mapping.path));
-        in_folder.filter_map(|mapping| Some((self.path_of(&mapping)?, mapping.bytes))).collect()
+    /// Returns the files of those mappings that are in the data folder, each with the mapped bytes.
+    pub(super) fn mapped_files(&self, mappings: &[Mapping]) -> Vec<(PathBuf, Range<u64>)> {
+        let in_folder = mappings.iter().filter(|mapping| self.faults.is_in_folder(&mapping.path));
+        in_folder.filter_map(|mapping| Some((self.path_of(mapping)?, mapping.bytes.clone()))).collect()
     }
 
     /// Finds a mapped file. If the name by which it was opened is gone, a descriptor or another link can lead to it.

@@ -4,7 +4,7 @@
 //! are invalid, it lets the kernel make the call, which returns the error.
 
 mod cpu;
-pub(super) mod disk;
+mod disk;
 pub(super) mod disk_call;
 pub(super) mod file;
 mod futex;

@@ -9,6 +9,7 @@ use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::disk::WHOLE_FILE;
 use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::procfs::shared_mappings;
 
 /// The operations of a `struct iocb`, as in `linux/aio_abi.h`.
 const PWRITE: u16 = 1;
@@ -37,11 +38,10 @@ impl Node {
                 self.faults.has_mapped_file = true;
                 Vec::from_iter((int(protection) & libc::PROT_WRITE != 0).then_some((file, Effect::Write)))
             }
-            (libc::SYS_mprotect, [addr, length, ..]) if self.faults.has_mapped_file => decoder
-                .mapped_files(addr, length)
-                .into_iter()
-                .map(|(file, _)| (file, Effect::Write))
-                .collect(),
+            (libc::SYS_mprotect, [addr, length, ..]) if self.faults.has_mapped_file => {
+                let mappings = shared_mappings(decoder.tid, addr..addr.saturating_add(length));
+                decoder.mapped_files(&mappings).into_iter().map(|(file, _)| (file, Effect::Write)).collect()
+            }
             (libc::SYS_io_submit, [_, count, requests, ..]) => (0..count)
                 .map(|index| memory::read_words(decoder.tid, requests.wrapping_add(index * 8)))
                 .take_while(|&[request]| request != 0)
