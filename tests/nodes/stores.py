@@ -93,8 +93,8 @@ def append(call, synced):
     return load("log"), save
 
 
-def asynchronous(synced):
-    """Overwrites zeros by Linux AIO."""
+def asynchronous(synced, place="inside"):
+    """Overwrites zeros by Linux AIO. With the place `outside`, it writes a new log there, and moves it in."""
     setup, submit, wait = (206, 209, 208) if platform.machine() == "x86_64" else (0, 2, 4)
     context = ctypes.c_ulong()
     assert LIBC.syscall(setup, 1, ctypes.byref(context)) == 0
@@ -110,12 +110,20 @@ def asynchronous(synced):
             pass
 
     def save(element):
-        data = ctypes.create_string_buffer(record(element))
+        nonlocal descriptor
+        if place == "outside":
+            os.close(descriptor)
+            descriptor = os.open("../new", os.O_RDWR | os.O_CREAT | (os.O_DSYNC if synced == "flag" else 0))
+            data = ctypes.create_string_buffer(b"".join(map(record, load("log") + [element])))
+        else:
+            data = ctypes.create_string_buffer(record(element))
         run(1, ctypes.addressof(data), len(data), slot(element) * 16)
         if synced == "file":
             os.fsync(descriptor)
         elif synced == "request":
             run(3)
+        if place == "outside":
+            os.rename("../new", "log")
 
     return load("log"), save
 

@@ -98,6 +98,14 @@ fn asynchronous_writes_need_a_sync() {
 }
 
 #[test]
+fn an_asynchronous_sync_counts_outside_the_data_folder() {
+    assert_log_needs_sync(
+        &["asynchronous request outside", "asynchronous flag outside"],
+        "asynchronous no outside",
+    );
+}
+
+#[test]
 fn msync_saves_only_its_range() {
     for access in ["write", "mprotect"] {
         assert_log_needs_sync(&[&format!("mapped 1 {access}")], &format!("mapped 0 {access}"));

@@ -265,7 +265,7 @@ impl Decoder<'_> {
     }
 
     /// Whether a descriptor has a path outside the data folder. Pipes and sockets have none.
-    fn is_elsewhere(&self, fd: u64) -> bool {
+    pub(super) fn is_elsewhere(&self, fd: u64) -> bool {
         let name = file_name(self.tid, int(fd));
         name.has_root() && !self.faults.is_in_folder(&name)
     }

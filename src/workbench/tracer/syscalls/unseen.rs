@@ -7,9 +7,9 @@ use nix::libc;
 use super::disk_call::Decoder;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::disk::WHOLE_FILE;
-use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::shared_mappings;
+use crate::workbench::tracer::procfs::{OpenFile, shared_mappings};
+use crate::workbench::tracer::{memory, paths};
 
 /// The operations of a `struct iocb`, as in `linux/aio_abi.h`.
 const PWRITE: u16 = 1;
@@ -20,8 +20,8 @@ const PWRITEV: u16 = 8;
 /// What happens to a file.
 enum Effect {
     Write,
-    /// A write that is durable when it ends.
-    SynchronousWrite,
+    /// A sync whose exact effect is not known: of a file elsewhere, or at the unseen end of a synchronous write.
+    InexactSync,
     Sync,
 }
 
@@ -54,8 +54,7 @@ impl Node {
         for (file, effect) in effects {
             match effect {
                 Effect::Write => disk.expect_unseen_writes(&file),
-                // The end of the write is not seen either, so no range can be synced after it.
-                Effect::SynchronousWrite => disk.assume_durable(&file),
+                Effect::InexactSync => disk.assume_durable(&file),
                 Effect::Sync => disk.sync(&file, &WHOLE_FILE),
             }
         }
@@ -66,13 +65,17 @@ impl Node {
 fn effect_of_request(decoder: &Decoder<'_>, request: u64) -> Option<(PathBuf, Effect)> {
     let [_data, key_and_flags, operation_and_fd] = memory::read_words(decoder.tid, request);
     let fd = operation_and_fd >> 32;
-    match operation_and_fd as u16 {
-        PWRITE | PWRITEV => {
+    let is_synchronous = |open: &OpenFile| open.is_synchronous(int(key_and_flags >> 32));
+    let elsewhere = || (paths::of_descriptor(decoder.tid, int(fd)), Effect::InexactSync);
+
+    match (operation_and_fd as u16, decoder.is_elsewhere(fd)) {
+        (PWRITE | PWRITEV, false) => {
             let (file, _, open) = decoder.writable_file(fd)?;
-            let is_synchronous = open.is_synchronous(int(key_and_flags >> 32));
-            Some((file, if is_synchronous { Effect::SynchronousWrite } else { Effect::Write }))
+            Some((file, if is_synchronous(&open) { Effect::InexactSync } else { Effect::Write }))
         }
-        FSYNC | FDSYNC => Some((decoder.open_file(fd)?.0, Effect::Sync)),
+        (PWRITE | PWRITEV, true) => is_synchronous(&OpenFile::read(decoder.tid, int(fd))).then(elsewhere),
+        (FSYNC | FDSYNC, false) => Some((decoder.open_file(fd)?.0, Effect::Sync)),
+        (FSYNC | FDSYNC, true) => Some(elsewhere()),
         _ => None,
     }
 }
