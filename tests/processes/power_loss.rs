@@ -71,6 +71,11 @@ fn crashes_between_writes(kind: &str) -> Vec<String> {
         .collect()
 }
 
+/// Sixteen crashes after this number of writes. Only some of them draw the state that a test looks for.
+fn crashes_after(writes: usize, kind: &str) -> Vec<String> {
+    (1..=16).map(|second| format!("{kind} n0 after {writes} writes at {second}s for 500ms")).collect()
+}
+
 /// Checks that the `durable` nodes survive power losses, and that the log of the `unsynced` node does not.
 #[track_caller]
 fn assert_log_needs_sync(durable: &[&str], unsynced: &str) {
@@ -114,7 +119,7 @@ fn msync_saves_only_its_range() {
 
 #[test]
 fn a_file_that_grows_by_pages_has_whole_pages() {
-    let Some(tested) = Tested::run("pages", &crashes_between_writes("power-loss")) else { return };
+    let Some(tested) = Tested::run("pages", &crashes_after(1, "power-loss")) else { return };
     tested.assert_valid();
     assert!(tested.has_lost("lost its last"));
 }
@@ -138,7 +143,10 @@ fn a_new_folder_needs_a_sync_of_its_parent() {
 
 #[test]
 fn a_rename_between_folders_loses_no_file() {
-    let Some(tested) = Tested::run("moving", &crashes_between_writes("strict-power-loss")) else { return };
+    let Some(between_syncs) = Tested::run("moving", &crashes_after(2, "strict-power-loss")) else { return };
+    between_syncs.assert_valid();
+
+    let tested = Tested::run("moving", &crashes_between_writes("strict-power-loss")).unwrap();
     tested.assert_valid();
     assert!(tested.has_lost("is the earlier file"));
     let folders = fs::read_dir(tested.store.join("latest/data")).unwrap();
