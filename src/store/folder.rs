@@ -112,11 +112,16 @@ impl Store for Folder {
 impl Log {
     /// Returns `None` if the folder has no log.
     fn open(folder: &Path) -> Result<Option<Self>, LogError> {
-        fs::create_dir_all(folder)?;
+        fs::create_dir_all(folder).map_err(|error| match error.kind() {
+            ErrorKind::AlreadyExists => io::Error::new(error.kind(), "expected a folder, found a file"),
+            _ => error,
+        })?;
         let file = match File::options().read(true).write(true).open(folder.join(FILE)) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error.into()),
+            Err(error) => {
+                return Err(io::Error::new(error.kind(), format!("cannot open {FILE}: {error}")).into());
+            }
         };
 
         let lock = Lock::take(&file)?;

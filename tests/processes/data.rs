@@ -57,7 +57,7 @@ fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
     // A path below a file.
     fs::write(folder.join("file"), "").unwrap();
     let stderr = expect_error(&folder.join("file"), "");
-    assert!(stderr.contains("data folder") && stderr.contains("File exists"), "{stderr}");
+    assert!(stderr.contains("data folder") && stderr.contains("expected a folder, found a file"), "{stderr}");
     // A folder to which not even root can write.
     let stderr = expect_error(&PathBuf::from("/sys/messenger"), "");
     let reasons = ["Read-only file system", "Operation not permitted", "Permission denied"];
