@@ -15,7 +15,7 @@ use super::handle::{Handle, OwnedReply, WaitingCall};
 use super::message::Message;
 use super::outcome::{CallError, Reply};
 use super::request::Request;
-use crate::json::typed::{lacks_variant, variant_of, write_body, write_value, write_variant};
+use crate::json::typed::{lacks_variant, variant_of, write_body, write_record, write_variant};
 use crate::store::check_readable;
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -167,7 +167,7 @@ impl<H> Context<'_, H> {
         store: fn(&mut Self, &[u8]),
     ) -> Result<(), RpcError> {
         let mut json = self.core.take_buffer();
-        write_value(record, &mut json)
+        write_record(record, &mut json)
             .map_err(|error| RpcError::new(ErrorCode::CRASH, format!("a record is not JSON: {error}")))?;
         check_readable(&json).map_err(|error| RpcError::new(ErrorCode::CRASH, error.0))?;
 

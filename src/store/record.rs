@@ -77,11 +77,8 @@ impl std::error::Error for BadRecord {}
 
 /// Reads a record that [`persist_with`](crate::Context::persist_with) or `snapshot_with` wrote. `T` can borrow from it.
 ///
-/// A float that is not finite is stored as `null`. An `f32` or `f64` reads it as NaN, and an `Option` as `None`.
-///
-/// For `tag`, `untagged` and `flatten`, serde does not ask for a type, so this function finds the floats by trials. That
-/// fails if they need more than 100 reads of the record and more than 256 MiB. With an `untagged` enum it can also fail
-/// if the record has both such a float and a `None`. An `Option<f64>` needs no trial.
+/// A float that is not finite is stored as `null`. An `f32` or `f64` reads it as NaN, and an `Option` as `None`. Inside
+/// `tag`, `untagged` or `flatten`, an `Option` that had such a float can also be `Some(NaN)`.
 ///
 /// ```
 /// let (key, value): (&str, i64) = messenger::store::parse_record(br#"["x",7]"#)?;

@@ -41,11 +41,11 @@ fn a_record_that_is_too_deep_to_read_leaves_the_log_unchanged() {
     assert_eq!(cluster.records("n1").map(read).collect::<Vec<_>>(), [1, 2]);
 }
 
-/// Persists a value, and checks that it is read back with NaN for each float that is not finite.
+/// Persists a value, and checks that it is read back with NaN for each float that is not finite. Returns the record.
 #[track_caller]
-fn check_round_trip<T: Serialize + DeserializeOwned + Debug + 'static>(value: T) {
+fn check_new_record<T: Serialize + DeserializeOwned + Debug + 'static>(value: T) -> String {
     let expected = format!("{value:?}").replace("-inf", "NaN").replace("inf", "NaN");
-    let json = serde_json::to_vec(&value).unwrap();
+    let json = serde_json::to_string(&value).unwrap();
     let handler = handler_fn(move |request, cx| {
         cx.persist_with(&value)?;
         cx.reply(request, "ok").send()
@@ -53,9 +53,18 @@ fn check_round_trip<T: Serialize + DeserializeOwned + Debug + 'static>(value: T)
     let mut cluster = n1(handler, Config::default());
     cluster.ask("n1", json!({"type": "persist"}));
 
-    let record = cluster.records("n1").next().unwrap();
-    assert_eq!(record, json);
-    assert_eq!(format!("{:?}", parse_record::<T>(record).unwrap()), expected);
+    let record = str::from_utf8(cluster.records("n1").next().unwrap()).unwrap();
+    assert_eq!(record.replace("null\t", "null"), json);
+    assert_eq!(format!("{:?}", parse_record::<T>(record.as_bytes()).unwrap()), expected);
+    record.to_owned()
+}
+
+/// Also checks the record as `0fd28b9` writes it, without marks.
+#[track_caller]
+fn check_round_trip<T: Serialize + DeserializeOwned + Debug + 'static>(value: T) {
+    let record = check_new_record(value);
+    let read = |record: &str| format!("{:?}", parse_record::<T>(record.as_bytes()).unwrap());
+    assert_eq!(read(&record.replace('\t', "")), read(&record));
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -155,6 +164,41 @@ fn a_nan_is_found_in_a_large_snapshot() {
     let mut all: Vec<_> = (0..5_000).map(|_| finite()).collect();
     all[1_234] = statistics();
     check_round_trip(Record::Snapshot { all });
+}
+
+#[test]
+fn only_a_record_with_more_than_six_nulls_has_marks() {
+    assert_eq!(check_new_record(([f64::NAN; 5], ())), "[[null,null,null,null,null],null]");
+    assert_eq!(check_new_record(([(); 6], f64::NAN)), "[[null,null,null,null,null,null],null\t]");
+}
+
+#[test]
+fn any_number_of_floats_is_read_beside_any_number_of_nones() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Record {
+        Snapshot { pairs: Vec<(f64, Option<f64>)>, names: BTreeMap<String, Option<String>> },
+    }
+
+    check_new_record(Record::Snapshot {
+        pairs: vec![(f64::NAN, None); 20_000],
+        names: (0..20_000).map(|key| (key.to_string(), None)).collect(),
+    });
+}
+
+#[test]
+fn an_untagged_enum_is_read_with_floats_and_nones() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Record {
+        Text(String),
+        Range { low: f64, name: Option<String>, high: f32 },
+    }
+
+    let range = Record::Range { low: f64::NEG_INFINITY, name: None, high: f32::INFINITY };
+    for count in 1..=4 {
+        check_new_record(vec![range.clone(); count]);
+    }
 }
 
 #[test]

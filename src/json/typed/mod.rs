@@ -11,6 +11,7 @@
 mod error;
 mod exact;
 mod locate;
+mod mark;
 mod name;
 mod nan;
 mod probe;
@@ -30,6 +31,7 @@ use serde_core::de::Deserialize;
 use self::error::Error;
 use self::locate::{explain, superseded};
 use self::nan::read_with_nans;
+pub(crate) use self::nan::write_record;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;

@@ -1,22 +1,34 @@
-//! Reads the `null` of a record as NaN where its type needs a float.
+//! Writes a record so that each float that is not finite can be read back, as NaN.
 //!
-//! JSON has no number for a float that is not finite, so the writer stores `null`. A float field asks the reader for a
-//! float, and gets NaN. But for `tag`, `untagged` and `flatten`, serde buffers a value before it knows the types. Then only
-//! trials show which `null` is a float and which is `None`. Each trial reads the whole record, so their number has a limit.
+//! JSON has no number for such a float, so the writer stores `null`. A float field asks the reader for a float, and gets NaN.
+//! But for `tag`, `untagged` and `flatten`, serde buffers a value before it knows the types. Then the reader has to know
+//! which `null` is a float and which is `None`:
+//!
+//! | record | method |
+//! | --- | --- |
+//! | at most [`FEW_NULLS`] nulls | it has the bytes of `serde_json`, and the reader tries each choice |
+//! | more nulls | each float has a [mark](super::mark) |
+//! | more nulls, from another writer or a version up to 0fd28b9 | a [`Search`] with a limit |
 
 use std::collections::BTreeSet;
+use std::iter;
 
-use serde_core::Deserialize;
+use serde_core::{Deserialize, Serialize};
 
 use super::error::Error;
 use super::locate::{explain, superseded};
+use super::mark::{MARKED_NULL, with_marks};
 use super::read::{Reader, Source};
+use super::write::{Unwritable, write_value};
 use crate::json::error::SchemaError;
 use crate::json::tape::Tree;
 use crate::json::text::Text;
 use crate::json::walk::Walk;
 
-/// The trials end when they have read this many bytes, unless there were fewer than [`TRIALS_MIN`].
+/// This many nulls allow 63 choices.
+const FEW_NULLS: usize = 6;
+
+/// The trials of a search end when they have read this many bytes, unless there were fewer than [`TRIALS_MIN`].
 const TRIAL_BYTES_MAX: usize = 256 << 20;
 
 const TRIALS_MIN: usize = 100;
@@ -27,6 +39,19 @@ struct Null<'a> {
     address: usize,
     /// The nearest key before it. Nulls with the same key usually have the same type.
     key: &'a str,
+    is_marked: bool,
+}
+
+/// Writes a record into an empty buffer.
+pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>) -> Result<(), Unwritable> {
+    with_marks(|| write_value(record, out))?;
+
+    let has_few_nulls = |text| nulls(text).nth(FEW_NULLS).is_none();
+    if out.contains(&b'\t') && str::from_utf8(out).is_ok_and(has_few_nulls) {
+        out.clear();
+        write_value(record, out)?;
+    }
+    Ok(())
 }
 
 /// Reads a text with NaN for those nulls that do not fit `T` otherwise.
@@ -46,7 +71,9 @@ pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
         trials_left: TRIALS_MIN.max(TRIAL_BYTES_MAX / text.line.len()),
     };
     read(&[])
-        .or_else(|error| search.find_nans(&nulls(text.line)).map_or(Err(error), |nans| read(&nans)))
+        .or_else(|error| {
+            search.find_nans(&Vec::from_iter(nulls(text.line))).map_or(Err(error), |nans| read(&nans))
+        })
         .map_err(|error| explain(text.line, name, None, *error.0))
 }
 
@@ -59,6 +86,14 @@ struct Search<'r, 'a> {
 
 impl<'a> Search<'_, 'a> {
     fn find_nans(&mut self, nulls: &[Null<'a>]) -> Option<Vec<Null<'a>>> {
+        if nulls.len() <= FEW_NULLS {
+            return self.smallest_choice(nulls);
+        }
+        let marked: Vec<_> = nulls.iter().copied().filter(|null| null.is_marked).collect();
+        if !marked.is_empty() && self.trial(&marked)?.is_ok() {
+            return Some(marked);
+        }
+
         let fitting = self
             .without_refused(nulls, |one, other| one.key == other.key)
             .or_else(|| self.of_one_key(nulls))
@@ -69,6 +104,19 @@ impl<'a> Search<'_, 'a> {
     fn trial(&mut self, nans: &[Null<'a>]) -> Option<Result<(), Error>> {
         self.trials_left = self.trials_left.checked_sub(1)?;
         Some((self.read)(nans))
+    }
+
+    fn smallest_choice(&mut self, nulls: &[Null<'a>]) -> Option<Vec<Null<'a>>> {
+        let mut choices: Vec<u32> = (1..1 << nulls.len()).collect();
+        choices.sort_by_key(|choice| choice.count_ones());
+        for choice in choices {
+            let chosen = nulls.iter().zip(0..).filter(|(_, bit)| choice >> bit & 1 == 1);
+            let nans: Vec<_> = chosen.map(|(null, _)| *null).collect();
+            if self.trial(&nans)?.is_ok() {
+                return Some(nans);
+            }
+        }
+        None
     }
 
     /// Removes each null whose type refuses a float, together with the similar ones, until the text fits.
@@ -117,23 +165,27 @@ impl<'a> Search<'_, 'a> {
 }
 
 /// The nulls of a text, in their order.
-fn nulls(text: &str) -> Vec<Null<'_>> {
-    let mut nulls = Vec::new();
+fn nulls(text: &str) -> impl Iterator<Item = Null<'_>> {
     let mut walk = Walk { text, at: 0, escapes: true };
     let mut key = "";
-    loop {
-        match walk.peek() {
-            0 => return nulls,
-            b'n' => nulls.push(Null { address: walk.value().as_ptr().addr(), key }),
-            b'"' => {
-                let string = walk.value();
-                if walk.peek() == b':' {
-                    key = string;
+    iter::from_fn(move || {
+        loop {
+            match walk.peek() {
+                0 => return None,
+                b'n' => {
+                    let is_marked = text[walk.at..].starts_with(MARKED_NULL);
+                    return Some(Null { address: walk.value().as_ptr().addr(), key, is_marked });
                 }
+                b'"' => {
+                    let string = walk.value();
+                    if walk.peek() == b':' {
+                        key = string;
+                    }
+                }
+                _ => walk.at += 1,
             }
-            _ => walk.at += 1,
         }
-    }
+    })
 }
 
 #[cfg(test)]
@@ -142,11 +194,10 @@ mod tests {
 
     #[test]
     fn the_search_ends_at_its_limit_of_trials() {
-        let nulls = nulls("[null]");
-        let read =
-            |nans: &[Null<'_>]| if nans.is_empty() { Err(Error::expected("a number")) } else { Ok(()) };
+        let nulls: Vec<_> = nulls("[null,null,null,null,null,null,null]").collect();
+        let read = |nans: &[Null<'_>]| if nans.len() < 7 { Err(Error::expected("a number")) } else { Ok(()) };
         let find = |trials_left| Search { read: &read, trials_left }.find_nans(&nulls).map(|nans| nans.len());
-        assert_eq!(find(2), Some(1));
-        assert_eq!(find(1), None);
+        assert_eq!(find(15), Some(7));
+        assert_eq!(find(14), None);
     }
 }

@@ -9,6 +9,7 @@ use std::ops::Range;
 
 use serde_core::ser::{self, Serialize};
 
+use super::mark::null_of_float;
 use super::name::{RAW_VALUE, is_exact, is_json_text};
 use super::probe::as_natural;
 use super::sort_naturals::{take_naturals, write_sorted};
@@ -121,6 +122,20 @@ macro_rules! scalars {
     )*};
 }
 
+macro_rules! floats {
+    ($($method:ident $float:ty)*) => {$(
+        #[inline]
+        fn $method(self, value: $float) -> Written {
+            match FORM {
+                VALUE if value.is_finite() => value.write_json(self.out),
+                VALUE => self.out.extend_from_slice(null_of_float().as_bytes()),
+                _ => return Err(no_object()),
+            }
+            Ok(())
+        }
+    )*};
+}
+
 impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     type Ok = ();
     type Error = Unwritable;
@@ -135,8 +150,10 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     scalars! {
         serialize_bool bool  serialize_i8 i8  serialize_i16 i16  serialize_i32 i32  serialize_i64 i64
         serialize_i128 i128  serialize_u8 u8  serialize_u16 u16  serialize_u32 u32  serialize_u64 u64
-        serialize_u128 u128  serialize_f32 f32  serialize_f64 f64
+        serialize_u128 u128
     }
+
+    floats! { serialize_f32 f32  serialize_f64 f64 }
 
     #[inline]
     fn serialize_str(self, text: &str) -> Written {
