@@ -113,7 +113,9 @@ impl Log {
     /// Returns `None` if the folder has no log.
     fn open(folder: &Path) -> Result<Option<Self>, LogError> {
         fs::create_dir_all(folder).map_err(|error| match error.kind() {
-            ErrorKind::AlreadyExists => io::Error::new(error.kind(), "expected a folder, found a file"),
+            ErrorKind::AlreadyExists => {
+                io::Error::new(error.kind(), "expected a folder, found a file or a broken link")
+            }
             _ => error,
         })?;
         let file = match File::options().read(true).write(true).open(folder.join(FILE)) {

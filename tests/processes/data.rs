@@ -54,10 +54,13 @@ fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
     let folder = folder("errors");
     let stderr = expect_error(&folder, "trap '' XFSZ; ulimit -f 1;");
     assert!(stderr.contains("data folder") && stderr.contains("File too large"), "{stderr}");
-    // A path below a file.
+    // A file in place of the folder, and a folder in place of the log.
     fs::write(folder.join("file"), "").unwrap();
     let stderr = expect_error(&folder.join("file"), "");
     assert!(stderr.contains("data folder") && stderr.contains("expected a folder, found a file"), "{stderr}");
+    fs::create_dir_all(folder.join("other/log.redb")).unwrap();
+    let stderr = expect_error(&folder.join("other"), "");
+    assert!(stderr.contains("cannot open log.redb: Is a directory"), "{stderr}");
     // A folder to which not even root can write.
     let stderr = expect_error(&PathBuf::from("/sys/messenger"), "");
     let reasons = ["Read-only file system", "Operation not permitted", "Permission denied"];

@@ -122,6 +122,8 @@ fn a_file_that_grows_by_pages_has_whole_pages() {
     let Some(tested) = Tested::run("pages", &crashes_after(1, "power-loss")) else { return };
     tested.assert_valid();
     assert!(tested.has_lost("lost its last"));
+
+    Tested::run("pages", &crashes_between_writes("power-loss")).unwrap().assert_valid();
 }
 
 #[test]

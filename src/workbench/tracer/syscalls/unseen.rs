@@ -20,7 +20,7 @@ const PWRITEV: u16 = 8;
 /// What happens to a file.
 enum Effect {
     Write,
-    /// A sync whose exact effect is not known: of a file elsewhere, or at the unseen end of a synchronous write.
+    /// A sync whose exact effect is not known. It syncs a file elsewhere, or is the unseen end of a synchronous write.
     InexactSync,
     Sync,
 }
