@@ -77,8 +77,8 @@ impl std::error::Error for BadRecord {}
 
 /// Reads a record that [`persist_with`](crate::Context::persist_with) or `snapshot_with` wrote. `T` can borrow from it.
 ///
-/// A float that is not finite is stored as `null`. An `f32` or `f64` reads it as NaN, and an `Option` as `None`. Inside
-/// `tag`, `untagged` or `flatten`, an `Option` that had such a float can also be `Some(NaN)`.
+/// A float that is not finite is stored as `null`. If `T` fits the record with that `null`, it is read so: an `Option` is
+/// `None`. Otherwise the float is NaN. The [guide](crate::guide::library) has the limits for records of other writers.
 ///
 /// ```
 /// let (key, value): (&str, i64) = messenger::store::parse_record(br#"["x",7]"#)?;

@@ -1,5 +1,6 @@
 //! What `persist_with` accepts, and how `parse_record` reads it.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
@@ -46,17 +47,10 @@ fn a_record_that_is_too_deep_to_read_leaves_the_log_unchanged() {
 fn check_new_record<T: Serialize + DeserializeOwned + Debug + 'static>(value: T) -> String {
     let expected = format!("{value:?}").replace("-inf", "NaN").replace("inf", "NaN");
     let json = serde_json::to_string(&value).unwrap();
-    let handler = handler_fn(move |request, cx| {
-        cx.persist_with(&value)?;
-        cx.reply(request, "ok").send()
-    });
-    let mut cluster = n1(handler, Config::default());
-    cluster.ask("n1", json!({"type": "persist"}));
-
-    let record = str::from_utf8(cluster.records("n1").next().unwrap()).unwrap();
+    let record = record_of(value);
     assert_eq!(record.replace("null\t", "null"), json);
     assert_eq!(format!("{:?}", parse_record::<T>(record.as_bytes()).unwrap()), expected);
-    record.to_owned()
+    record
 }
 
 /// Also checks the record as `0fd28b9` writes it, without marks.
@@ -170,6 +164,44 @@ fn a_nan_is_found_in_a_large_snapshot() {
 fn only_a_record_with_more_than_six_nulls_has_marks() {
     assert_eq!(check_new_record(([f64::NAN; 5], ())), "[[null,null,null,null,null],null]");
     assert_eq!(check_new_record(([(); 6], f64::NAN)), "[[null,null,null,null,null,null],null\t]");
+}
+
+/// Returns the record that a handler persists.
+fn record_of(value: impl Serialize + 'static) -> String {
+    let handler = handler_fn(move |request, cx| {
+        cx.persist_with(&value)?;
+        cx.reply(request, "ok").send()
+    });
+    let mut cluster = n1(handler, Config::default());
+    cluster.ask("n1", json!({"type": "persist"}));
+    str::from_utf8(cluster.records("n1").next().unwrap()).unwrap().to_owned()
+}
+
+#[test]
+fn a_record_is_serialized_once() {
+    struct Once(Cell<Option<[f64; 2]>>);
+
+    impl Serialize for Once {
+        fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            self.0.take().serialize(serializer)
+        }
+    }
+
+    assert_eq!(record_of(Once(Cell::new(Some([1.0, f64::NAN])))), "[1.0,null]");
+}
+
+#[test]
+fn a_raw_value_keeps_its_tabs() {
+    let raw = OwnedValue::parse("[null\t]").unwrap();
+    assert_eq!(record_of(raw.clone()), "[null\t]");
+    assert_eq!(record_of((raw, f64::NAN)), "[[null\t],null\t]");
+}
+
+#[test]
+fn an_optional_nan_is_read_as_none() {
+    let record = record_of(([Some(f64::NAN); 7], f64::NAN));
+    let (options, float): ([Option<f64>; 7], f64) = parse_record(record.as_bytes()).unwrap();
+    assert!(options == [None; 7] && float.is_nan());
 }
 
 #[test]

@@ -6,28 +6,30 @@ use std::cell::Cell;
 pub(super) const MARKED_NULL: &str = "null\t";
 
 thread_local! {
-    /// Not a field of the writer, where each value of each message would pay for it.
-    static MARKS_FLOATS: Cell<bool> = const { Cell::new(false) };
+    /// The number of marks, while a record is written. Not a field of the writer, where each message would pay for it.
+    static MARKS: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// Runs `write`, in which each float that is not finite gets a mark.
-pub(super) fn with_marks<T>(write: impl FnOnce() -> T) -> T {
-    struct Restore(bool);
+/// Runs `write`, in which each float that is not finite gets a mark. Also returns the number of marks.
+pub(super) fn with_marks<T>(write: impl FnOnce() -> T) -> (T, usize) {
+    struct Restore(Option<usize>);
 
     impl Drop for Restore {
         fn drop(&mut self) {
-            MARKS_FLOATS.set(self.0);
+            MARKS.set(self.0);
         }
     }
 
-    let _restore = Restore(MARKS_FLOATS.replace(true));
-    write()
+    let _restore = Restore(MARKS.replace(Some(0)));
+    (write(), MARKS.get().unwrap_or(0))
 }
 
 /// The text for a float that is not finite.
 #[cold]
 pub(super) fn null_of_float() -> &'static str {
-    if MARKS_FLOATS.get() { MARKED_NULL } else { "null" }
+    let Some(count) = MARKS.get() else { return "null" };
+    MARKS.set(Some(count + 1));
+    MARKED_NULL
 }
 
 #[cfg(test)]
@@ -36,7 +38,7 @@ mod tests {
 
     #[test]
     fn messages_get_no_marks_after_a_record_or_its_panic() {
-        assert_eq!(with_marks(null_of_float), MARKED_NULL);
+        assert_eq!(with_marks(null_of_float), (MARKED_NULL, 1));
         assert_eq!(null_of_float(), "null");
 
         assert!(std::panic::catch_unwind(|| with_marks(|| panic!("in `serialize`"))).is_err());

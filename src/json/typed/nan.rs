@@ -1,4 +1,4 @@
-//! Writes a record so that each float that is not finite can be read back, as NaN.
+//! Writes and reads records with floats that are not finite.
 //!
 //! JSON has no number for such a float, so the writer stores `null`. A float field asks the reader for a float, and gets NaN.
 //! But for `tag`, `untagged` and `flatten`, serde buffers a value before it knows the types. Then the reader has to know
@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | at most [`FEW_NULLS`] nulls | it has the bytes of `serde_json`, and the reader tries each choice |
 //! | more nulls | each float has a [mark](super::mark) |
-//! | more nulls, from another writer or a version up to 0fd28b9 | a [`Search`] with a limit |
+//! | more nulls, from `serde_json` or a version up to 0fd28b9 | a [`Search`] with a limit |
 
 use std::collections::BTreeSet;
 use std::iter;
@@ -44,14 +44,26 @@ struct Null<'a> {
 
 /// Writes a record into an empty buffer.
 pub(crate) fn write_record<T: Serialize + ?Sized>(record: &T, out: &mut Vec<u8>) -> Result<(), Unwritable> {
-    with_marks(|| write_value(record, out))?;
-
-    let has_few_nulls = |text| nulls(text).nth(FEW_NULLS).is_none();
-    if out.contains(&b'\t') && str::from_utf8(out).is_ok_and(has_few_nulls) {
-        out.clear();
-        write_value(record, out)?;
+    let (written, marks) = with_marks(|| write_value(record, out));
+    if marks > 0 && written.is_ok() {
+        unmark_few_nulls(out, marks);
     }
-    Ok(())
+    written
+}
+
+/// Removes the marks if the record has few nulls. If a raw value has a tab that looks like a mark, all tabs stay.
+#[cold]
+fn unmark_few_nulls(record: &mut Vec<u8>, marks: usize) {
+    let Ok(text) = str::from_utf8(record) else { return };
+    let nulls: Vec<_> = nulls(text).take(FEW_NULLS + 1).collect();
+    let marked = nulls.iter().filter(|null| null.is_marked);
+    let tabs: Vec<_> = marked.map(|null| null.address - text.as_ptr().addr() + "null".len()).collect();
+
+    if nulls.len() <= FEW_NULLS && tabs.len() == marks {
+        for &tab in tabs.iter().rev() {
+            record.remove(tab);
+        }
+    }
 }
 
 /// Reads a text with NaN for those nulls that do not fit `T` otherwise.
