@@ -1,20 +1,17 @@
-//! `traffic_input KIND COUNT` prints the input of a node. Without arguments, it prints the kinds.
+//! `traffic_input KIND COUNT` prints the input of a node.
+//!
+//! Without `COUNT`, it prints the number of requests in a short run. Without arguments, it prints the kinds.
 
 use std::error::Error;
 use std::io::{self, Write as _};
 
-use traffic::input::{INIT, KINDS, lines};
+use traffic::input::{INIT, Kind};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let kinds = KINDS.iter().map(|&(name, _)| name).collect::<Vec<_>>().join(" ");
     match std::env::args().skip(1).collect::<Vec<_>>().as_slice() {
-        [] => println!("{kinds}"),
-        [kind, count] => {
-            let Some(&(_, generate)) = KINDS.iter().find(|(name, _)| name == kind) else {
-                return Err(format!("unknown kind: found {kind}, expected one of {kinds}").into());
-            };
-            write!(io::stdout(), "{INIT}\n{}", lines(generate, count.parse()?))?;
-        }
+        [] => Kind::all().iter().for_each(|kind| println!("{}", kind.name)),
+        [kind] => println!("{}", Kind::named(kind)?.requests),
+        [kind, count] => write!(io::stdout(), "{INIT}\n{}", Kind::named(kind)?.lines(count.parse()?))?,
         _ => return Err("invalid arguments: expected a kind and a count".into()),
     }
     Ok(())

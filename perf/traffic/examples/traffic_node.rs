@@ -1,9 +1,19 @@
-//! The handler in a node of this crate.
+//! `traffic_node KIND` runs the handler for a kind of traffic in a node of this crate.
 
-use messenger::Options;
+use std::error::Error;
+
+use messenger::{Options, run_with};
+use traffic::input::{Handler, Kind};
 use traffic::state::State;
+use traffic::store::{Store, Untagged};
 
-fn main() -> std::io::Result<()> {
+fn main() -> Result<(), Box<dyn Error>> {
+    let kind = Kind::named(&std::env::args().nth(1).unwrap_or_default())?;
     let options = Options { log_level: None, ..Options::default() };
-    messenger::run_with(State::default(), State::config(), &options)
+    match kind.handler {
+        Handler::Exercises => run_with(State::default(), State::config(), &options)?,
+        Handler::Store => run_with(Store::default(), State::config(), &options)?,
+        Handler::Untagged => run_with(Untagged, State::config(), &options)?,
+    }
+    Ok(())
 }

@@ -8,11 +8,90 @@ use fastrand::Rng;
 pub const INIT: &str =
     r#"{"src":"c0","dest":"n1","body":{"type":"init","node_id":"n1","node_ids":["n1"],"msg_id":1}}"#;
 
-/// Returns the members of a body, without `msg_id`.
-pub type Generate = fn(&mut Rng) -> Vec<String>;
+/// A kind of traffic.
+pub struct Kind {
+    /// The name on the command line.
+    pub name: &'static str,
+    /// The handler for its requests.
+    pub handler: Handler,
+    /// Number of requests in a short run.
+    pub requests: usize,
+    lines: Box<dyn Fn(usize) -> String>,
+}
 
-/// The kinds of traffic. The last one draws from all others.
-pub const KINDS: &[(&str, Generate)] = &[
+/// The handlers. With one handler for all kinds, the other libraries would have to read a larger struct.
+#[derive(Clone, Copy)]
+pub enum Handler {
+    /// [`State`](crate::state::State).
+    Exercises,
+    /// [`Store`](crate::store::Store).
+    Store,
+    /// [`Untagged`](crate::store::Untagged).
+    Untagged,
+}
+
+impl Kind {
+    /// Returns all kinds.
+    pub fn all() -> Vec<Self> {
+        let drawn = |name, handler, requests, generate: Generate| Self {
+            name,
+            handler,
+            requests,
+            lines: Box::new(move |count| lines(generate, count)),
+        };
+
+        let mut kinds: Vec<_> = EXERCISES
+            .iter()
+            .map(|&(name, generate)| drawn(name, Handler::Exercises, 2000, generate))
+            .collect();
+        kinds.extend([
+            drawn("fields-13", Handler::Store, 2000, |rng| query(rng, 12, |_| true)),
+            drawn("optional-10", Handler::Store, 50_000, |rng| query(rng, 10, Rng::bool)),
+            drawn("rows-20000", Handler::Store, 2, |rng| {
+                body("rows", [("rows", array(20_000, || row(rng)))])
+            }),
+            drawn("untagged", Handler::Untagged, 2000, client_or_leader),
+            Self {
+                name: "calls-100000",
+                handler: Handler::Exercises,
+                requests: BURST,
+                lines: Box::new(calls),
+            },
+            Self {
+                name: "timers-100000",
+                handler: Handler::Store,
+                requests: 2 * BURST,
+                lines: Box::new(timers),
+            },
+        ]);
+        kinds
+    }
+
+    /// Returns the kind with this name.
+    ///
+    /// # Errors
+    /// If there is none.
+    pub fn named(name: &str) -> Result<Self, String> {
+        Self::all().into_iter().find(|kind| kind.name == name).ok_or_else(|| {
+            let names: Vec<_> = Self::all().iter().map(|kind| kind.name).collect();
+            format!("unknown kind: found {name}, expected one of {}", names.join(" "))
+        })
+    }
+
+    /// Returns `count` requests, and the replies to the calls that they cause. They follow [`INIT`].
+    pub fn lines(&self, count: usize) -> String {
+        (self.lines)(count)
+    }
+}
+
+/// Number of calls or timers that are pending at once.
+const BURST: usize = 100_000;
+
+/// Returns the members of a body, without `msg_id`.
+type Generate = fn(&mut Rng) -> Vec<String>;
+
+/// The kinds that solutions of the exercises receive. The last one draws from all others.
+const EXERCISES: &[(&str, Generate)] = &[
     ("echo", |rng| body("echo", [("echo", format!(r#""Please echo {}""#, number(rng, 128)))])),
     ("echo-escapes", |_| body("echo", [("echo", r#""a \"quote\",\na caf\u00e9 and a tab\t""#.to_owned())])),
     ("cas", |rng| body("cas", [("key", number(rng, 100)), ("from", number(rng, 5)), ("to", number(rng, 5))])),
@@ -43,11 +122,11 @@ pub const KINDS: &[(&str, Generate)] = &[
     ("read-hash-map-5", |_| body("read_counters", [])),
     ("call", |rng| body("fetch", [("key", number(rng, 100))])),
     ("call-async", |rng| body("fetch_async", [("key", number(rng, 100))])),
-    ("mixed", |rng| KINDS[rng.usize(..KINDS.len() - 1)].1(rng)),
+    ("mixed", |rng| EXERCISES[rng.usize(..EXERCISES.len() - 1)].1(rng)),
 ];
 
-/// Returns `count` requests of five clients, and the replies to the calls that they cause. They follow [`INIT`].
-pub fn lines(generate: Generate, count: usize) -> String {
+/// Returns `count` requests of five clients. The reply to a call follows its request.
+fn lines(generate: Generate, count: usize) -> String {
     let mut rng = Rng::with_seed(1);
     let mut lines = String::new();
     // The node sends one message for each line, so the number of a line is the `msg_id` of the call that it causes.
@@ -62,6 +141,48 @@ pub fn lines(generate: Generate, count: usize) -> String {
             let reply = format!(r#""type":"read_ok","value":{},"in_reply_to":{line_number}"#, rng.u8(..));
             line_number += 1;
             push_line(&mut lines, line_number, "lin-kv", &reply);
+        }
+    }
+    lines
+}
+
+/// Returns bursts of requests that cause a call. The replies follow each burst, in random order.
+fn calls(count: usize) -> String {
+    bursts(
+        count,
+        |line| ("c10", format!(r#""type":"fetch","key":{},"msg_id":{line}"#, line % 100)),
+        |first| ("lin-kv", format!(r#""type":"read_ok","value":7,"in_reply_to":{first}"#)),
+    )
+}
+
+/// Returns bursts of requests that start a timer. As many requests cancel them, in random order.
+fn timers(count: usize) -> String {
+    bursts(
+        count / 2,
+        |line| ("c10", format!(r#""type":"lease","key":{line},"msg_id":{line}"#)),
+        |first| ("c11", format!(r#""type":"release","key":{first},"msg_id":{first}"#)),
+    )
+}
+
+/// Returns the sender and the members of a message. The argument is the number of the first line of a pair.
+type Half = fn(u64) -> (&'static str, String);
+
+/// Returns `count` pairs of lines. The second lines follow after [`BURST`] first lines.
+fn bursts(count: usize, first: Half, second: Half) -> String {
+    let mut rng = Rng::with_seed(1);
+    let mut lines = String::new();
+    let mut line_numbers = 1..;
+    for start in (0..count).step_by(BURST) {
+        let mut burst: Vec<u64> = line_numbers.by_ref().take(BURST.min(count - start)).collect();
+        for &line_number in &burst {
+            let (src, members) = first(line_number);
+            push_line(&mut lines, line_number, src, &members);
+        }
+
+        rng.shuffle(&mut burst);
+        for (first_line, line_number) in burst.into_iter().zip(&mut line_numbers) {
+            let (src, members) = second(first_line);
+            push_line(&mut lines, line_number, src, &members);
         }
     }
     lines
@@ -119,4 +240,33 @@ fn append_entries(rng: &mut Rng, count: usize) -> Vec<String> {
         ("entries", entries),
     ];
     body("append_entries", fields)
+}
+
+fn client_or_leader(rng: &mut Rng) -> Vec<String> {
+    match rng.usize(..5) {
+        0 => body("read", [("key", number(rng, 100))]),
+        1 => body("cas", [("key", number(rng, 100)), ("from", number(rng, 5)), ("to", number(rng, 5))]),
+        count => append_entries(rng, count - 2),
+    }
+}
+
+/// Returns a query with some of the first `count` optional fields.
+fn query(rng: &mut Rng, count: usize, is_present: fn(&mut Rng) -> bool) -> Vec<String> {
+    const NAMES: &str = "limit after before ttl version owner shard epoch lease priority attempt deadline";
+
+    let mut members = body("query", [("key", number(rng, 100))]);
+    for name in NAMES.split(' ').take(count) {
+        if is_present(rng) {
+            members.push(format!(r#""{name}":{}"#, number(rng, 1000)));
+        }
+    }
+    members
+}
+
+fn row(rng: &mut Rng) -> String {
+    let word = |rng: &mut Rng| -> String { (0..rng.usize(2..9)).map(|_| rng.lowercase()).collect() };
+    let name = [word(rng), word(rng)].join(" ");
+    let tags = array(rng.usize(..3), || format!("{:?}", word(rng)));
+    let score = if rng.bool() { number(rng, 1000) } else { "null".to_owned() };
+    format!(r#"{{"id":{},"name":"{name}","tags":{tags},"score":{score}}}"#, number(rng, 1_000_000))
 }

@@ -1,6 +1,8 @@
-//! Messages of many kinds and a handler for them, for benches, instruction counts and flamegraphs.
+//! Messages of many kinds and handlers for them, for benches, instruction counts and flamegraphs.
 
 pub mod input;
 #[allow(missing_docs, reason = "the names are those in the messages")]
 pub mod messages;
 pub mod state;
+#[allow(missing_docs, reason = "the names are those in the messages")]
+pub mod store;

@@ -1,4 +1,4 @@
-//! The handler. Its state never changes, so all requests of a kind cost the same.
+//! The handler for the exercises. Its state never changes, so all requests of a kind cost the same.
 
 use std::collections::{HashMap, HashSet};
 use std::hint::black_box;
@@ -9,7 +9,7 @@ use messenger::{Answer, Config, Context, Duration, Handler, Policy, RpcError};
 use crate::messages::{Offsets, Request, Response, Unseeded};
 
 /// Long enough for a node under valgrind.
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The data in the responses.
 pub struct State {
