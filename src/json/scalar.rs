@@ -83,18 +83,30 @@ pub(crate) fn negative_len(block: &[u8; WIDTH]) -> Option<usize> {
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.
 #[inline]
 pub(crate) fn escape_len(text: &[u8]) -> Option<usize> {
-    match text {
-        [b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', ..] => Some(2),
-        [b'\\', b'u', a, b, c, d, ..] if [a, b, c, d].iter().all(|x| x.is_ascii_hexdigit()) => Some(6),
-        _ => None,
+    if let [b'\\', b'u', a, b, c, d, ..] = *text {
+        return [a, b, c, d].iter().all(|&digit| IS_HEXADECIMAL[usize::from(digit)]).then_some(6);
     }
+    matches!(text, [b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', ..]).then_some(2)
 }
+
+/// With comparisons, the processor would have to predict whether a digit is a letter.
+const IS_HEXADECIMAL: &[bool; 256] = &{
+    let mut table = [false; 256];
+    let mut byte = 0_u8;
+    while byte.is_ascii() {
+        table[byte as usize] = byte.is_ascii_hexdigit();
+        byte += 1;
+    }
+    table
+};
 
 /// Finds the first escape that RFC 8259 does not allow.
 pub(crate) fn find_invalid_escape(text: &[u8]) -> Option<usize> {
     let mut at = 0;
     loop {
-        at += memchr(b'\\', &text[at..])?;
+        if text.get(at) != Some(&b'\\') {
+            at += memchr(b'\\', &text[at..])?;
+        }
         match escape_len(&text[at..]) {
             Some(length) => at += length,
             None => return Some(at),

@@ -23,7 +23,9 @@ pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
         let (character, length) = decode_escape(&bytes[escape..])?;
         decoded.push(character);
         copied = escape + length;
-        next_escape = find_special_from(bytes, copied);
+        // Text in other scripts is a run of escapes.
+        next_escape =
+            if bytes.get(copied) == Some(&b'\\') { Some(copied) } else { find_special_from(bytes, copied) };
     }
     decoded.push_str(&text[copied..]);
     Some(Cow::Owned(decoded))
@@ -32,13 +34,15 @@ pub(crate) fn unescape(text: &str) -> Option<Cow<'_, str>> {
 /// The character of the escape at the start of `text`, and the length of the escape.
 #[inline]
 fn decode_escape(text: &[u8]) -> Option<(char, usize)> {
+    if text.starts_with(br"\u") {
+        return decode_utf16(text);
+    }
     let character = match *text.get(1)? {
         b'b' => '\x08',
         b'f' => '\x0c',
         b'n' => '\n',
         b'r' => '\r',
         b't' => '\t',
-        b'u' => return decode_utf16(text),
         itself => char::from(itself),
     };
     Some((character, 2))
@@ -60,9 +64,11 @@ fn decode_utf16(text: &[u8]) -> Option<(char, usize)> {
 
 #[inline]
 fn code_unit(text: &[u8]) -> Option<u16> {
-    let digits: &[u8; 4] = text.strip_prefix(br"\u")?.first_chunk()?;
+    let digits = u32::from_be_bytes(*text.strip_prefix(br"\u")?.first_chunk()?);
     // Only letters have bit 6, and their lowest four bits count from 1.
-    Some(digits.iter().fold(0, |unit, digit| unit << 4 | u16::from((digit & 15) + 9 * (digit >> 6))))
+    let nibbles = (digits & 0x0f0f_0f0f) + 9 * (digits >> 6 & 0x0101_0101);
+    let [_, high, _, low] = (nibbles | nibbles >> 4).to_be_bytes();
+    Some(u16::from_be_bytes([high, low]))
 }
 
 /// Decodes a key or string. Returns `None` for other values, like [`Value::as_str`](super::value::Value::as_str).

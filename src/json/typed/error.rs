@@ -1,7 +1,10 @@
 //! Errors of reading values, with the location of the wrong value.
+//!
+//! serde drops the error of each variant of an `untagged` enum that does not fit. So an error keeps its parts, and gets its
+//! text only when it is shown.
 
 use std::borrow::Cow;
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 use serde_core::de::{self, Unexpected};
 
@@ -13,14 +16,31 @@ pub(super) struct Error(pub(super) Box<Details>);
 
 #[derive(Debug)]
 pub(super) struct Details {
-    pub(super) expected: Cow<'static, str>,
+    pub(super) expected: Expected,
     /// The wrong value, if serde reports it.
-    pub(super) found: Option<String>,
-    /// The field that is missing.
-    pub(super) missing: Option<&'static str>,
-    /// The index of the [`numbered_nan`] that is the wrong value.
-    pub(super) refused_nan: Option<usize>,
+    pub(super) found: Option<Found>,
     pub(super) location: Option<Location>,
+}
+
+/// What the type needs.
+#[derive(Debug)]
+pub(super) enum Expected {
+    Text(Cow<'static, str>),
+    /// serde's description of a type.
+    Type(String),
+    /// The message of a type that has refused a value.
+    Valid(String),
+    Variants(&'static [&'static str]),
+    Fields(&'static [&'static str]),
+    /// This field, which is missing.
+    Field(&'static str),
+}
+
+#[derive(Debug)]
+pub(super) enum Found {
+    /// The beginning of a string.
+    String(String),
+    Other(Unexpected<'static>),
 }
 
 /// Where the wrong value is.
@@ -37,13 +57,17 @@ pub(super) const KIND: usize = 0;
 impl Error {
     #[cold]
     pub(super) fn expected(expected: impl Into<Cow<'static, str>>) -> Self {
-        Self(Box::new(Details {
-            expected: expected.into(),
-            found: None,
-            missing: None,
-            refused_nan: None,
-            location: None,
-        }))
+        Self::new(Expected::Text(expected.into()), None)
+    }
+
+    fn new(expected: Expected, found: Option<Found>) -> Self {
+        Self(Box::new(Details { expected, found, location: None }))
+    }
+
+    /// The index of the [`numbered_nan`] that is the wrong value.
+    pub(super) fn refused_nan(&self) -> Option<usize> {
+        let Some(Found::Other(Unexpected::Float(number))) = self.0.found else { return None };
+        usize::try_from(number.to_bits() ^ f64::NAN.to_bits()).ok().filter(|_| number.is_nan())
     }
 
     /// Sets the location of the error, unless the location of an inner value is already set.
@@ -59,39 +83,15 @@ impl Error {
         self.0.location = Some(Location { address, is_exact: true });
         self
     }
-
-    /// The error for a value that is not one of these names.
-    fn among(names: &[&str], before: &'static str, if_empty: &'static str) -> Self {
-        if names.is_empty() {
-            return Self::expected(if_empty);
-        }
-        let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-        Self::expected(format!("{before} {}", names.join(", ")))
-    }
 }
 
 impl de::Error for Error {
     fn custom<T: fmt::Display>(text: T) -> Self {
-        Self::expected(format!("a valid value ({})", beginning(&text.to_string(), 200)))
+        Self::new(Expected::Valid(to_string(&text)), None)
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn de::Expected) -> Self {
-        let mut error = Self::expected(in_json(expected.to_string()));
-        if let Unexpected::Float(number) = found {
-            error.0.refused_nan = index_of_nan(number);
-        }
-        error.0.found = match found {
-            Unexpected::Bool(value) => Some(value.to_string()),
-            Unexpected::Unsigned(value) => Some(value.to_string()),
-            Unexpected::Signed(value) => Some(value.to_string()),
-            Unexpected::Float(value) => Some(format!("{value:?}")),
-            Unexpected::Str(text) => Some(format!("{:?}", excerpt(text))),
-            Unexpected::Unit => Some("null".to_owned()),
-            Unexpected::Seq => Some("an array".to_owned()),
-            Unexpected::Map => Some("an object".to_owned()),
-            _ => None,
-        };
-        error
+        Self::new(Expected::Type(to_string(&expected)), Found::new(found))
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn de::Expected) -> Self {
@@ -99,21 +99,19 @@ impl de::Error for Error {
     }
 
     fn invalid_length(_: usize, expected: &dyn de::Expected) -> Self {
-        Self::expected(in_json(expected.to_string()))
+        Self::new(Expected::Type(to_string(&expected)), None)
     }
 
     fn unknown_variant(_: &str, expected: &'static [&'static str]) -> Self {
-        Self::among(expected, "one of", "no variant, because its type has no variants")
+        Self::new(Expected::Variants(expected), None)
     }
 
     fn unknown_field(_: &str, expected: &'static [&'static str]) -> Self {
-        Self::among(expected, "no field but", "no such field")
+        Self::new(Expected::Fields(expected), None)
     }
 
     fn missing_field(field: &'static str) -> Self {
-        let mut error = Self::expected(format!("a field `{field}`"));
-        error.0.missing = Some(field);
-        error
+        Self::new(Expected::Field(field), None)
     }
 
     /// The text has two names of one field. A repeated name causes no error, because only the last one is read.
@@ -124,19 +122,69 @@ impl de::Error for Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.expected)
+        f.write_str(&self.0.expected.text())
     }
 }
 
 impl std::error::Error for Error {}
 
+impl Expected {
+    pub(super) fn text(&self) -> Cow<'static, str> {
+        match self {
+            Self::Text(text) => text.clone(),
+            Self::Type(description) => in_json(description),
+            Self::Valid(message) => format!("a valid value ({})", beginning(message, 200)).into(),
+            Self::Variants([]) => "no variant, because its type has no variants".into(),
+            Self::Variants(names) => format!("one of {}", quoted(names)).into(),
+            Self::Fields([]) => "no such field".into(),
+            Self::Fields(names) => format!("no field but {}", quoted(names)).into(),
+            Self::Field(name) => format!("a field `{name}`").into(),
+        }
+    }
+}
+
+impl Found {
+    fn new(found: Unexpected<'_>) -> Option<Self> {
+        Some(Self::Other(match found {
+            Unexpected::Str(text) => return Some(Self::String(excerpt(text).into_owned())),
+            Unexpected::Bool(value) => Unexpected::Bool(value),
+            Unexpected::Unsigned(value) => Unexpected::Unsigned(value),
+            Unexpected::Signed(value) => Unexpected::Signed(value),
+            Unexpected::Float(value) => Unexpected::Float(value),
+            Unexpected::Unit => Unexpected::Other("null"),
+            Unexpected::Seq => Unexpected::Other("an array"),
+            Unexpected::Map => Unexpected::Other("an object"),
+            _ => return None,
+        }))
+    }
+
+    pub(super) fn text(&self) -> String {
+        match self {
+            Self::String(text) => format!("{text:?}"),
+            Self::Other(Unexpected::Bool(value)) => value.to_string(),
+            Self::Other(Unexpected::Unsigned(value)) => value.to_string(),
+            Self::Other(Unexpected::Signed(value)) => value.to_string(),
+            Self::Other(Unexpected::Float(value)) => format!("{value:?}"),
+            Self::Other(other) => other.to_string(),
+        }
+    }
+}
+
+/// Like [`ToString`], but allocates only once for the usual messages.
+fn to_string(text: &dyn fmt::Display) -> String {
+    let mut string = String::with_capacity(120);
+    write!(string, "{text}").expect("writing to a string cannot fail");
+    string
+}
+
+fn quoted(names: &[&str]) -> String {
+    let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
+    names.join(", ")
+}
+
 /// A NaN with an index as its payload. The error for a wrong type keeps the index.
 pub(super) fn numbered_nan(index: usize) -> f64 {
     f64::from_bits(f64::NAN.to_bits() | index as u64)
-}
-
-fn index_of_nan(number: f64) -> Option<usize> {
-    usize::try_from(number.to_bits() ^ f64::NAN.to_bits()).ok().filter(|_| number.is_nan())
 }
 
 pub(super) fn array_of(count: usize) -> String {
@@ -144,16 +192,16 @@ pub(super) fn array_of(count: usize) -> String {
 }
 
 /// Translates serde's description of a type into the terms of JSON.
-fn in_json(expected: String) -> Cow<'static, str> {
-    if let Some(integer) = describe_integer(&expected) {
+fn in_json(expected: &str) -> Cow<'static, str> {
+    if let Some(integer) = describe_integer(expected) {
         return integer.into();
     }
-    if let Some(count) = element_count(&expected) {
+    if let Some(count) = element_count(expected) {
         return array_of(count).into();
     }
 
     let starts_with = |words: &[&str]| words.iter().any(|word| expected.starts_with(word));
-    match &*expected {
+    match expected {
         "f32" | "f64" => "a number".into(),
         "a boolean" => "true or false".into(),
         "a sequence" => "an array".into(),
@@ -168,7 +216,7 @@ fn in_json(expected: String) -> Cow<'static, str> {
         _ if starts_with(&["struct ", "a map", "internally tagged ", "adjacently tagged "]) => {
             "an object".into()
         }
-        _ => expected.into(),
+        _ => expected.to_owned().into(),
     }
 }
 

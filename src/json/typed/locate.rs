@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
-use super::error::{Details, KIND, Location};
+use super::error::{Details, Expected, KIND, Location};
 use crate::json::error::SchemaError;
 use crate::json::text::{beginning, excerpt};
 use crate::json::value::Value;
@@ -31,10 +31,10 @@ pub(super) fn explain(text: &str, name: &str, kind: Option<&str>, details: Detai
         found = excerpt(Walk { text, at, escapes: true }.value()).into_owned();
     }
 
-    let mut expected = details.expected;
-    match (details.found, details.missing) {
-        (Some(inside), _) if !location.is_exact => found = inside,
-        (_, Some(field)) if location.is_exact => {
+    let mut expected = details.expected.text();
+    match (details.found, details.expected) {
+        (Some(inside), _) if !location.is_exact => found = inside.text(),
+        (_, Expected::Field(field)) if location.is_exact => {
             push_key(&mut path, field);
             expected = "a value".into();
             found = "nothing".to_owned();

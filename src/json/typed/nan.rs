@@ -139,7 +139,7 @@ impl<'a> Search<'_, 'a> {
     ) -> Option<Vec<Null<'a>>> {
         let mut nans = nulls.to_vec();
         while let Err(error) = self.trial(&nans)? {
-            let refused = *nans.get(error.0.refused_nan?)?;
+            let refused = *nans.get(error.refused_nan()?)?;
             nans.retain(|null| !is_similar(null, &refused));
         }
         Some(nans)

@@ -25,6 +25,9 @@ use crate::json::text::Text;
 use crate::json::unescape::{string_at, unescape};
 use crate::json::value::Value;
 
+/// An array with more entries gives no hint of its length. Counting would wait for a cache miss at each element.
+const COUNTED_ENTRIES_MAX: usize = 16 * 1024;
+
 /// The text that all readers of a value share.
 pub(super) struct Source<'de, 't> {
     pub(super) text: Text<'de>,
@@ -194,7 +197,8 @@ impl<'de, 't> Reader<'de, 't> {
         all: impl Iterator<Item = Tree<'e>> + Clone,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let mut elements = Elements { source: self.source, unread: all.clone() };
+        let is_countable = self.tree.inner.len() <= COUNTED_ENTRIES_MAX;
+        let mut elements = Elements { source: self.source, unread: all.clone(), is_countable };
         let value = visitor.visit_seq(&mut elements)?;
         if elements.unread.clone().next().is_none() { Ok(value) } else { Err(too_many(all, elements.unread)) }
     }
@@ -408,6 +412,7 @@ pub(super) fn visit_raw_value<'de, V: Visitor<'de>>(text: &'de str, visitor: V) 
 struct Elements<'de, 't, I> {
     source: &'t Source<'de, 't>,
     unread: I,
+    is_countable: bool,
 }
 
 impl<'de, 'e, I: Iterator<Item = Tree<'e>> + Clone> SeqAccess<'de> for &mut Elements<'de, '_, I> {
@@ -428,7 +433,7 @@ impl<'de, 'e, I: Iterator<Item = Tree<'e>> + Clone> SeqAccess<'de> for &mut Elem
     /// The exact number lets a collection allocate once.
     #[inline]
     fn size_hint(&self) -> Option<usize> {
-        Some(self.unread.clone().count())
+        self.is_countable.then(|| self.unread.clone().count())
     }
 }
 

@@ -11,22 +11,40 @@ use serde_core::de::{self, Deserialize, IntoDeserializer, Visitor};
 
 use super::error::Error;
 use super::read_body::BodyReader;
+use super::variants::Lookup;
 
 /// Reads a body that did not fit `T` as it is. Returns `None` if `T` is no untagged enum, or if no variant fits.
-#[cold]
 #[inline(never)]
 pub(super) fn read_untagged<'de, T: Deserialize<'de>>(body: BodyReader<'de, '_>) -> Option<T> {
-    let read = |notation| T::deserialize(Rewritten { body, notation }).ok();
     // A struct with only optional fields fits any object, so a wrong field would go unnoticed.
-    if read(Notation::Empty).is_some() {
+    if T::deserialize(EmptyObject).is_ok() {
         return None;
     }
+    let read = |notation| T::deserialize(Rewritten { body, notation }).ok();
     read(Notation::NameWithFields).or_else(|| read(Notation::Name))
+}
+
+/// `{}`, for an untagged enum. Its errors allocate nothing.
+struct EmptyObject;
+
+impl<'de> de::Deserializer<'de> for EmptyObject {
+    type Error = Lookup;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Lookup> {
+        if !is_buffer::<V::Value>() {
+            return Err(Lookup::Other);
+        }
+        visitor.visit_map(MapDeserializer::new(iter::empty::<((), ())>()))
+    }
+
+    serde_core::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
+    }
 }
 
 #[derive(Clone, Copy)]
 enum Notation {
-    Empty,
     NameWithFields,
     Name,
 }
@@ -46,8 +64,7 @@ impl<'de> de::Deserializer<'de> for Rewritten<'de, '_> {
         }
         let member = iter::once((self.body.kind, Fields(self.body)));
         match self.notation {
-            Notation::Empty => visitor.visit_map(MapDeserializer::new(member.take(0))),
-            Notation::NameWithFields => visitor.visit_map(MapDeserializer::new(member.take(1))),
+            Notation::NameWithFields => visitor.visit_map(MapDeserializer::new(member)),
             Notation::Name => visitor.visit_str(self.body.kind),
         }
     }
@@ -60,8 +77,8 @@ impl<'de> de::Deserializer<'de> for Rewritten<'de, '_> {
 
 /// Whether `T` is serde's buffer. That type is private, so only its name identifies it.
 fn is_buffer<T>() -> bool {
-    let name = type_name::<T>().trim_end_matches("<'_>");
-    name.starts_with("serde") && name.ends_with("::content::Content")
+    let name = type_name::<T>();
+    name.starts_with("serde") && name.strip_suffix("<'_>").unwrap_or(name).ends_with("::content::Content")
 }
 
 /// The members of a body without `type`, `msg_id` and `in_reply_to`.

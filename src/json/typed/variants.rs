@@ -15,7 +15,7 @@ struct Name<'a>(&'a str);
 
 /// The result of a lookup. It is an error, so that it ends the deserialization.
 #[derive(Debug)]
-enum Lookup {
+pub(super) enum Lookup {
     Missing,
     /// The variant exists, or the type is no plain enum.
     Other,
