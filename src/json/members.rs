@@ -7,10 +7,13 @@ use super::text::Text;
 use super::unescape::{is_named, name_at};
 
 /// Maximum number of slots of a template, and of members in its body.
-pub(crate) const SLOTS_MAX: usize = 15;
+pub(crate) const SLOTS_MAX: usize = 31;
 
 /// Number of boundaries: the start of the line, and the end of each slot.
 pub(crate) const BOUNDARIES: usize = SLOTS_MAX + 1;
+
+/// The offset of each boundary in a line.
+pub(crate) type Boundaries = [u32; BOUNDARIES];
 
 /// The positions of the body and of its members.
 #[derive(Clone, Copy, Debug)]
@@ -24,8 +27,7 @@ pub(crate) enum Members<'a> {
 /// The values that a template has found in a line.
 #[derive(Debug, Default)]
 pub(crate) struct Slots {
-    /// The offset of each boundary in the line.
-    pub(crate) boundaries: [u32; BOUNDARIES],
+    pub(crate) boundaries: Boundaries,
     /// For each boundary after an array or object, the index of this value in `tape`.
     pub(crate) roots: [u32; BOUNDARIES],
     pub(crate) tape: Tape,
@@ -177,7 +179,7 @@ impl Layout {
 impl Slots {
     #[inline(always)]
     pub(crate) fn range(&self, span: &Span) -> Range<usize> {
-        self.resolve(&span.start)..self.resolve(&span.end)
+        span.range(&self.boundaries)
     }
 
     #[inline(always)]
@@ -188,9 +190,14 @@ impl Slots {
         let root = self.roots[usize::from(field.value.end.boundary) % BOUNDARIES];
         self.tape.tree(root as usize)
     }
+}
 
+impl Span {
     #[inline(always)]
-    fn resolve(&self, offset: &Offset) -> usize {
-        self.boundaries[usize::from(offset.boundary) % BOUNDARIES] as usize + usize::from(offset.bytes)
+    pub(crate) fn range(&self, boundaries: &Boundaries) -> Range<usize> {
+        let resolve = |offset: &Offset| {
+            boundaries[usize::from(offset.boundary) % BOUNDARIES] as usize + usize::from(offset.bytes)
+        };
+        resolve(&self.start)..resolve(&self.end)
     }
 }

@@ -53,6 +53,12 @@ impl Entry {
         self.start as usize..self.end as usize
     }
 
+    /// The same entry at another position.
+    #[inline(always)]
+    pub(crate) const fn moved_to(self, range: Range<usize>) -> Self {
+        Self { start: narrow(range.start), end: narrow(range.end), ..self }
+    }
+
     /// The range without the quotes or brackets.
     #[inline(always)]
     pub(crate) const fn inside(self) -> Range<usize> {
@@ -96,6 +102,15 @@ impl Tape {
     pub(crate) fn push(&mut self, entry: Entry) {
         self.room(1)[0] = entry;
         self.length += 1;
+    }
+
+    #[inline(always)]
+    pub(crate) fn extend(&mut self, entries: impl ExactSizeIterator<Item = Entry>) {
+        let count = entries.len();
+        for (room, entry) in self.room(count).iter_mut().zip(entries) {
+            *room = entry;
+        }
+        self.length += count;
     }
 
     /// Room for at least `count` more entries.

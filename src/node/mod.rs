@@ -170,6 +170,12 @@ impl<H: Handler> Node<H> {
         self.core.bad_record.take()
     }
 
+    /// The reader, whose memory the reactor frees.
+    #[cfg(unix)]
+    pub(crate) const fn reader(&mut self) -> &mut Reader {
+        &mut self.reader
+    }
+
     /// Returns the records to commit, or `None` if there are no records or a commit is in progress. Call this after each
     /// turn, and [`handle_durable`](Self::handle_durable) after the commit.
     pub fn poll_persist(&mut self) -> Option<&Records> {

@@ -35,12 +35,16 @@ use crate::store::{Folder, Store as _};
 use crate::time::{Duration, Instant};
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::wire::out::{LOW_WATER, OutBuffer};
+use crate::wire::shrink::Shrink as _;
 
 const STDIN: Token = Token(0);
 const STDOUT: Token = Token(1);
 const SIGNALS: Token = Token(2);
 const OTHER_THREADS: Token = Token(3);
 const ALARM: Token = Token(4);
+
+/// Time for which the buffers keep the memory of a long message, for the next one.
+const MEMORY_KEPT: Duration = Duration::from_secs(1);
 
 /// Reactor options. Later versions can add fields, so end a literal with `..Options::default()`.
 #[derive(Clone, Debug)]
@@ -152,6 +156,8 @@ struct Reactor {
     /// The time of the next report of metrics, or [`Instant::END`] while no line arrives.
     report_at: Instant,
     alarm: Alarm,
+    /// When to free the memory of long messages, or [`Instant::END`] if the buffers are small.
+    shrink_at: Instant,
     spin: Spin,
     /// Number of lines at the last report.
     lines_reported: u64,
@@ -215,6 +221,7 @@ impl Reactor {
             stats_interval: options.stats_interval,
             report_at: Instant::END,
             alarm,
+            shrink_at: Instant::END,
             spin: Spin::default(),
             lines_reported: 0,
         })
@@ -280,6 +287,10 @@ impl Reactor {
         // An error means that the poll has a wake-up already.
         node.set_wake(move || drop(waker.wake()));
 
+        self.lines.keep_memory();
+        self.out.keep_memory();
+        node.reader().keep_memory();
+
         if self.trace.is_on() {
             node.start_trace();
         }
@@ -304,7 +315,23 @@ impl Reactor {
             node.handle_written(self.now);
         }
         self.observe(node);
+        self.shrink_when_due(node);
         Ok(())
+    }
+
+    /// Frees the memory of long messages, at most once in [`MEMORY_KEPT`].
+    fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>) {
+        if self.shrink_at <= self.now {
+            self.lines.shrink();
+            self.out.shrink();
+            node.reader().shrink();
+            self.shrink_at = Instant::END;
+        }
+
+        let is_large = self.lines.is_large() || self.out.is_large() || node.reader().is_large();
+        if is_large && self.shrink_at == Instant::END {
+            self.shrink_at = self.now + MEMORY_KEPT;
+        }
     }
 
     /// Commits the records of this turn, and then releases its output.
@@ -419,6 +446,7 @@ impl Reactor {
             Instant::END
         };
 
+        let wake_at = wake_at.min(self.shrink_at);
         if self.alarm.is_set() { wake_at } else { wake_at.min(self.report_at) }
     }
 

@@ -1,18 +1,15 @@
 //! Learns [templates](super::template) from valid messages.
 
-use std::mem;
 use std::ops::Range;
-
-use smallvec::SmallVec;
 
 use super::envelope::UncheckedEnvelope;
 use super::lines::Line;
 use super::name::Name;
-use super::template::{
-    ALTERNATIVES_MAX, CREDIT_MAX, Expect, SEGMENT_MAX, SEGMENTS_MAX, Segment, TEMPLATE_COST, TEMPLATES_MAX,
-    Template, Templates,
-};
-use crate::json::members::{BOUNDARIES, Field, Layout, Offset, SLOTS_MAX, Span};
+use super::nested::NestedReader;
+use super::outline::{Outline, common_tag, scalar_slot};
+use super::segments::{Added, Expect, SEGMENT_MAX, Segments};
+use super::template::{CREDIT_MAX, TEMPLATE_COST, TEMPLATES_MAX, Template, Templates};
+use crate::json::members::{Field, Layout, SLOTS_MAX};
 use crate::json::parser::Parser;
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
@@ -46,89 +43,23 @@ impl Templates {
 
     /// Returns `None` if the message is too unusual for a template.
     fn add_template(&mut self, text: Text<'_>, message: Tree<'_>) -> Option<()> {
-        let mut draft = Draft::new(text);
+        let mut draft = Draft::new(text, &mut self.nested);
         let template = draft.message(message)?;
-        // An escaped name differs from the name itself, and a newline would end the line.
-        if draft.texts().flatten().any(|byte| matches!(byte, b'\\' | b'\n')) {
-            return None;
-        }
-        if self.known.len() == TEMPLATES_MAX {
-            self.is_full = true;
-            return None;
-        }
+        let parts = draft.outline.template(self.known.len())?;
 
-        let segments_before = self.segment_count;
-        let end = Expect::End(u8::try_from(self.known.len()).ok()?);
-        let expects = draft.slots.iter().map(|slot| slot.expect).chain([end]);
-        let mut last = 0;
-        for (text, expect) in draft.texts().zip(expects) {
-            let mut segments = text.chunks(SEGMENT_MAX).peekable();
-            while let Some(text) = segments.next() {
-                let expect = if segments.peek().is_some() { Expect::More } else { expect };
-                last = self.add_segment(last, text, expect)?;
-            }
-        }
-
-        // Without a new segment, the template is known already.
-        if self.segment_count > segments_before {
-            self.known.push(template);
+        let added = if self.known.len() < TEMPLATES_MAX { self.segments.add(parts) } else { Added::NoRoom };
+        match added {
+            Added::New => self.known.push(template),
+            Added::Known => {}
+            Added::NoRoom => self.is_full = true,
         }
         Some(())
     }
 
-    /// Adds a segment after `parent`, unless it is there already. Returns its index, or `None` if there is no room.
-    fn add_segment(&mut self, parent: u16, text: &[u8], expect: Expect) -> Option<u16> {
-        // The last alternative that must come before the new segment.
-        let mut earlier = 0;
-        let mut alternatives = 0;
-        let mut index = self.segments[usize::from(parent)].next;
-        while index != 0 {
-            let segment = &self.segments[usize::from(index)];
-            if segment.text() == text && segment.expect.is_like(expect) {
-                return Some(index);
-            }
-            // Frequent templates are usually learned first, so older segments stay in front.
-            if segment.expect.rank() <= expect.rank() {
-                earlier = index;
-            }
-            index = segment.alternative;
-            alternatives += 1;
-        }
-
-        if alternatives == ALTERNATIVES_MAX || self.segment_count == SEGMENTS_MAX {
-            self.is_full = true;
-            return None;
-        }
-        self.insert_segment(parent, earlier, text, expect)
-    }
-
-    /// Inserts a segment after `parent`: behind the alternative `earlier`, or as the first alternative if that is 0.
-    #[inline(always)]
-    fn insert_segment(&mut self, parent: u16, earlier: u16, text: &[u8], expect: Expect) -> Option<u16> {
-        let index = u16::try_from(self.segment_count).ok()?;
-        self.segment_count += 1;
-
-        let link = match earlier {
-            0 => &mut self.segments[usize::from(parent)].next,
-            _ => &mut self.segments[usize::from(earlier)].alternative,
-        };
-        let alternative = mem::replace(link, index);
-
-        let unused = !(u32::MAX >> (SEGMENT_MAX - text.len()));
-        let length = u8::try_from(text.len()).ok()?;
-        let parent = &self.segments[usize::from(parent)];
-        let boundary = parent.boundary + u8::from(parent.expect != Expect::More);
-
-        let segment = &mut self.segments[usize::from(index)];
-        *segment = Segment { unused, length, boundary, expect, alternative, ..Segment::NONE };
-        segment.text[..text.len()].copy_from_slice(text);
-        Some(index)
-    }
-
     fn remove_all(&mut self) {
-        self.segments[0] = Segment::NONE;
-        self.segment_count = 1;
+        self.segments = Segments::new();
         self.known.clear();
+        self.nested.remove_fields();
         self.is_full = false;
         // Keep some credit, so that the most frequent templates are learned again at once.
         self.credit = CREDIT_MAX / 4;
@@ -138,27 +69,16 @@ impl Templates {
 /// A template that is being learned. Its methods return `None` if the message is too unusual.
 struct Draft<'a> {
     text: Text<'a>,
-    /// The start of the line, and the end of each slot.
-    boundaries: SmallVec<[usize; BOUNDARIES]>,
-    slots: SmallVec<[Slot; BOUNDARIES]>,
+    outline: Outline<'a>,
+    nested: &'a mut NestedReader,
     /// The values without their quotes, indexed by [`Name`].
     parts: [Option<Range<usize>>; Name::COUNT],
 }
 
-/// A value that can differ between the lines of a template.
-struct Slot {
-    start: usize,
-    expect: Expect,
-}
-
 impl<'a> Draft<'a> {
-    fn new(text: Text<'a>) -> Self {
-        Self {
-            text,
-            boundaries: SmallVec::from_slice(&[0]),
-            slots: SmallVec::new(),
-            parts: Default::default(),
-        }
+    fn new(text: Text<'a>, nested: &'a mut NestedReader) -> Self {
+        let outline = Outline::new(text.line.as_bytes(), 0..text.line.len());
+        Self { text, outline, nested, parts: Default::default() }
     }
 
     fn message(&mut self, message: Tree<'_>) -> Option<Template> {
@@ -169,20 +89,20 @@ impl<'a> Draft<'a> {
                     layout = Some(self.body(value)?);
                 }
                 Name::Body | Name::Other => return None,
-                name => self.value(name, value.root)?,
+                name => self.value(name, key, value.root)?,
             }
         }
 
         let msg_id = match self.part(Name::MsgId) {
-            Some(digits) => Some(self.span(digits)?),
+            Some(digits) => Some(self.outline.span(digits)?),
             None => None,
         };
         let in_reply_to = match self.part(Name::InReplyTo) {
-            Some(digits) => Some(self.span(digits)?),
+            Some(digits) => Some(self.outline.span(digits)?),
             None => None,
         };
         Some(Template {
-            src: self.span(self.part(Name::Src)?)?,
+            src: self.outline.span(self.part(Name::Src)?)?,
             msg_id,
             in_reply_to,
             dest: self.text.line[self.part(Name::Dest)?].into(),
@@ -200,18 +120,13 @@ impl<'a> Draft<'a> {
                 return None;
             }
             let name = Name::at(self.text, key).in_body();
-            self.value(name, value)?;
+            self.value(name, key, value)?;
 
             let field = Field {
                 name: self.text.line[key.range()].into(),
-                key: self.span(key.range())?,
-                value: self.span(value.range())?,
-                tag: match value.tag {
-                    Tag::Array | Tag::Object => None,
-                    // The slot takes any scalar.
-                    Tag::Negative => Some(Tag::Scalar),
-                    tag => Some(tag),
-                },
+                key: self.outline.span(key.range())?,
+                value: self.outline.span(value.range())?,
+                tag: (!matches!(value.tag, Tag::Array | Tag::Object)).then(|| common_tag(value)),
             };
             if name == Name::Other {
                 unreserved.push(field.clone());
@@ -220,61 +135,34 @@ impl<'a> Draft<'a> {
         }
 
         Some(Layout {
-            body: self.span(body.root.range())?,
+            body: self.outline.span(body.root.range())?,
             members: members.into(),
             unreserved: unreserved.into(),
         })
     }
 
-    /// Adds the value of the key `name`.
-    fn value(&mut self, name: Name, value: Entry) -> Option<()> {
-        let (expect, slot) = match value.tag {
-            Tag::Key | Tag::String => (Expect::String, value.inside()),
-            Tag::Natural => (Expect::Digits, value.range()),
-            Tag::Negative | Tag::Scalar => (Expect::Scalar, value.range()),
-            Tag::Naturals | Tag::Array | Tag::Object => (Expect::Nested, value.range()),
-        };
+    /// Adds the value of a key.
+    fn value(&mut self, name: Name, key: Entry, value: Entry) -> Option<()> {
+        let (expect, slot) = scalar_slot(value).unwrap_or_else(|| {
+            (Expect::Nested(self.nested.number_of(&self.text.line[key.range()])), value.range())
+        });
 
         let is_first = self.parts[name as usize].replace(slot.clone()).is_none();
         let is_usual = match name {
             Name::Src | Name::Dest | Name::Type => is_first && expect == Expect::String,
             Name::MsgId | Name::InReplyTo => is_first && expect == Expect::Digits,
-            Name::Id => is_first && expect != Expect::Nested,
+            Name::Id => is_first && !matches!(expect, Expect::Nested(_)),
             Name::Body | Name::Other => true,
         };
 
         if !matches!(name, Name::Dest | Name::Type) {
-            self.slots.push(Slot { start: slot.start, expect });
-            self.boundaries.push(slot.end);
+            self.outline.add_slot(expect, slot)?;
         }
-        (is_usual && self.slots.len() <= SLOTS_MAX).then_some(())
+        is_usual.then_some(())
     }
 
     fn part(&self, name: Name) -> Option<Range<usize>> {
         self.parts[name as usize].clone()
-    }
-
-    /// The texts around the slots.
-    fn texts(&self) -> impl Iterator<Item = &'a [u8]> {
-        let line = self.text.line.as_bytes();
-        let ends = self.slots.iter().map(|slot| slot.start).chain([line.len()]);
-        self.boundaries.iter().zip(ends).map(|(&start, end)| &line[start..end])
-    }
-
-    /// Converts a range of this line to a span, which is valid for all lines of the template.
-    fn span(&self, range: Range<usize>) -> Option<Span> {
-        // The slot of an empty string ends where it starts. Its start must not count from that boundary.
-        let before_start = self.boundaries.iter().rposition(|&boundary| boundary < range.start)?;
-        let before_end = self.boundaries.iter().rposition(|&boundary| boundary <= range.end)?;
-        Some(Span {
-            start: self.offset(before_start, range.start)?,
-            end: self.offset(before_end, range.end)?,
-        })
-    }
-
-    fn offset(&self, boundary: usize, at: usize) -> Option<Offset> {
-        let bytes = u8::try_from(at - self.boundaries[boundary]).ok()?;
-        Some(Offset { boundary: u8::try_from(boundary).ok()?, bytes })
     }
 }
 
@@ -367,40 +255,10 @@ mod tests {
     fn templates_share_their_equal_beginning() {
         let mut templates = Templates::new();
         learn(&mut templates, &with_members(r#""a":1,"b":2"#));
-        let before = templates.segment_count;
+        let before = templates.segments.len();
 
         learn(&mut templates, &with_members(r#""a":1,"c":2"#));
-        assert_eq!(templates.segment_count, before + [r#","c":"#, "}}"].len());
-    }
-
-    #[test]
-    fn alternatives_are_ordered_by_rank_and_then_by_age() {
-        let mut templates = Templates::new();
-        templates.add_segment(0, b"more", Expect::More);
-        templates.add_segment(0, b"scalar", Expect::Scalar);
-        templates.add_segment(0, b"older", Expect::String);
-        templates.add_segment(0, b"newer", Expect::Digits);
-
-        let mut index = templates.segments[0].next;
-        for text in ["older", "newer", "scalar", "more"] {
-            let segment = &templates.segments[usize::from(index)];
-            assert_eq!(segment.text(), text.as_bytes());
-            index = segment.alternative;
-        }
-        assert_eq!(index, 0);
-    }
-
-    #[test]
-    fn the_number_of_segments_is_limited() {
-        let mut templates = Templates::new();
-        let mut last = 0;
-        for _ in 1..SEGMENTS_MAX {
-            last = templates.add_segment(last, b"x", Expect::More).unwrap();
-        }
-        assert!(!templates.is_full);
-
-        assert_eq!(templates.add_segment(last, b"x", Expect::More), None);
-        assert!(templates.is_full);
+        assert_eq!(templates.segments.len(), before + [r#","c":"#, "}}"].len());
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use memchr::memrchr;
 use simdutf8::basic::from_utf8;
 
+use super::shrink::Shrink;
 use crate::json::scan::find_line;
 use crate::json::text::Text;
 
@@ -36,6 +37,8 @@ pub struct LineBuffer {
     limit: usize,
     /// Number of dropped bytes of a line that is too long.
     skipped: Option<u64>,
+    /// Whether only [`shrink`](Self::shrink) frees memory.
+    keeps_memory: bool,
 }
 
 /// A line of input, without its newline.
@@ -94,7 +97,8 @@ pub enum NextLine<'a> {
 impl LineBuffer {
     /// A buffer for lines of at most `limit` bytes, without the newline.
     pub fn new(limit: usize) -> Self {
-        Self { bytes: vec![0; READ_SIZE + MARGIN], start: 0, whole: 0, end: 0, limit, skipped: None }
+        let bytes = vec![0; READ_SIZE + MARGIN];
+        Self { bytes, start: 0, whole: 0, end: 0, limit, skipped: None, keeps_memory: false }
     }
 
     /// Space for the next read, never empty and at most [`READ_SIZE`] bytes.
@@ -120,19 +124,22 @@ impl LineBuffer {
             *self.skipped.get_or_insert(0) += (self.end - self.start) as u64;
             self.clear();
         } else if self.start > 0 {
-            self.bytes.copy_within(self.start..self.end, 0);
-            self.end -= self.start;
-            self.start = 0;
-            self.whole = 0;
+            self.move_to_front();
         }
 
         let room = self.bytes.len() - MARGIN;
         if self.end == room {
             self.grow(room);
-        } else if room > CAPACITY_KEPT && self.end <= READ_SIZE / 2 {
-            self.bytes.truncate(READ_SIZE + MARGIN);
-            self.bytes.shrink_to_fit();
+        } else if !self.keeps_memory {
+            self.shrink();
         }
+    }
+
+    fn move_to_front(&mut self) {
+        self.bytes.copy_within(self.start..self.end, 0);
+        self.end -= self.start;
+        self.whole -= self.start;
+        self.start = 0;
     }
 
     /// Doubles the `room` of a full buffer, up to the size of the longest line. Without enough memory, skips the line.
@@ -189,6 +196,24 @@ impl LineBuffer {
         self.start = 0;
         self.whole = 0;
         self.end = 0;
+    }
+}
+
+impl Shrink for LineBuffer {
+    fn keep_memory(&mut self) {
+        self.keeps_memory = true;
+    }
+
+    fn is_large(&self) -> bool {
+        self.bytes.len() > CAPACITY_KEPT + MARGIN
+    }
+
+    fn shrink(&mut self) {
+        if self.is_large() && self.end - self.start <= READ_SIZE / 2 {
+            self.move_to_front();
+            self.bytes.truncate(READ_SIZE + MARGIN);
+            self.bytes.shrink_to_fit();
+        }
     }
 }
 

@@ -14,7 +14,11 @@ mod name;
 mod nested;
 #[doc(hidden)]
 pub mod out;
+mod outline;
 pub(crate) mod reader;
+mod segments;
+mod shapes;
+pub(crate) mod shrink;
 pub(crate) mod template;
 
 pub use self::body::{Body, OwnedBody};

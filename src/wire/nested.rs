@@ -4,6 +4,8 @@ use std::num::NonZeroUsize;
 
 use memchr::memchr;
 
+use super::segments::NestedSlot;
+use super::shapes::Shapes;
 use crate::json::flat::check_flat;
 use crate::json::grammar::check_nested;
 use crate::json::index::Index;
@@ -14,20 +16,42 @@ use crate::json::text::MAX_DEPTH;
 /// Number of objects around the value of a field: the envelope and the body.
 const FIELD_DEPTH: usize = 2;
 
-/// Checks nested values. simd-json indexes a line once, from the first value on that needs an index.
+/// Maximum number of fields with their own shapes. Further fields share those of the last one.
+const FIELDS_MAX: u8 = 32;
+
+/// Checks nested values. simd-json indexes a line once, from the first value on that has no known [shape](Shapes).
 #[derive(Debug)]
 pub(super) struct NestedReader {
     pub(super) index: Index,
     /// Whether `index` belongs to the current line.
     is_indexed: bool,
+    /// The name and the shapes of each field.
+    fields: Vec<(Box<str>, Shapes)>,
 }
 
 impl NestedReader {
     pub(super) fn new() -> Self {
-        Self { index: Index::new(), is_indexed: false }
+        Self { index: Index::new(), is_indexed: false, fields: Vec::new() }
     }
 
-    /// Appends the array or object at `start` to the tape, and returns its end. An empty tape means a new line.
+    /// Returns the number of the field with this name.
+    pub(super) fn number_of(&mut self, name: &str) -> u8 {
+        for number in 0..FIELDS_MAX {
+            match self.fields.get(usize::from(number)) {
+                Some((known, _)) if **known != *name => continue,
+                Some(_) => {}
+                None => self.fields.push((name.into(), Shapes::new())),
+            }
+            return number;
+        }
+        FIELDS_MAX - 1
+    }
+
+    pub(super) fn remove_fields(&mut self) {
+        self.fields.clear();
+    }
+
+    /// Appends the array or object of a slot to the tape, and returns its end. An empty tape means a new line.
     ///
     /// The line begins with `bytes`, and ends at `length` or a newline. Sets `escapes` if the value can have a backslash.
     #[inline(never)]
@@ -35,22 +59,43 @@ impl NestedReader {
         &mut self,
         bytes: &[u8],
         length: Option<NonZeroUsize>,
+        NestedSlot { start, field, .. }: NestedSlot,
+        escapes: &mut bool,
+        tape: &mut Tape,
+    ) -> Option<usize> {
+        let root = tape.len();
+        if root == 0 {
+            self.is_indexed = false;
+        }
+
+        let line = length.map_or(bytes, |length| &bytes[..length.get()]);
+        if let Some(end) = check_flat(line, start, tape) {
+            return Some(end);
+        }
+
+        let (_, shapes) = self.fields.get_mut(usize::from(field))?;
+        if !shapes.take_turn() {
+            return self.read_indexed(line, length, start, escapes, tape);
+        }
+        if let Some(end) = shapes.read(bytes, start, line.len(), escapes, tape) {
+            return Some(end);
+        }
+
+        let end = self.read_indexed(line, length, start, escapes, tape)?;
+        let (_, shapes) = &mut self.fields[usize::from(field)];
+        shapes.learn(line, tape.tree(root));
+        Some(end)
+    }
+
+    #[inline(never)]
+    fn read_indexed(
+        &mut self,
+        bytes: &[u8],
+        length: Option<NonZeroUsize>,
         start: usize,
         escapes: &mut bool,
         tape: &mut Tape,
     ) -> Option<usize> {
-        if tape.len() == 0 {
-            self.is_indexed = false;
-        }
-
-        let bytes = match length {
-            Some(length) => &bytes[..length.get()],
-            None => bytes,
-        };
-        if let Some(end) = check_flat(bytes, start, tape) {
-            return Some(end);
-        }
-
         let rest = bytes.get(start..)?;
         let tokens = if self.is_indexed {
             self.index.tokens_from(start)
@@ -72,9 +117,30 @@ impl NestedReader {
 mod tests {
     use super::*;
 
+    /// A reader with one field.
+    fn reader() -> NestedReader {
+        let mut reader = NestedReader::new();
+        reader.number_of("a");
+        reader
+    }
+
+    const fn slot(start: usize) -> NestedSlot {
+        NestedSlot { start, field: 0, boundary: 1 }
+    }
+
     /// Returns the end of the value at `start`, in a line that ends at a newline.
     fn value_end(text: &str, start: usize) -> Option<usize> {
-        NestedReader::new().read(text.as_bytes(), None, start, &mut false, &mut Tape::default())
+        reader().read(text.as_bytes(), None, slot(start), &mut false, &mut Tape::default())
+    }
+
+    #[test]
+    fn fields_beyond_the_limit_share_the_last_number() {
+        let mut reader = NestedReader::new();
+        for _ in 0..2 {
+            for number in 0..=FIELDS_MAX {
+                assert_eq!(reader.number_of(&number.to_string()), number.min(FIELDS_MAX - 1));
+            }
+        }
     }
 
     #[test]
@@ -88,7 +154,7 @@ mod tests {
         assert_eq!(value_end("[[1\n]]\n", 0), None);
         for (length, end) in [(4, None), (5, Some(5))] {
             let length = NonZeroUsize::new(length);
-            assert_eq!(NestedReader::new().read(b"[[1]]", length, 0, &mut false, &mut Tape::default()), end);
+            assert_eq!(reader().read(b"[[1]]", length, slot(0), &mut false, &mut Tape::default()), end);
         }
     }
 
@@ -110,9 +176,7 @@ mod tests {
             for length in [None, NonZeroUsize::new(line.len())] {
                 let text = format!("{line}\n\\");
                 let mut escapes = before;
-                NestedReader::new()
-                    .read(text.as_bytes(), length, 0, &mut escapes, &mut Tape::default())
-                    .unwrap();
+                reader().read(text.as_bytes(), length, slot(0), &mut escapes, &mut Tape::default()).unwrap();
                 assert_eq!(escapes, after, "{line}");
             }
         }
@@ -120,13 +184,13 @@ mod tests {
 
     #[test]
     fn an_index_serves_all_values_of_one_line() {
-        let mut reader = NestedReader::new();
+        let mut reader = reader();
         let mut tape = Tape::default();
         let line = b"[[1]],[[2,3]]\n";
-        assert_eq!(reader.read(line, None, 0, &mut false, &mut tape), Some(5));
-        assert_eq!(reader.read(line, None, 6, &mut false, &mut tape), Some(13));
+        assert_eq!(reader.read(line, None, slot(0), &mut false, &mut tape), Some(5));
+        assert_eq!(reader.read(line, None, slot(6), &mut false, &mut tape), Some(13));
 
         tape.clear();
-        assert_eq!(reader.read(b"[[456]]\n", None, 0, &mut false, &mut tape), Some(7));
+        assert_eq!(reader.read(b"[[456]]\n", None, slot(0), &mut false, &mut tape), Some(7));
     }
 }

@@ -1,5 +1,7 @@
 //! Output buffer: takes complete lines, and allows partial writes.
 
+use super::shrink::Shrink;
+
 /// High-water mark: the node stops reading when this many bytes of output wait, or more.
 pub const HIGH_WATER: usize = 256 * 1024;
 
@@ -23,12 +25,14 @@ pub struct OutBuffer {
     bytes: Vec<u8>,
     written: usize,
     ended: usize,
+    /// Whether only [`shrink`](Self::shrink) frees memory.
+    keeps_memory: bool,
 }
 
 impl OutBuffer {
     /// An empty buffer.
     pub const fn new() -> Self {
-        Self { bytes: Vec::new(), written: 0, ended: 0 }
+        Self { bytes: Vec::new(), written: 0, ended: 0, keeps_memory: false }
     }
 
     /// The bytes that wait to be written.
@@ -56,9 +60,11 @@ impl OutBuffer {
 
         if self.written == self.ended {
             self.bytes.clear();
-            self.bytes.shrink_to(CAPACITY_KEPT);
             self.written = 0;
             self.ended = 0;
+            if !self.keeps_memory {
+                self.shrink();
+            }
         } else if self.written >= HIGH_WATER && self.written >= self.len() {
             // Moves at most as many bytes as were written since the last move.
             self.bytes.drain(..self.written);
@@ -104,6 +110,23 @@ impl OutBuffer {
         debug_assert!(lines.last().is_none_or(|&last| last == b'\n'), "half a line");
         self.start_line().extend_from_slice(lines);
         self.ended = self.bytes.len();
+    }
+}
+
+impl Shrink for OutBuffer {
+    fn keep_memory(&mut self) {
+        self.keeps_memory = true;
+    }
+
+    fn is_large(&self) -> bool {
+        self.bytes.capacity() > CAPACITY_KEPT
+    }
+
+    #[inline]
+    fn shrink(&mut self) {
+        if self.bytes.is_empty() {
+            self.bytes.shrink_to(CAPACITY_KEPT);
+        }
     }
 }
 

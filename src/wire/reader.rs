@@ -4,7 +4,8 @@
 //! line without a template is parsed whole, and can become a template.
 
 use super::envelope::{Envelope, SchemaError, UncheckedEnvelope};
-use super::lines::{Line, LineBuffer, NextLine};
+use super::lines::{Line, LineBuffer, NextLine, READ_SIZE};
+use super::shrink::Shrink;
 use super::template::Templates;
 use crate::json::error::SyntaxError;
 use crate::json::parser::Parser;
@@ -14,6 +15,8 @@ use crate::json::parser::Parser;
 pub(crate) struct Reader {
     templates: Templates,
     parser: Parser,
+    /// Whether only [`shrink`](Self::shrink) frees the memory of the templates.
+    keeps_memory: bool,
 }
 
 /// The result of reading a line. A separate tag (`repr`) takes fewer instructions to test.
@@ -59,7 +62,7 @@ impl Reader {
             }
         }
 
-        self.shrink();
+        self.end_turn();
         true
     }
 
@@ -70,7 +73,7 @@ impl Reader {
         } else {
             self.read_whole(line, take)
         };
-        self.shrink();
+        self.end_turn();
         result
     }
 
@@ -78,7 +81,10 @@ impl Reader {
     #[inline(never)]
     fn read_whole<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
         self.templates.count_miss();
-        self.templates.shrink();
+        // Two large indexes would double the peak of memory.
+        if line.bytes().len() > READ_SIZE {
+            self.templates.shrink();
+        }
 
         let mut unchecked = UncheckedEnvelope::default();
         let message = match unchecked.read(&mut self.parser, line) {
@@ -95,11 +101,26 @@ impl Reader {
         }
     }
 
-    /// Frees the memory that a long line needed.
     #[inline]
+    fn end_turn(&mut self) {
+        self.parser.shrink();
+        if !self.keeps_memory {
+            self.templates.shrink();
+        }
+    }
+}
+
+impl Shrink for Reader {
+    fn keep_memory(&mut self) {
+        self.keeps_memory = true;
+    }
+
+    fn is_large(&self) -> bool {
+        self.templates.is_large()
+    }
+
     fn shrink(&mut self) {
         self.templates.shrink();
-        self.parser.shrink();
     }
 }
 

@@ -1,10 +1,8 @@
 //! Templates of lines: the fast way to read a message that differs from an earlier message only in its values. Nearly all
 //! messages to a node are of this kind.
 //!
-//! A template is a line without its values: segments of text, with slots for values between them. `dest` and `type` rarely
-//! change, so they belong to the text. Templates are learned from valid messages. They form a tree, in which equal
-//! beginnings are shared. A line is a valid message if it has all segments of a template, and a value of the same kind in
-//! each slot. An array or object is one value, which [simd-json reads](super::nested). All other lines are parsed whole.
+//! A [template](super::segments) of a line is learned from a valid message. `dest` and `type` rarely change, so they belong to
+//! its text. An array or object is one value, which [`nested`](super::nested) reads. All other lines are parsed whole.
 
 use std::borrow::Cow;
 use std::num::NonZeroUsize;
@@ -12,30 +10,19 @@ use std::num::NonZeroUsize;
 use simdutf8::basic::from_utf8;
 
 use super::envelope::{Body, Envelope};
-use super::lines::{Line, Lines, MARGIN};
+use super::lines::{Line, Lines};
 use super::nested::NestedReader;
-use crate::json::lanes::{WIDTH, specials};
-use crate::json::members::{BOUNDARIES, Layout, Members, Slots, Span};
-use crate::json::scalar::{escape_len, leading_digits, scalar_len};
-use crate::json::scan::{self, find_special, find_special_far};
+pub use super::segments::SEGMENT_MAX;
+use super::segments::{Match, NestedSlot, Segments};
+use crate::json::index::Index;
+use crate::json::members::{Layout, Members, Slots, Span};
 use crate::json::tape::{TEXT_MAX, narrow};
 use crate::json::text::Text;
 use crate::json::unescape::unescape;
 use crate::json::value::Integer;
 
-/// Maximum length of a segment in bytes. Longer text is split into several segments.
-pub const SEGMENT_MAX: usize = 2 * WIDTH;
-
-const _: () = assert!(SEGMENT_MAX <= MARGIN, "a line buffer lets a template look so far ahead");
-
-/// Maximum number of segments. At the limit, all templates are removed as soon as there is enough credit.
-pub(super) const SEGMENTS_MAX: usize = 1024;
-
-/// Maximum number of templates. The members of an echo message alone have 144 possible orders.
-pub(super) const TEMPLATES_MAX: usize = 256;
-
-/// Maximum number of alternatives that can follow a segment. They are compared one after the other.
-pub(super) const ALTERNATIVES_MAX: usize = 32;
+/// Maximum number of templates. Six fields have 720 orders, and ten optional fields 1,024 combinations.
+pub(super) const TEMPLATES_MAX: usize = 2048;
 
 /// The credit that a new template costs. Each line adds 1, so on average at most one template is learned in 32 lines.
 pub(super) const TEMPLATE_COST: u32 = 32;
@@ -46,13 +33,9 @@ pub(super) const CREDIT_MAX: u32 = 128 * TEMPLATE_COST;
 /// The known templates.
 #[derive(Debug)]
 pub struct Templates {
-    /// The tree. The first segment is a sentinel that matches any text: its `next` is the root, and a search without a
-    /// match ends at the sentinel.
-    pub(super) segments: Box<[Segment; SEGMENTS_MAX]>,
-    /// Number of segments in use, the sentinel included.
-    pub(super) segment_count: usize,
+    pub(super) segments: Segments,
     pub(super) known: Vec<Template>,
-    /// Whether a template could not be learned because there was no room.
+    /// Whether a template found no room. Then all templates are removed as soon as there is enough credit.
     pub(super) is_full: bool,
     /// Number of lines that matched a template since the last line that matched no template.
     hits: u32,
@@ -60,52 +43,9 @@ pub struct Templates {
     pub(super) credit: u32,
     /// The values of the last line.
     slots: Slots,
-    nested: NestedReader,
+    pub(super) nested: NestedReader,
     /// Whether the last line can have a backslash.
     escapes: bool,
-}
-
-/// A line that matches a template.
-#[derive(Clone, Copy)]
-struct Match {
-    template: u8,
-    length: NonZeroUsize,
-}
-
-/// A segment of text, and the kind of value after it.
-#[derive(Clone, Copy, Debug)]
-#[repr(align(64))]
-pub(super) struct Segment {
-    pub(super) text: [u8; SEGMENT_MAX],
-    /// One bit for each byte of `text` after the end of the segment.
-    pub(super) unused: u32,
-    pub(super) length: u8,
-    /// The number of the boundary at the end of the slot.
-    pub(super) boundary: u8,
-    pub(super) expect: Expect,
-    /// The first segment that can follow, or 0 if no such segment is known.
-    pub(super) next: u16,
-    /// The next alternative to this segment, or 0 if this is the last one.
-    pub(super) alternative: u16,
-}
-
-/// What follows a segment in a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Expect {
-    /// Another segment.
-    More,
-    /// The inside of a string, up to its closing quote.
-    String,
-    /// An integer of at most 16 digits, without a sign.
-    Digits,
-    /// Any number, `true`, `false` or `null`.
-    Scalar,
-    /// An array or object.
-    Nested,
-    /// The end of the line, which is a message of this template.
-    End(u8),
-    /// No segment matched the line.
-    Stop,
 }
 
 /// The parts of all messages of a template: the text of `dest` and `type`, and the spans of the other parts.
@@ -121,49 +61,12 @@ pub(super) struct Template {
     pub(super) is_bare: bool,
 }
 
-impl Expect {
-    /// The order in which alternatives after equal text are tried: first slots for one kind of value, then slots for any
-    /// scalar, then more text. After more text, no other alternative is tried.
-    pub(super) const fn rank(self) -> u8 {
-        match self {
-            Self::String | Self::Digits | Self::Nested | Self::End(_) | Self::Stop => 0,
-            Self::Scalar => 1,
-            Self::More => 2,
-        }
-    }
-
-    /// Whether both values are equal. Two ends of a line are equal even if their templates differ.
-    pub(super) fn is_like(self, other: Self) -> bool {
-        self == other || matches!((self, other), (Self::End(_), Self::End(_)))
-    }
-}
-
-impl Segment {
-    /// A segment that matches any text, and has no next segment.
-    pub(super) const NONE: Self = Self {
-        text: [0; SEGMENT_MAX],
-        unused: u32::MAX,
-        length: 0,
-        boundary: 0,
-        expect: Expect::Stop,
-        next: 0,
-        alternative: 0,
-    };
-
-    pub(super) fn text(&self) -> &[u8] {
-        &self.text[..usize::from(self.length)]
-    }
-}
-
 impl Templates {
     /// An empty set of templates.
     pub fn new() -> Self {
-        // Allocate on the heap from the start, because an array would first be built on the stack.
-        let segments = vec![Segment::NONE; SEGMENTS_MAX].into_boxed_slice();
         Self {
-            segments: segments.try_into().unwrap_or_else(|_| unreachable!("there are as many")),
-            segment_count: 1,
-            known: Vec::with_capacity(TEMPLATES_MAX),
+            segments: Segments::new(),
+            known: Vec::new(),
             is_full: false,
             hits: 0,
             credit: CREDIT_MAX,
@@ -200,12 +103,12 @@ impl Templates {
     ) -> Option<T> {
         let (bytes, text) = lines.ahead()?;
         let found = self.find(bytes, None)?;
-        if !lines.allows(found.length.get()) {
+        if !lines.allows(found.end) {
             return None;
         }
 
         self.envelope(text, found, |envelope| {
-            lines.advance(found.length.get());
+            lines.advance(found.end);
             take(envelope)
         })
     }
@@ -224,55 +127,14 @@ impl Templates {
             return None;
         }
 
-        let segments = &*self.segments;
-        // With an offset of 32 bits, the compiler needs no checks for overflow.
-        let mut at = 0_u32;
-        self.escapes = false;
-        self.slots.tape.clear();
-        let mut next = segments[0].next;
-        loop {
-            // Find the first alternative with the text of the line. The remainders avoid bounds checks.
-            let ahead = block(bytes, at as usize)?;
-            let mut segment = &segments[usize::from(next) % SEGMENTS_MAX];
-            while scan::equal_32(ahead, &segment.text) | segment.unused != u32::MAX {
-                segment = &segments[usize::from(segment.alternative) % SEGMENTS_MAX];
-            }
-
-            // Find the end of its slot. The two frequent kinds of slots come first.
-            let start = at as usize + usize::from(segment.length);
-            let end = if segment.expect == Expect::String
-                && let Some(end) = string_end(bytes, start, &mut self.escapes)
-            {
-                end
-            } else if segment.expect == Expect::Digits
-                && let Some(end) = digits_end(bytes, start)
-            {
-                end
-            } else if segment.expect == Expect::More {
-                at = narrow(start);
-                next = segment.next;
-                continue;
-            } else if let Expect::End(template) = segment.expect
-                && is_line_end(bytes, length, start)
-            {
-                return Some(Match { template, length: NonZeroUsize::new(start)? });
-            } else if segment.expect == Expect::Nested && matches!(bytes.get(start), Some(b'[' | b'{')) {
-                let Slots { roots, tape, .. } = &mut self.slots;
-                roots[usize::from(segment.boundary) % BOUNDARIES] = narrow(tape.len());
-                self.nested.read(bytes, length, start, &mut self.escapes, tape)?
-            } else if let Some(length) = scalar_slot_len(segment.expect, &bytes[start..]) {
-                start + length
-            } else if segment.expect == Expect::Stop {
-                return None;
-            } else {
-                next = segment.alternative;
-                continue;
-            };
-
-            at = narrow(end);
-            next = segment.next;
-            self.slots.boundaries[usize::from(segment.boundary) % BOUNDARIES] = at;
-        }
+        let Self { segments, slots: Slots { boundaries, roots, tape }, nested, escapes, .. } = self;
+        *escapes = false;
+        tape.clear();
+        let read_nested = |slot: NestedSlot, escapes: &mut bool| {
+            roots[slot.boundary] = narrow(tape.len());
+            nested.read(bytes, length, slot, escapes, tape)
+        };
+        segments.find(bytes, 0, boundaries, escapes, read_nested, |at| is_line_end(bytes, length, at))
     }
 
     /// Passes on the message that [`find`](Self::find) has found at the start of `text`. Returning it would copy it.
@@ -285,7 +147,7 @@ impl Templates {
     ) -> Option<T> {
         let Self { ref known, ref mut hits, ref slots, escapes, .. } = *self;
         let template = known.get(usize::from(found.template))?;
-        let text = Text { line: text.get(..found.length.get())?, escapes };
+        let text = Text { line: text.get(..found.end)?, escapes };
 
         let msg_id = match &template.msg_id {
             Some(span) => Some(Integer::new(text.get(slots.range(span))?)),
@@ -319,11 +181,16 @@ impl Templates {
         self.credit = CREDIT_MAX.min(self.credit.saturating_add(hits).saturating_add(1));
     }
 
+    /// Whether a long line has left more memory than usual lines need.
+    pub(super) const fn is_large(&self) -> bool {
+        self.nested.index.is_large()
+    }
+
     /// Frees the memory that a long line needed.
     #[inline]
     pub(super) fn shrink(&mut self) {
-        if self.nested.index.is_large() {
-            self.nested = NestedReader::new();
+        if self.is_large() {
+            self.nested.index = Index::new();
             self.slots = Slots::default();
         }
     }
@@ -335,12 +202,6 @@ impl Default for Templates {
     }
 }
 
-/// The `SIZE` bytes from `start` on.
-#[inline(always)]
-fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
-    bytes.get(start..start + SIZE)?.first_chunk()
-}
-
 /// Whether a line ends at the offset `at`. Without a `length`, it ends at a newline.
 #[inline(always)]
 fn is_line_end(bytes: &[u8], length: Option<NonZeroUsize>, at: usize) -> bool {
@@ -350,57 +211,13 @@ fn is_line_end(bytes: &[u8], length: Option<NonZeroUsize>, at: usize) -> bool {
     }
 }
 
-/// The end of a string, before its closing quote.
-#[inline(always)]
-fn string_end(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
-    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    let length = (specials(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
-    if ahead.get(length) == Some(&b'"') {
-        return Some(start + length);
-    }
-
-    let end = start + length + find_special_far(&bytes[start + length..])?;
-    match bytes[end] {
-        b'"' => Some(end),
-        _ => escaped_string_end(bytes, end, escapes),
-    }
-}
-
-#[cold]
-fn escaped_string_end(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
-    *escapes = true;
-    loop {
-        match bytes.get(end)? {
-            b'"' => return Some(end),
-            b'\\' => end += escape_len(&bytes[end..])?,
-            // A control character, such as the end of the line.
-            _ => return None,
-        }
-        end += find_special(bytes.get(end..)?)?;
-    }
-}
-
-/// The end of a short integer without a sign, before a comma or a bracket.
-#[inline(always)]
-fn digits_end(bytes: &[u8], start: usize) -> Option<usize> {
-    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
-    let length = leading_digits(ahead.first_chunk()?);
-    let is_integer = matches!(ahead[0], b'1'..=b'9') || length == 1;
-    (is_integer && matches!(ahead.get(length), Some(b',' | b'}'))).then_some(start + length)
-}
-
-/// The length of the value in a slot for any scalar. `None` for other slots.
-#[cold]
-#[inline(never)]
-fn scalar_slot_len(expect: Expect, text: &[u8]) -> Option<usize> {
-    if expect == Expect::Scalar { scalar_len(text) } else { None }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json::lanes::WIDTH;
     use crate::json::parser::Parser;
     use crate::wire::lines::LineBuffer;
+    use crate::wire::segments::{ALTERNATIVES_MAX, SEGMENTS_MAX};
 
     fn echo(id: &str, echo: &str) -> String {
         format!(
@@ -453,9 +270,9 @@ mod tests {
                 for value in values {
                     assert!(read(&mut templates, &line(value)).is_some(), "{} in {order:?}", line(value));
                 }
-                let known = (templates.known.len(), templates.segment_count);
+                let known = (templates.known.len(), templates.segments.len());
                 learn(&mut templates, Padded::new(&line("2")).line());
-                assert_eq!((templates.known.len(), templates.segment_count), known, "nothing was new");
+                assert_eq!((templates.known.len(), templates.segments.len()), known, "nothing was new");
             }
         }
     }
@@ -486,7 +303,7 @@ mod tests {
     fn at_a_limit_all_templates_are_removed_and_learned_again() {
         // The first input reaches the limit of alternatives, and the second the limit of templates.
         let many = |n: usize| format!("2,\"key {n}\":3");
-        let few = |n: usize| format!("2,\"key {}\":3,\"other {}\":4", n / 16, n % 16);
+        let few = |n: usize| format!("2,\"key {}\":3,\"other {}\":4", n / 64, n % 64);
         for (room, member) in [(ALTERNATIVES_MAX, &many as &dyn Fn(usize) -> String), (TEMPLATES_MAX, &few)] {
             let mut templates = Templates::new();
             learn(&mut templates, Padded::new(&echo("1", "2")).line());
@@ -506,7 +323,7 @@ mod tests {
                     assert_eq!(read(&mut templates, &line).is_some(), !templates.is_full, "{n}");
                 }
             }
-            assert!(templates.known.len() <= TEMPLATES_MAX && templates.segment_count <= SEGMENTS_MAX);
+            assert!(templates.known.len() <= TEMPLATES_MAX && templates.segments.len() <= SEGMENTS_MAX);
             let cost = if templates.is_full { CREDIT_MAX } else { TEMPLATE_COST };
             assert!(templates.credit < cost, "the credit is used up");
         }

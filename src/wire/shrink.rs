@@ -1,0 +1,17 @@
+//! Buffers that grow for a long message.
+
+/// A buffer that frees the memory of a long message. By default, it does so after each such message.
+///
+/// The next long message then causes a page fault for each page, which takes longer than reading the message. A shell with
+/// a clock can free the memory less often.
+#[cfg_attr(not(unix), allow(dead_code, reason = "only the reactor has a clock"))]
+pub(crate) trait Shrink {
+    /// Keeps the memory until [`shrink`](Self::shrink) is called.
+    fn keep_memory(&mut self);
+
+    /// Whether the buffer has more memory than usual messages need.
+    fn is_large(&self) -> bool;
+
+    /// Frees that memory, unless a message is in it.
+    fn shrink(&mut self);
+}
