@@ -230,6 +230,7 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
             break;
         }
 
+        cx.continuations.tasks.start_round();
         while let Some(end) = cx.continuations.tasks.poll() {
             cx.core.end_task(end, cx.out);
         }

@@ -3,7 +3,6 @@
 //! Each request or task is a future that the node polls on its only thread. While a future waits, it cannot hold a
 //! reference to the handler or the node. Instead, it queues commands, which the node runs between polls.
 
-use std::cell::Cell;
 use std::fmt;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -19,7 +18,7 @@ use super::message::answered_twice;
 use super::oneshot::{Receiver, oneshot};
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
-use super::tasks::{Commands, TaskEnd};
+use super::tasks::Commands;
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
@@ -60,7 +59,7 @@ impl<H: 'static> Context<'_, H> {
 
         let deferred = self.defer(request);
         let future = handler(self.handle());
-        self.continuations.tasks.start(future.map(|response| TaskEnd { request: Some(deferred), response }));
+        self.continuations.tasks.start(Some(deferred), future);
         Ok(())
     }
 
@@ -99,17 +98,14 @@ impl<H: 'static> Context<'_, H> {
     {
         self.check_room_for_tasks()?;
 
-        let future = task(self.handle()).map(|result| {
-            let response = result.map(|()| Answer::new(""));
-            TaskEnd { request: None, response }
-        });
-        self.continuations.tasks.start(future);
+        let future = task(self.handle()).map(|result| result.map(|()| Answer::new("")));
+        self.continuations.tasks.start(None, future);
         Ok(())
     }
 
     fn check_room_for_tasks(&self) -> Result<(), RpcError> {
         let limit = self.core.config.max_waiting;
-        if self.continuations.tasks.running.len() < limit {
+        if self.continuations.tasks.len() < limit {
             return Ok(());
         }
         Err(RpcError::temporarily_unavailable(format!("{limit} tasks run, which is the maximum")))
@@ -168,7 +164,7 @@ impl<H: 'static> Handle<H> {
     /// Waits at least this long.
     pub async fn sleep(&self, delay: impl Into<Duration>) {
         let delay = delay.into();
-        let (sender, receiver) = oneshot();
+        let (sender, receiver) = oneshot::<(), ()>();
         self.with(move |_, cx| cx.start_once(delay, false, move |_, _| sender.send(()))).await;
         receiver.await;
     }
@@ -180,7 +176,7 @@ impl<H: 'static> Handle<H> {
         T: 'static,
         F: FnOnce(&mut H, &mut Context<'_, H>) -> T + 'static,
     {
-        let (sender, receiver) = oneshot();
+        let (sender, receiver) = oneshot::<T, ()>();
         self.queue(move |handler, cx| sender.send(act(handler, cx)));
         receiver
     }
@@ -212,11 +208,8 @@ impl<H: 'static> WaitingCall<H> {
     pub(crate) fn send(self) -> PendingCall<H> {
         let Self { node, peer, body, policy } = self;
         let (sender, receiver) = oneshot();
-        let id = Rc::new(Cell::new(None));
-        let sent_id = Rc::clone(&id);
-
         node.queue(move |_, cx| {
-            let error_sender = sender.clone();
+            let other_sender = sender.clone();
             let callback =
                 cx.continuations.store(|_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
                     sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
@@ -225,12 +218,12 @@ impl<H: 'static> WaitingCall<H> {
             let call = cx.call(peer.as_str(), "").whole_body(|line| body.append_to(line)).policy(policy);
             // When the node exits, it waits for the task's request, if there is one, but not for this call.
             match call.send(Some(callback), false) {
-                Ok(id) => sent_id.set(Some(id)),
-                Err(error) => error_sender.send(Err(error)),
+                Ok(id) => other_sender.set_work(id),
+                Err(error) => other_sender.send(Err(error)),
             }
         });
 
-        PendingCall { node, id: Some(id), receiver }
+        PendingCall { node, receiver: Some(receiver) }
     }
 }
 
@@ -246,26 +239,27 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
 /// The future of a call. If it is dropped before the reply, the call is cancelled.
 pub(crate) struct PendingCall<H: 'static> {
     node: Handle<H>,
-    /// Gets the id when the request is sent. `None` after the call has ended.
-    id: Option<Rc<Cell<Option<CallId>>>>,
-    receiver: Receiver<Result<OwnedReply, CallError>>,
+    /// Gets the id when the request is sent, and then the outcome. `None` after the call has ended.
+    receiver: Option<Receiver<Result<OwnedReply, CallError>, CallId>>,
 }
 
 impl<H> Future for PendingCall<H> {
     type Output = Result<OwnedReply, CallError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        let outcome = ready!(Pin::new(&mut self.receiver).poll(cx));
-        self.id = None;
+        let receiver = self.receiver.as_mut().expect("a future is not polled after its end");
+        let outcome = ready!(Pin::new(receiver).poll(cx));
+        self.receiver = None;
         Poll::Ready(outcome)
     }
 }
 
 impl<H> Drop for PendingCall<H> {
     fn drop(&mut self) {
-        let Some(id) = self.id.take() else { return };
+        let Some(receiver) = self.receiver.take() else { return };
+        receiver.forget_waker();
         self.node.queue(move |_, cx| {
-            if let Some(id) = id.get() {
+            if let Some(id) = receiver.work() {
                 cx.cancel_call(id);
             }
         });

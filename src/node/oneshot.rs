@@ -5,37 +5,53 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-pub(super) fn oneshot<T>() -> (Sender<T>, Receiver<T>) {
-    let shared = Rc::new(RefCell::new(State { value: None, waker: None }));
+/// `W` identifies the work that produces the value, so that the receiver can cancel it.
+pub(super) fn oneshot<T, W>() -> (Sender<T, W>, Receiver<T, W>) {
+    let shared = Rc::new(RefCell::new(State { value: None, work: None, waker: None }));
     (Sender(Rc::clone(&shared)), Receiver(shared))
 }
 
-type Shared<T> = Rc<RefCell<State<T>>>;
+type Shared<T, W> = Rc<RefCell<State<T, W>>>;
 
-struct State<T> {
+struct State<T, W> {
     value: Option<T>,
+    work: Option<W>,
     /// Wakes the receiver.
     waker: Option<Waker>,
 }
 
 /// Sends the value. The receiver wakes when the last sender is gone, and panics if there is no value.
-pub(super) struct Sender<T>(Shared<T>);
+pub(super) struct Sender<T, W>(Shared<T, W>);
 
-pub(super) struct Receiver<T>(Shared<T>);
+pub(super) struct Receiver<T, W>(Shared<T, W>);
 
-impl<T> Sender<T> {
+impl<T, W> Sender<T, W> {
     pub(super) fn send(self, value: T) {
         self.0.borrow_mut().value = Some(value);
     }
+
+    pub(super) fn set_work(&self, work: W) {
+        self.0.borrow_mut().work = Some(work);
+    }
 }
 
-impl<T> Clone for Sender<T> {
+impl<T, W: Copy> Receiver<T, W> {
+    pub(super) fn work(&self) -> Option<W> {
+        self.0.borrow().work
+    }
+
+    pub(super) fn forget_waker(&self) {
+        self.0.borrow_mut().waker = None;
+    }
+}
+
+impl<T, W> Clone for Sender<T, W> {
     fn clone(&self) -> Self {
         Self(Rc::clone(&self.0))
     }
 }
 
-impl<T> Drop for Sender<T> {
+impl<T, W> Drop for Sender<T, W> {
     fn drop(&mut self) {
         let is_last = Rc::strong_count(&self.0) <= 2;
         if is_last && let Some(waker) = self.0.borrow_mut().waker.take() {
@@ -44,7 +60,7 @@ impl<T> Drop for Sender<T> {
     }
 }
 
-impl<T> Future for Receiver<T> {
+impl<T, W> Future for Receiver<T, W> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {

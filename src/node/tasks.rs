@@ -2,31 +2,41 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use slab::Slab;
 
 use super::answer::Answer;
 use super::deferred::Deferred;
+use super::inbox::lock;
 use crate::wire::error::RpcError;
+
+/// When the last task ends, the memory for more tasks than this is freed.
+const CAPACITY_KEPT: usize = 16 * 1024;
 
 /// The tasks of a node, and their commands of type `C`.
 pub(super) struct Tasks<C> {
-    pub(super) running: FuturesUnordered<Task>,
-    pub(super) commands: Commands<C>,
+    running: Slab<Task>,
+    /// The signal for each index of `running`. Later tasks reuse it: a stale waker only causes a needless poll.
+    signals: Vec<(Arc<Signal>, Waker)>,
     woken: Arc<Woken>,
-    /// Sets `woken`.
-    waker: Waker,
+    /// The tasks that the current round polls.
+    round: VecDeque<usize>,
+    pub(super) commands: Commands<C>,
 }
 
-pub(super) type Task = Pin<Box<dyn Future<Output = TaskEnd>>>;
+struct Task {
+    future: Pin<Box<dyn Future<Output = Result<Answer, RpcError>>>>,
+    /// `None` for a background task.
+    request: Option<Deferred>,
+}
 
 /// The result of a task that has ended.
 pub(super) struct TaskEnd {
@@ -38,50 +48,190 @@ pub(super) struct TaskEnd {
 /// Commands of tasks, the oldest first.
 pub(super) type Commands<C> = Rc<RefCell<VecDeque<C>>>;
 
-/// Whether a task can continue. The flag is atomic, because wakers have to be `Sync`.
+/// The tasks that can continue, in the order of their wake-ups. It has a lock, because wakers have to be `Sync`.
 #[derive(Default)]
-struct Woken(AtomicBool);
+struct Woken {
+    indices: Mutex<VecDeque<usize>>,
+    /// Whether there is an index. Each message reads this flag, without the lock.
+    is_any: AtomicBool,
+}
 
-impl Wake for Woken {
+/// Wakes one task.
+struct Signal {
+    index: usize,
+    /// Whether the task is woken and not polled yet.
+    is_queued: AtomicBool,
+    woken: Arc<Woken>,
+}
+
+impl Wake for Signal {
     fn wake(self: Arc<Self>) {
-        self.0.store(true, Ordering::Relaxed);
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if !self.is_queued.swap(true, Ordering::AcqRel) {
+            let mut indices = lock(&self.woken.indices);
+            indices.push_back(self.index);
+            self.woken.is_any.store(true, Ordering::Relaxed);
+        }
     }
 }
 
 impl<C> Tasks<C> {
     pub(super) fn new() -> Self {
-        let woken = Arc::<Woken>::default();
-        let waker = Waker::from(Arc::clone(&woken));
-        Self { running: FuturesUnordered::new(), commands: Commands::default(), woken, waker }
+        Self {
+            running: Slab::new(),
+            signals: Vec::new(),
+            woken: Arc::default(),
+            round: VecDeque::new(),
+            commands: Commands::default(),
+        }
     }
 
-    pub(super) fn start(&mut self, task: impl Future<Output = TaskEnd> + 'static) {
-        self.running.push(Box::pin(task));
-        self.woken.0.store(true, Ordering::Relaxed);
+    pub(super) fn len(&self) -> usize {
+        self.running.len()
+    }
+
+    pub(super) fn start(
+        &mut self,
+        request: Option<Deferred>,
+        future: impl Future<Output = Result<Answer, RpcError>> + 'static,
+    ) {
+        let index = self.running.insert(Task { future: Box::pin(future), request });
+        if index == self.signals.len() {
+            let signal = Arc::new(Signal { index, is_queued: false.into(), woken: Arc::clone(&self.woken) });
+            self.signals.push((Arc::clone(&signal), signal.into()));
+        }
+        self.signals[index].0.wake_by_ref();
     }
 
     /// Whether a task can continue or there are commands.
     pub(super) fn is_ready(&self) -> bool {
-        let may_poll = !self.running.is_empty() && self.woken.0.load(Ordering::Relaxed);
-        may_poll || !self.commands.borrow().is_empty()
+        self.woken.is_any.load(Ordering::Relaxed) || !self.commands.borrow().is_empty()
     }
 
-    /// Polls tasks until one ends or panics. Returns `None` if all of them wait.
+    /// Starts a round with the tasks that are woken. Tasks that they wake belong to the next round.
+    pub(super) fn start_round(&mut self) {
+        if self.woken.is_any.load(Ordering::Relaxed) {
+            let mut indices = lock(&self.woken.indices);
+            mem::swap(&mut *indices, &mut self.round);
+            self.woken.is_any.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Polls the tasks of the round until one ends or panics. Returns `None` at the end of the round.
     pub(super) fn poll(&mut self) -> Option<thread::Result<TaskEnd>> {
-        self.woken.0.store(false, Ordering::Relaxed);
-        if self.running.is_empty() {
-            return None;
+        loop {
+            let index = self.round.pop_front()?;
+            let Some((signal, waker)) = self.signals.get(index) else { continue };
+            signal.is_queued.swap(false, Ordering::AcqRel);
+            let Some(task) = self.running.get_mut(index) else { continue };
+
+            let poll = || task.future.as_mut().poll(&mut Context::from_waker(waker));
+            let result = match catch_unwind(AssertUnwindSafe(poll)) {
+                Ok(Poll::Pending) => continue,
+                Ok(Poll::Ready(response)) => Ok(response),
+                Err(panic) => Err(panic),
+            };
+            return Some(self.end(index, result));
+        }
+    }
+
+    fn end(
+        &mut self,
+        index: usize,
+        result: thread::Result<Result<Answer, RpcError>>,
+    ) -> thread::Result<TaskEnd> {
+        let Task { future, request } = self.running.remove(index);
+        if self.running.is_empty() && self.signals.len() > CAPACITY_KEPT {
+            self.running = Slab::new();
+            self.signals = Vec::new();
         }
 
-        let mut cx = Context::from_waker(&self.waker);
-        match catch_unwind(AssertUnwindSafe(|| self.running.poll_next_unpin(&mut cx))) {
-            Ok(Poll::Ready(Some(end))) => Some(Ok(end)),
-            Ok(Poll::Ready(None) | Poll::Pending) => None,
-            Err(panic) => Some(Err(panic)),
-        }
+        let dropped = catch_unwind(AssertUnwindSafe(|| drop(future)));
+        result.and_then(|response| dropped.map(|()| TaskEnd { request, response }))
     }
 
     pub(super) fn next_command(&self) -> Option<C> {
         self.commands.borrow_mut().pop_front()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use super::*;
+
+    type Wakers = Rc<RefCell<Vec<(u32, Waker)>>>;
+
+    /// Starts a task that records each poll, and ends at the last one.
+    fn start(tasks: &mut Tasks<()>, name: u32, mut polls: u32, wakers: &Wakers) {
+        let wakers = Rc::clone(wakers);
+        let future = poll_fn(move |cx| {
+            wakers.borrow_mut().push((name, cx.waker().clone()));
+            polls -= 1;
+            if polls == 0 { Poll::Ready(Ok(Answer::new(""))) } else { Poll::Pending }
+        });
+        tasks.start(None, future);
+    }
+
+    /// Returns the names and wakers of the polled tasks.
+    fn run_round(tasks: &mut Tasks<()>, wakers: &Wakers) -> (Vec<u32>, Vec<Waker>) {
+        tasks.start_round();
+        while let Some(end) = tasks.poll() {
+            assert!(end.is_ok());
+        }
+        wakers.take().into_iter().unzip()
+    }
+
+    #[test]
+    fn tasks_are_polled_once_in_the_order_of_their_wake_ups() {
+        let (mut tasks, polled) = (Tasks::new(), Wakers::default());
+        for name in 0..3 {
+            start(&mut tasks, name, 9, &polled);
+        }
+        let (names, wakers) = run_round(&mut tasks, &polled);
+        assert_eq!(names, [0, 1, 2]);
+        assert!(!tasks.is_ready());
+
+        for index in [2, 0, 2] {
+            wakers[index].wake_by_ref();
+        }
+        assert!(tasks.is_ready());
+        assert_eq!(run_round(&mut tasks, &polled).0, [2, 0]);
+    }
+
+    #[test]
+    fn the_waker_of_an_ended_task_does_not_hide_the_next_task() {
+        let (mut tasks, polled) = (Tasks::new(), Wakers::default());
+        start(&mut tasks, 0, 1, &polled);
+        let stale = run_round(&mut tasks, &polled).1.remove(0);
+
+        for polls_before_the_start in [0, 1] {
+            stale.wake_by_ref();
+            for _ in 0..polls_before_the_start {
+                assert!(run_round(&mut tasks, &polled).0.is_empty());
+            }
+            start(&mut tasks, 1, 1, &polled);
+            assert_eq!(run_round(&mut tasks, &polled).0, [1]);
+        }
+    }
+
+    #[test]
+    fn memory_is_freed_only_after_many_tasks() {
+        for (count, kept) in [(CAPACITY_KEPT, CAPACITY_KEPT), (CAPACITY_KEPT + 1, 0)] {
+            let (mut tasks, polled) = (Tasks::new(), Wakers::default());
+            for _ in 0..count {
+                start(&mut tasks, 0, 1, &polled);
+            }
+            let (_, stale) = run_round(&mut tasks, &polled);
+            assert_eq!(tasks.signals.len(), kept);
+
+            stale.iter().for_each(Waker::wake_by_ref);
+            start(&mut tasks, 1, 1, &polled);
+            assert_eq!(run_round(&mut tasks, &polled).0, [1]);
+        }
     }
 }
