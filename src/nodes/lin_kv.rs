@@ -1,9 +1,10 @@
 //! `lin-kv`: linearizable registers.
 
 use crate::json::text::excerpt;
-use crate::json::value::{OwnedValue, Value};
-use crate::kv::{Cas, Kv, Lin, Service};
-use crate::node::{Answer, Context, Handle, Handler, Request};
+use crate::json::value::OwnedValue;
+use crate::kv::{Lin, Service};
+use crate::node::{CallError, CallOutcome, Context, Deferred, Handler, Request};
+use crate::rpc::retry::Policy;
 use crate::time::Duration;
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -13,6 +14,12 @@ pub const ANSWER_WITHIN: Duration = Duration::from_millis(950);
 
 /// The call to the service times out this long before the response is due, because real timers fire late.
 const MARGIN: Duration = Duration::from_millis(50);
+
+/// Why sending a response cannot fail.
+const VALID: &str = "its fields are valid";
+
+/// Number of attempts of a read.
+const READ_ATTEMPTS: u32 = 3;
 
 /// Forwards each request to Maelstrom's service `lin-kv`, and the reply to the client.
 ///
@@ -46,44 +53,55 @@ impl Handler for LinKv {
     }
 }
 
-/// Forwards a request to a service.
-pub(super) fn forward<S: Service + 'static, H: 'static>(
+/// The part of a request that its response needs.
+enum Operation {
+    Read,
+    Write,
+    Cas { from: OwnedValue },
+}
+
+/// Forwards a request to a service. One call needs no async code, and a callback takes half the time.
+pub(super) fn forward<S: Service, H>(
     request: &Request<'_>,
     timeout: Duration,
     cx: &mut Context<'_, H>,
 ) -> Result<(), RpcError> {
-    let service = move |node: Handle<H>| Kv::<S, _>::new(&node).within(timeout);
-    let field = |name| request.required(name).map(Value::detach);
-
-    match request.kind() {
-        "read" => {
-            let key = field("key")?;
-            cx.wait(request, async move |node| {
-                let value: OwnedValue = service(node).read(key).await?;
-                Ok(Answer::new("read_ok").field("value", value))
-            })
-        }
-        "write" => {
-            let key = field("key")?;
-            let value = field("value")?;
-            cx.wait(request, async move |node| {
-                service(node).write(key, value).await?;
-                Ok(Answer::new("write_ok"))
-            })
-        }
+    let (operation, policy, fields): (_, _, &[_]) = match request.kind() {
+        "read" => (Operation::Read, Policy::repeat(READ_ATTEMPTS, timeout / READ_ATTEMPTS), &["key"]),
+        "write" => (Operation::Write, Policy::once(timeout), &["key", "value"]),
         "cas" => {
-            let key = field("key")?;
-            let from = field("from")?;
-            let to = field("to")?;
-            cx.wait(request, async move |node| match service(node).cas(key, &from, to).await? {
-                Cas::Swapped => Ok(Answer::new("cas_ok")),
-                Cas::Differs => {
-                    let text = format!("the value is not {}", excerpt(from.raw()));
-                    Err(RpcError::precondition_failed(text))
-                }
-                Cas::Missing => Err(RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "there is no such key")),
-            })
+            request.required("key")?;
+            let from = request.required("from")?.detach();
+            (Operation::Cas { from }, Policy::once(timeout), &["key", "from", "to"])
         }
-        kind => Err(RpcError::not_supported(kind)),
+        kind => return Err(RpcError::not_supported(kind)),
+    };
+
+    let client = cx.defer(request);
+    let mut call = cx.call(S::NAME, request.kind()).policy(policy);
+    for name in fields {
+        call = call.field(name, request.required(name)?);
     }
+    Ok(call.then(move |_, outcome, cx| respond(client, &operation, outcome, cx))?)
+}
+
+fn respond<H>(client: Deferred, operation: &Operation, outcome: CallOutcome<'_>, cx: &mut Context<'_, H>) {
+    let error = match (operation, outcome) {
+        (Operation::Read, Ok(reply)) => match reply.body.required("value") {
+            Ok(value) => return cx.answer(client, "read_ok").field("value", value).send().expect(VALID),
+            Err(error) => CallError::from(error).into(),
+        },
+        (Operation::Write, Ok(_)) => return cx.answer(client, "write_ok").send().expect(VALID),
+        (Operation::Cas { .. }, Ok(_)) => return cx.answer(client, "cas_ok").send().expect(VALID),
+        (Operation::Read, Err(error)) => error.of_read().into(),
+        (Operation::Write, Err(error)) => error.into(),
+        (Operation::Cas { from }, Err(error)) => match error.code() {
+            ErrorCode::PRECONDITION_FAILED => {
+                RpcError::precondition_failed(["the value is not ", &excerpt(from.raw())].concat())
+            }
+            ErrorCode::KEY_DOES_NOT_EXIST => RpcError::new(error.code(), "there is no such key"),
+            _ => error.into(),
+        },
+    };
+    cx.answer_error(client, &error);
 }

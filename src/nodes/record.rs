@@ -32,9 +32,9 @@ impl DiskLog {
     }
 
     pub(super) fn persist<H>(&mut self, record: &impl ToJson, cx: &mut Context<'_, H>) {
-        let record = to_value(record);
-        self.note(record.raw().as_bytes());
-        cx.persist(record.raw());
+        let record = to_json(record);
+        self.note(&record);
+        cx.persist(&record);
     }
 
     /// Whether a snapshot is due, because the records since the last snapshot are longer than that snapshot. So all
@@ -49,22 +49,27 @@ impl DiskLog {
     }
 
     /// Replaces the log by these records, which contain the whole state.
-    pub(super) fn replace<H>(&mut self, records: &[OwnedValue], cx: &mut Context<'_, H>) {
-        cx.snapshot(records[0].raw());
+    pub(super) fn replace<H>(&mut self, records: &[Vec<u8>], cx: &mut Context<'_, H>) {
+        cx.snapshot(&records[0]);
         for record in &records[1..] {
-            cx.persist(record.raw());
+            cx.persist(record);
         }
 
-        self.snapshot_bytes = records.iter().map(|record| record.raw().len()).sum();
+        self.snapshot_bytes = records.iter().map(Vec::len).sum();
         self.record_bytes = 0;
     }
 }
 
-/// Returns a value as JSON.
-pub(super) fn to_value(value: &(impl ToJson + ?Sized)) -> OwnedValue {
+/// Returns the text of a record.
+pub(super) fn to_json(value: &(impl ToJson + ?Sized)) -> Vec<u8> {
     let mut text = Vec::new();
     assert!(value.write_field(&mut text), "nodes write only JSON");
-    Value::of_checked(str::from_utf8(&text).expect("JSON is text")).detach()
+    text
+}
+
+/// Returns a value as JSON.
+pub(super) fn to_value(value: &(impl ToJson + ?Sized)) -> OwnedValue {
+    Value::of_checked(str::from_utf8(&to_json(value)).expect("JSON is text")).detach()
 }
 
 /// Reads a record as a type. `expected` describes a valid record in the error.

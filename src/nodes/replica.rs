@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
+
 use crate::json::value::Value;
 
 /// The length of each log that a node has.
@@ -20,15 +22,38 @@ pub(super) struct Replica {
     /// All values in the order of their arrival, separated by commas.
     text: String,
     /// All values as JSON. Two values are equal if their JSON texts are equal.
-    values: HashSet<Arc<str>>,
+    values: HashSet<Arc<str>, RandomState>,
     logs: BTreeMap<Box<str>, Log>,
 }
 
 #[derive(Debug, Default)]
 struct Log {
-    values: BTreeMap<u64, Arc<str>>,
-    /// Number of values before the first missing value.
-    len: u64,
+    /// The values before the first missing value.
+    values: Vec<Arc<str>>,
+    /// The values after it, by their index.
+    after_gap: BTreeMap<u64, Arc<str>>,
+}
+
+impl Log {
+    const fn len(&self) -> u64 {
+        self.values.len() as u64
+    }
+
+    fn contains(&self, index: u64) -> bool {
+        index < self.len() || self.after_gap.contains_key(&index)
+    }
+
+    fn insert(&mut self, index: u64, value: Arc<str>) {
+        if index > self.len() {
+            self.after_gap.insert(index, value);
+            return;
+        }
+
+        self.values.push(value);
+        while let Some(next) = self.after_gap.remove(&self.len()) {
+            self.values.push(next);
+        }
+    }
 }
 
 impl Replica {
@@ -37,56 +62,56 @@ impl Replica {
     }
 
     pub(super) fn version(&self) -> Version {
-        self.logs.iter().map(|(name, log)| (name.clone(), log.len)).collect()
+        self.logs.iter().map(|(name, log)| (name.clone(), log.len())).collect()
     }
 
     pub(super) fn len_of(&self, log: &str) -> u64 {
-        self.logs.get(log).map_or(0, |log| log.len)
+        self.logs.get(log).map_or(0, Log::len)
     }
 
     /// Whether a log has values after a missing value.
     pub(super) fn has_gap(&self) -> bool {
-        self.logs.values().any(|log| log.values.len() as u64 > log.len)
+        self.logs.values().any(|log| !log.after_gap.is_empty())
     }
 
     /// Appends a value to a log, and returns its index. `None` if the set already has the value.
     pub(super) fn add(&mut self, log: &str, value: &str) -> Option<u64> {
+        let value = self.add_if_new(value)?;
         let index = self.len_of(log);
-        if self.values.contains(value) || !self.put(log, index, value) {
-            return None;
-        }
+        self.insert(log, index, value);
         Some(index)
     }
 
     /// Sets the value at an index of a log. Returns `false` if the log already has a value at this index.
     pub(super) fn put(&mut self, log: &str, index: u64, value: &str) -> bool {
-        if self.logs.get(log).is_some_and(|log| log.values.contains_key(&index)) {
+        if self.logs.get(log).is_some_and(|log| log.contains(index)) {
             return false;
         }
 
-        let value = self.intern(value);
-        let log = self.logs.entry(log.into()).or_default();
-        log.values.insert(index, value);
-        while log.values.contains_key(&log.len) {
-            log.len += 1;
-        }
+        let value = self.add_if_new(value).or_else(|| self.values.get(value).cloned());
+        self.insert(log, index, value.expect("the set has the value"));
         true
     }
 
-    /// Returns the shared copy of a value. Adds the value to the set if it is new.
-    fn intern(&mut self, value: &str) -> Arc<str> {
-        if let Some(known) = self.values.get(value) {
-            return Arc::clone(known);
+    fn insert(&mut self, log: &str, index: u64, value: Arc<str>) {
+        match self.logs.get_mut(log) {
+            Some(log) => log.insert(index, value),
+            None => self.logs.entry(log.into()).or_default().insert(index, value),
+        }
+    }
+
+    /// Adds a value to the set, and returns its shared copy. `None` if the set already has the value.
+    fn add_if_new(&mut self, value: &str) -> Option<Arc<str>> {
+        let value: Arc<str> = value.into();
+        if !self.values.insert(Arc::clone(&value)) {
+            return None;
         }
 
         if !self.text.is_empty() {
             self.text.push(',');
         }
-        self.text.push_str(value);
-
-        let value: Arc<str> = value.into();
-        self.values.insert(Arc::clone(&value));
-        value
+        self.text.push_str(&value);
+        Some(value)
     }
 
     /// Returns the values that a node with `version` lacks and that fit in a message. Leaves out values after a missing value.
@@ -96,7 +121,7 @@ impl Replica {
         for (name, log) in &self.logs {
             let start = version.get(name).copied().unwrap_or(0);
             let mut values = Vec::new();
-            for (_, value) in log.values.range(start..log.len.max(start)) {
+            for value in log.values.iter().skip(usize::try_from(start).unwrap_or(usize::MAX)) {
                 if room == 0 {
                     break;
                 }

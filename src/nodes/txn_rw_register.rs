@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use super::feed::{self, Feed};
 use super::only_from_peers;
-use super::record::{DiskLog, read_record, to_value};
+use super::record::{DiskLog, read_record, to_json};
 use super::txn::{MicroOp, is_read, read_txn};
 use crate::json::value::OwnedValue;
 use crate::node::{Context, Handler, Request};
@@ -131,8 +131,8 @@ impl TxnRwRegister {
         }
 
         let unsent = self.unsent.iter().collect::<Vec<_>>();
-        let mut records = vec![to_value(&(true, self.own_index, unsent))];
-        records.extend(by_node.iter().map(|(node, writes)| to_value(&(false, node, writes))));
+        let mut records = vec![to_json(&(true, self.own_index, unsent))];
+        records.extend(by_node.iter().map(|(node, writes)| to_json(&(false, node, writes))));
         self.log.replace(&records, cx);
     }
 

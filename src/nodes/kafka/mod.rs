@@ -13,7 +13,7 @@ use self::migration::migrate;
 use super::depth::check_depth;
 use super::feed::{self, Feed};
 use super::only_from_peers;
-use super::record::{DiskLog, read_record_with, to_value};
+use super::record::{DiskLog, read_record_with, to_json, to_value};
 use crate::json::value::{OwnedValue, Value};
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -306,10 +306,10 @@ impl Kafka {
             }
         }
 
-        let mut records = vec![to_value(&("stream", "", 0, &states[self.own_index]))];
+        let mut records = vec![to_json(&("stream", "", 0, &states[self.own_index]))];
         let others = self.names.iter().zip(&states).filter(|(name, _)| *name != cx.id());
-        records.extend(others.map(|(name, state)| to_value(&("heard", name, "", 0, state))));
-        records.extend(self.unsent.iter().cloned());
+        records.extend(others.map(|(name, state)| to_json(&("heard", name, "", 0, state))));
+        records.extend(self.unsent.iter().map(|entry| entry.raw().into()));
         self.log.replace(&records, cx);
     }
 }

@@ -1,5 +1,7 @@
 //! Messages between servers, their records, and the output of a server.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use super::log::{Entry, Index, Log, Term};
@@ -61,9 +63,9 @@ pub(super) enum Output {
         to: String,
         message: Message,
     },
-    Persist(Record),
-    /// Persist this record in place of all earlier records.
-    Snapshot(Record),
+    Persist(Record<'static>),
+    /// Persist this text of a record in place of all earlier records.
+    Snapshot(Vec<u8>),
     Respond(Client, Result<Response, RpcError>),
     /// Call `broadcast` after a short delay. Requests that arrive during the delay are sent in the same messages.
     Broadcast,
@@ -80,7 +82,7 @@ pub(super) struct Client {
 /// A record of the log on disk.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Record {
+pub(super) enum Record<'a> {
     Vote {
         term: Term,
         voted_for: Option<String>,
@@ -94,7 +96,7 @@ pub(super) enum Record {
     Snapshot {
         term: Term,
         voted_for: Option<String>,
-        log: Log,
-        registers: Registers,
+        log: Cow<'a, Log>,
+        registers: Cow<'a, Registers>,
     },
 }

@@ -30,7 +30,7 @@ use self::messages::{Client, Message, Output};
 pub use self::planted::Bug;
 use self::registers::{Command, Response};
 use self::server::Server;
-use super::record::{DiskLog, to_value};
+use super::record::DiskLog;
 use crate::json::value::Integer;
 use crate::node::{Context, Handler, Request, TimerId};
 use crate::store::BadRecord;
@@ -238,7 +238,7 @@ impl Raft {
             match output {
                 Output::Send { to, message } => cx.message_with(&to, &message).expect("it goes to a peer"),
                 Output::Persist(record) => self.log.persist(&record, cx),
-                Output::Snapshot(record) => self.log.replace(&[to_value(&record)], cx),
+                Output::Snapshot(record) => self.log.replace(&[record], cx),
                 Output::Respond(client, result) => respond(&client, result, cx),
                 Output::Broadcast => drop(cx.after(BATCH_DELAY, |raft: &mut Self, cx| {
                     raft.server.set_time(cx.now());

@@ -10,6 +10,7 @@
 //! (dissertation §9.6). A leader without a majority steps down (§6.2). A read needs no log entry, but a round of heartbeats
 //! that starts after the read arrived (§6.4). Snapshots replace long logs (paper §7).
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
@@ -19,7 +20,7 @@ use super::log::{Entry, Index, Log, Term};
 use super::messages::{Client, Message, Output, Record};
 use super::registers::{Command, Registers, Response};
 use crate::json::value::OwnedValue;
-use crate::nodes::record::read_record;
+use crate::nodes::record::{read_record, to_json};
 use crate::store::BadRecord;
 use crate::time::{Duration, Instant};
 use crate::wire::error::{ErrorCode, RpcError};
@@ -150,8 +151,8 @@ impl Server {
                 self.voted_for = voted_for;
                 self.commit_index = log.snapshot_index();
                 self.last_applied = log.snapshot_index();
-                self.log = log;
-                self.registers = registers;
+                self.log = log.into_owned();
+                self.registers = registers.into_owned();
             }
         }
         Ok(())
@@ -289,12 +290,13 @@ impl Server {
     }
 
     fn persist_snapshot(&mut self) {
-        self.output.push(Output::Snapshot(Record::Snapshot {
+        let record = Record::Snapshot {
             term: self.current_term,
             voted_for: self.voted_for.clone(),
-            log: self.log.clone(),
-            registers: self.registers.clone(),
-        }));
+            log: Cow::Borrowed(&self.log),
+            registers: Cow::Borrowed(&self.registers),
+        };
+        self.output.push(Output::Snapshot(to_json(&record)));
     }
 
     /// Handles elections, timeouts and heartbeats that are due.
