@@ -47,7 +47,7 @@ impl Kind {
         kinds.extend([
             drawn("fields-13", Handler::Store, 2000, |rng| query(rng, 12, |_| true)),
             drawn("optional-10", Handler::Store, 50_000, |rng| query(rng, 10, Rng::bool)),
-            drawn("rows-20000", Handler::Store, 2, |rng| {
+            drawn("rows-20000", Handler::Store, 4, |rng| {
                 body("rows", [("rows", array(20_000, || row(rng)))])
             }),
             drawn("untagged", Handler::Untagged, 2000, client_or_leader),

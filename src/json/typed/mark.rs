@@ -11,6 +11,7 @@ thread_local! {
 }
 
 /// Runs `write`, in which each float that is not finite gets a mark. Also returns the number of marks.
+#[inline]
 pub(super) fn with_marks<T>(write: impl FnOnce() -> T) -> (T, usize) {
     struct Restore(Option<usize>);
 

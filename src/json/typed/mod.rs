@@ -17,6 +17,7 @@ mod nan;
 mod probe;
 mod read;
 mod read_body;
+mod short_string;
 mod sort_integers;
 mod sort_naturals;
 mod sort_text;

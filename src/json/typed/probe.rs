@@ -4,10 +4,12 @@ use std::fmt;
 
 use serde_core::ser::{self, Impossible, Serialize};
 
+use super::short_string::ShortString;
+
 /// The type of a body that is an enum: the name of its variant. Empty for other bodies.
 #[inline(always)]
 pub(crate) fn variant_of<T: Serialize + ?Sized>(body: &T) -> &'static str {
-    match body.serialize(Probe) {
+    match body.serialize(Probe::<false>) {
         Err(Found::Variant(name)) => name,
         _ => "",
     }
@@ -16,19 +18,48 @@ pub(crate) fn variant_of<T: Serialize + ?Sized>(body: &T) -> &'static str {
 /// The value, if it is written as an integer of 64 bits without a sign.
 #[inline(always)]
 pub(super) fn as_natural<T: Serialize + ?Sized>(value: &T) -> Option<u64> {
-    match value.serialize(Probe) {
+    match value.serialize(Probe::<false>) {
         Err(Found::Natural(number)) => Some(number),
         _ => None,
     }
 }
 
-struct Probe;
+/// The value, if it is written as a short string.
+#[inline(always)]
+pub(super) fn as_short_string<T: Serialize + ?Sized>(value: &T) -> Option<ShortString> {
+    match value.serialize(Probe::<true>) {
+        Err(Found::ShortString(string)) => Some(string),
+        _ => None,
+    }
+}
+
+/// Takes elements while `probe` accepts them. Also returns the first other element.
+#[inline(never)]
+pub(super) fn take_accepted<T, P>(
+    elements: &mut impl Iterator<Item = T>,
+    probe: impl Fn(&T) -> Option<P>,
+) -> (Vec<P>, Option<T>) {
+    // A caller can add an element that it has taken before.
+    let mut accepted = Vec::with_capacity(elements.size_hint().0 + 1);
+    for element in elements {
+        match probe(&element) {
+            // Without a reallocation, the loop keeps its state in registers.
+            Some(value) if accepted.len() < accepted.capacity() => accepted.push(value),
+            _ => return (accepted, Some(element)),
+        }
+    }
+    (accepted, None)
+}
+
+/// Without `STRINGS`, the code for a string is short enough to be inlined and removed.
+struct Probe<const STRINGS: bool>;
 
 /// The result of a probe. It is an error, so that it ends the serialization.
 #[derive(Debug)]
 enum Found {
     Variant(&'static str),
     Natural(u64),
+    ShortString(ShortString),
     Other,
 }
 
@@ -52,7 +83,7 @@ macro_rules! others {
     )*};
 }
 
-impl ser::Serializer for Probe {
+impl<const STRINGS: bool> ser::Serializer for Probe<STRINGS> {
     type Ok = ();
     type Error = Found;
     type SerializeSeq = Parts;
@@ -73,7 +104,6 @@ impl ser::Serializer for Probe {
         serialize_f32(f32) -> ();
         serialize_f64(f64) -> ();
         serialize_char(char) -> ();
-        serialize_str(&str) -> ();
         serialize_bytes(&[u8]) -> ();
         serialize_none() -> ();
         serialize_unit() -> ();
@@ -84,6 +114,12 @@ impl ser::Serializer for Probe {
         serialize_tuple_variant(&'static str, u32, &'static str, usize) -> Parts;
         serialize_map(Option<usize>) -> Parts;
         serialize_struct(&'static str, usize) -> Parts;
+    }
+
+    #[inline(always)]
+    fn serialize_str(self, text: &str) -> Result<(), Found> {
+        let string = if STRINGS { ShortString::new(text) } else { None };
+        Err(string.map_or(Found::Other, Found::ShortString))
     }
 
     #[inline(always)]

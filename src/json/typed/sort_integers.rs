@@ -5,8 +5,11 @@ use std::mem;
 /// A bitmap is used if it has at most this many bits for each number.
 const BITS_PER_NUMBER_MAX: u64 = 128;
 
-/// A radix sort with more passes is slower than the sort of the standard library.
-const PASSES_MAX: u32 = 3;
+/// With a larger bucket, the standard library sorts the numbers, because insertions would take quadratic time.
+const BUCKET_MAX: u32 = 16;
+
+/// With more numbers, the counts of the buckets do not fit into a cache.
+const BUCKETED_MAX: usize = 1 << 18;
 
 /// Sorts numbers in ascending order.
 pub(super) fn sort(numbers: &mut Vec<u64>) {
@@ -18,9 +21,8 @@ pub(super) fn sort(numbers: &mut Vec<u64>) {
     if mask / BITS_PER_NUMBER_MAX < numbers.len() as u64 && sort_by_bitmap(numbers, mask) {
         return;
     }
-    let passes = highest_bit / 8 + 1;
-    if passes <= PASSES_MAX && numbers.len() > usize::from(u8::MAX) {
-        sort_by_bytes(numbers, passes);
+    if numbers.len() <= BUCKETED_MAX {
+        sort_by_buckets(numbers);
     } else {
         numbers.sort_unstable();
     }
@@ -51,28 +53,42 @@ fn sort_by_bitmap(numbers: &mut [u64], mask: u64) -> bool {
     true
 }
 
-/// A radix sort by the lowest `passes` bytes.
-fn sort_by_bytes(numbers: &mut Vec<u64>, passes: u32) {
-    let mut sorted = numbers.clone();
-    for pass in 0..passes {
-        let byte = |number: u64| (number >> (8 * pass) & 0xff) as usize;
+/// Distributes numbers by their highest bits, about one for each bucket. Then few of them are out of order.
+#[allow(clippy::cast_possible_truncation, reason = "there are at most four buckets for each number")]
+fn sort_by_buckets(numbers: &mut Vec<u64>) {
+    let (min, max) =
+        numbers.iter().fold((u64::MAX, 0), |(min, max), &number| (min.min(number), max.max(number)));
+    let shift = (max - min).ilog2().saturating_sub(numbers.len().ilog2() + 1);
+    let bucket = |number: u64| ((number - min) >> shift) as usize;
 
-        let mut positions = [0; 256];
-        for &number in &*numbers {
-            positions[byte(number)] += 1;
-        }
-        let mut start = 0;
-        for position in &mut positions {
-            start += mem::replace(position, start);
-        }
-
-        for &number in &*numbers {
-            let position = &mut positions[byte(number)];
-            sorted[*position] = number;
-            *position += 1;
-        }
-        mem::swap(numbers, &mut sorted);
+    let mut positions = vec![0_u32; bucket(max) + 1];
+    for &number in &*numbers {
+        positions[bucket(number)] += 1;
     }
+    if positions.iter().fold(0, |max, &count| count.max(max)) > BUCKET_MAX {
+        return numbers.sort_unstable();
+    }
+    let mut start = 0;
+    for position in &mut positions {
+        start += mem::replace(position, start);
+    }
+
+    // Each number goes to the end of its bucket, and moves down to its place. The room before a bucket has smaller numbers
+    // or zeros.
+    let mut sorted = vec![0; numbers.len()];
+    for &number in &*numbers {
+        let position = &mut positions[bucket(number)];
+        let mut at = *position as usize;
+        *position += 1;
+        while let Some(&before) = sorted.get(at.wrapping_sub(1))
+            && before > number
+        {
+            sorted[at] = before;
+            at -= 1;
+        }
+        sorted[at] = number;
+    }
+    *numbers = sorted;
 }
 
 #[cfg(test)]
@@ -97,6 +113,22 @@ mod tests {
                     assert_eq!(numbers, expected);
                 }
             }
+        }
+    }
+
+    #[test]
+    fn clusters_and_counts_at_the_limits_are_sorted() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for (cluster, spread) in
+            [(16, 100), (17, 100), (100_000, 1), (0, BUCKETED_MAX), (0, BUCKETED_MAX + 1)]
+        {
+            let mut expected: Vec<_> = (0..cluster).collect();
+            expected.extend((1..=spread as u64).map(|number| number << 40));
+
+            let mut numbers = expected.clone();
+            rng.shuffle(&mut numbers);
+            sort(&mut numbers);
+            assert_eq!(numbers, expected);
         }
     }
 }

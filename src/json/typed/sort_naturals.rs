@@ -14,18 +14,10 @@ use crate::json::write_number::{PADDING, write_with_comma};
 /// The largest number that is sorted here. With 20 digits, the limits in [`merge`] would overflow.
 const NATURAL_MAX: u64 = i64::MAX.cast_unsigned();
 
-/// Takes elements while they are natural numbers up to [`NATURAL_MAX`]. Also returns the first other element.
-#[inline(never)]
-pub(super) fn take_naturals<T: Serialize>(elements: &mut impl Iterator<Item = T>) -> (Vec<u64>, Option<T>) {
-    let mut numbers = Vec::with_capacity(elements.size_hint().0);
-    for element in elements {
-        match as_natural(&element) {
-            // Without a reallocation, the loop keeps its state in registers.
-            Some(number @ ..=NATURAL_MAX) if numbers.len() < numbers.capacity() => numbers.push(number),
-            _ => return (numbers, Some(element)),
-        }
-    }
-    (numbers, None)
+/// The value, if it is a natural number up to [`NATURAL_MAX`].
+#[inline(always)]
+pub(super) fn as_sortable<T: Serialize>(value: &T) -> Option<u64> {
+    as_natural(value).filter(|&number| number <= NATURAL_MAX)
 }
 
 /// Appends the numbers with commas between them.

@@ -11,8 +11,9 @@ use serde_core::ser::{self, Serialize};
 
 use super::mark::null_of_float;
 use super::name::{RAW_VALUE, is_exact, is_json_text};
-use super::probe::as_natural;
-use super::sort_naturals::{take_naturals, write_sorted};
+use super::probe::{as_natural, as_short_string, take_accepted};
+use super::short_string::write_sorted_strings;
+use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
@@ -49,7 +50,7 @@ fn write_key<T: Serialize + ?Sized>(key: &T, out: &mut Vec<u8>) -> Written {
     Ok(())
 }
 
-/// Up to this many elements, a set of numbers is sorted as text, which allocates nothing.
+/// Up to this many elements, a set is sorted as text, which allocates nothing.
 const SMALL_SET: usize = 12;
 
 /// What a [`Writer`] writes.
@@ -425,14 +426,28 @@ impl<'o, const FORM: Form> Parts<'o, FORM> {
         let count = elements.size_hint().0;
         let mut unsorted = Unsorted::default();
         if count > SMALL_SET {
-            let (naturals, first_other) = take_naturals(&mut elements);
-            if first_other.is_none() {
+            let (naturals, first_other) = take_accepted(&mut elements, as_sortable);
+            let Some(first_other) = first_other else {
                 write_sorted(naturals, self.out);
+                return Ok(());
+            };
+
+            let (strings, first_other) = match as_short_string(&first_other).filter(|_| naturals.is_empty()) {
+                Some(first) => {
+                    let (mut strings, first_other) = take_accepted(&mut elements, as_short_string);
+                    strings.push(first);
+                    (strings, first_other)
+                }
+                None => (Vec::new(), Some(first_other)),
+            };
+            if first_other.is_none() {
+                write_sorted_strings(strings, self.out);
                 return Ok(());
             }
 
             unsorted.reserve(count);
             self.unsorted_elements(naturals, &mut unsorted)?;
+            self.unsorted_elements(strings, &mut unsorted)?;
             self.unsorted_elements(first_other, &mut unsorted)?;
         }
 
