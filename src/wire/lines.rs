@@ -37,7 +37,7 @@ pub struct LineBuffer {
     limit: usize,
     /// Number of dropped bytes of a line that is too long.
     skipped: Option<u64>,
-    /// Whether only [`shrink`](Self::shrink) frees memory.
+    /// Whether only [`shrink`](Self::shrink) and a skipped line free memory.
     keeps_memory: bool,
 }
 
@@ -130,7 +130,7 @@ impl LineBuffer {
         let room = self.bytes.len() - MARGIN;
         if self.end == room {
             self.grow(room);
-        } else if !self.keeps_memory {
+        } else if !self.keeps_memory || self.skipped.is_some() {
             self.shrink();
         }
     }
@@ -510,6 +510,26 @@ mod tests {
             buffer.space();
             assert_eq!(buffer.bytes.len() == READ_SIZE + MARGIN, shrinks, "{length} and {rest} bytes");
         }
+    }
+
+    #[test]
+    fn kept_memory_is_freed_on_request_without_a_loss_of_lines() {
+        let mut buffer = LineBuffer::new(usize::MAX);
+        buffer.keep_memory();
+        fill_long_line(&mut buffer, 2 * CAPACITY_KEPT);
+        buffer.shrink();
+        fill(&mut buffer, b"\n");
+        assert_eq!(next_line(&mut buffer.lines()).bytes().len(), 2 * CAPACITY_KEPT);
+
+        fill(&mut buffer, b"a\nb\nc");
+        next_line(&mut buffer.lines());
+        assert!(buffer.is_large());
+        buffer.shrink();
+        assert!(!buffer.is_large());
+
+        assert_eq!(next_line(&mut buffer.lines()).bytes(), b"b");
+        fill(&mut buffer, b"d\n");
+        assert_eq!(next_line(&mut buffer.lines()).bytes(), b"cd");
     }
 
     #[test]

@@ -135,6 +135,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn kept_memory_is_freed_on_request_when_all_is_written() {
+        let mut out = OutBuffer::new();
+        out.keep_memory();
+        out.append_lines(&vec![b'\n'; CAPACITY_KEPT + 1]);
+        out.shrink();
+        out.consume(CAPACITY_KEPT + 1);
+        assert!(out.is_large());
+
+        out.shrink();
+        assert!(!out.is_large());
+    }
+
+    #[test]
     fn partial_writes_of_every_size_lose_nothing() {
         for step in 1..40 {
             let mut out = OutBuffer::new();

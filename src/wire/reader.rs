@@ -127,7 +127,7 @@ impl Shrink for Reader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::template::{CREDIT_MAX, TEMPLATE_COST};
+    use crate::wire::template::{CREDIT_MAX, SEGMENT_MAX, TEMPLATE_COST};
 
     fn message(src: &str) -> String {
         format!(r#"{{"src":"{src}","dest":"n1","body":{{"type":"read"}}}}"#)
@@ -187,6 +187,25 @@ mod tests {
         read(&mut reader, &mut buffer(&[&message("c1"), &message("c2")]), usize::MAX);
         assert_eq!(reader.templates.known.len(), 1);
         assert_eq!(reader.templates.credit, CREDIT_MAX - TEMPLATE_COST);
+    }
+
+    #[test]
+    fn the_index_of_a_long_value_is_kept_only_on_request() {
+        let line = |length| {
+            let value = "[],".repeat(length);
+            format!(r#"{{"src":"c1","dest":"n1","body":{{"type":"t","a":[{value}[]]}}}}{:SEGMENT_MAX$}"#, "")
+        };
+        for keeps_memory in [false, true] {
+            let mut reader = Reader { keeps_memory, ..Reader::new() };
+            for text in [line(0), line(1 << 20), message("c1") + &" ".repeat(SEGMENT_MAX)] {
+                let line = Line::first_of(text.as_bytes(), text.len() - SEGMENT_MAX);
+                assert_eq!(reader.read_line(line, describe), "message from c1");
+            }
+            assert_eq!(reader.is_large(), keeps_memory);
+
+            reader.shrink();
+            assert!(!reader.is_large());
+        }
     }
 
     #[test]

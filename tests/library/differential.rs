@@ -207,6 +207,21 @@ proptest! {
         check_stream(lines.concat().as_bytes(), 1 << 16);
     }
 
+    /// The first lines teach the template and the shape. The others have other values in its slots, or a mutation.
+    #[test]
+    fn values_with_a_known_shape_are_read_as_by_serde_json(
+        slots in vec((string(), number(), prop_oneof![number(), value()]), 2..12),
+        mutation in mutation(),
+    ) {
+        let line = |(text, number, any): &(String, String, String)| {
+            let echo = format!(r#"[{{"a":{text},"b":[{number}, 7]}},{any},[],"x"]"#);
+            format!(r#"{{"src":"c","dest":"n","body":{{"type":"echo","echo":{echo},"msg_id":1}}}}"#) + "\n"
+        };
+        let mut mutated = line(&slots[0]).into_bytes();
+        mutate(&mut mutated, &mutation);
+        check_stream(&[slots.iter().map(line).collect::<String>().into_bytes(), mutated].concat(), 1 << 16);
+    }
+
     #[test]
     fn whole_reads_are_read_as_line_by_line(lines in vec(prop_oneof![echo(), line()], 1..60)) {
         check_stream((lines.join("\n") + "\n").as_bytes(), 1 << 16);

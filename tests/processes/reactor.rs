@@ -91,6 +91,26 @@ fn an_echo_of_8_mib_is_answered() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+fn the_memory_of_long_messages_is_freed_without_a_further_message() {
+    let mut node = Node::spawn(&mut messenger(&[]));
+    assert_eq!(node.request(INIT), INIT_OK);
+    let before = node.memory("RssAnon");
+
+    let value = format!("[{}[]]", r#"{"a":"b"},"#.repeat(1 << 20));
+    for msg_id in 1..=3 {
+        assert!(node.request(&echo(msg_id, &value)) == echo_ok(msg_id, &value, msg_id));
+    }
+    assert!(node.memory("VmHWM") > before + (50 << 20));
+
+    let is_freed = (0..600).any(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        node.memory("RssAnon") < before + (4 << 20)
+    });
+    assert!(is_freed, "{before} bytes before, {} after", node.memory("RssAnon"));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn memory_is_limited_by_the_maximum_length_of_a_line() {
     for (args, bound) in [(&[][..], 80 << 20), (&["--max-line", "1MiB"][..], 8 << 20)] {
         let mut node = Node::spawn(&mut messenger(args));
