@@ -36,6 +36,10 @@ impl Clients {
         &self.pending
     }
 
+    pub(super) const fn pending_mut(&mut self) -> &mut Pending {
+        &mut self.pending
+    }
+
     /// Appends the next request without a newline. Its members have the same order as in Maelstrom.
     pub(super) fn write_request(&mut self, due: Duration, now: Duration, out: &mut Vec<u8>) {
         let number = self.pending.next_id();

@@ -9,6 +9,8 @@ use super::settings::Load;
 #[derive(Serialize)]
 pub(crate) struct ProgramFigures {
     pub program: String,
+    /// The messages per second of one core: one divided by the lowest CPU time per message of a load.
+    pub capacity_per_second: Option<f64>,
     pub peak_memory_bytes: Option<u64>,
     pub loads: Vec<LoadFigures>,
 }
@@ -28,6 +30,8 @@ pub(crate) struct LoadFigures {
     pub below_rate: bool,
     /// Whether the node could have better figures with a faster driver.
     pub driver_limited: bool,
+    /// Whether the driver was limited only by late requests, at a rate that it can handle.
+    pub machine_busy: bool,
 }
 
 /// A figure over all rounds.
@@ -49,10 +53,13 @@ pub(crate) struct Percentiles {
 
 impl ProgramFigures {
     pub(super) fn new(program: &str, measurements: &[Measurement]) -> Self {
+        let loads: Vec<_> = measurements.iter().map(LoadFigures::new).collect();
+        let cpu_us = loads.iter().filter_map(|load| load.cpu_us_per_message).map(|cpu| cpu.median);
         Self {
             program: program.to_owned(),
+            capacity_per_second: cpu_us.filter(|&us| us > 0.0).min_by(f64::total_cmp).map(|us| 1e6 / us),
             peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),
-            loads: measurements.iter().map(LoadFigures::new).collect(),
+            loads,
         }
     }
 }
@@ -68,11 +75,9 @@ impl LoadFigures {
 
         let below_rate = load.rate().is_some_and(|rate| throughput.median < 0.9 * rate);
         let is_busy = 2 * rounds().filter(|round| is_driver_busy(round)).count() >= rounds().len();
-        let driver_limited = match load {
-            Load::Flood | Load::Closed { .. } => is_busy,
-            // An open loop spins, so the driver is often busy. Late requests matter once they can change p99.
-            Load::Open { .. } => (below_rate && is_busy) || 100 * late > responses + unfinished,
-        };
+        // An open loop spins, so the driver is often busy. Late requests matter once they can change p99.
+        let is_too_slow = is_busy && (below_rate || load.rate().is_none());
+        let is_late = load.rate().is_some() && 100 * late > responses + unfinished;
 
         Self {
             load,
@@ -84,7 +89,8 @@ impl LoadFigures {
             driver_cpu_us_per_message: Spread::new(driver_cpu.collect()),
             latency_us: Percentiles::new(&measurement.latency_nanos),
             below_rate,
-            driver_limited,
+            driver_limited: is_too_slow || is_late,
+            machine_busy: is_late && !is_too_slow,
         }
     }
 }
@@ -119,15 +125,37 @@ mod tests {
 
     use super::*;
 
-    /// Judges one second with 1,000 responses.
-    fn is_limited(load: Load, node_millis: u64, driver_millis: u64, late: u64) -> bool {
+    /// One second with 1,000 responses.
+    fn measurement(load: Load, node_millis: u64, driver_millis: u64, late: u64) -> Measurement {
         let round = Round {
             responses: 1000,
             elapsed: Duration::from_secs(1),
             node_cpu: Some(Duration::from_millis(node_millis)),
             driver_cpu: Duration::from_millis(driver_millis),
         };
-        LoadFigures::new(&Measurement { rounds: vec![round], late, ..Measurement::new(load) }).driver_limited
+        Measurement { rounds: vec![round], late, ..Measurement::new(load) }
+    }
+
+    fn is_limited(load: Load, node_millis: u64, driver_millis: u64, late: u64) -> bool {
+        LoadFigures::new(&measurement(load, node_millis, driver_millis, late)).driver_limited
+    }
+
+    #[test]
+    fn late_requests_at_a_rate_that_is_reached_mean_a_busy_machine() {
+        for (rate, late, is_busy) in [(1000.0, 10, false), (1000.0, 11, true), (2000.0, 500, false)] {
+            let figures = LoadFigures::new(&measurement(Load::Open { rate }, 100, 1000, late));
+            assert_eq!(figures.machine_busy, is_busy, "{rate} {late}");
+        }
+    }
+
+    #[test]
+    fn the_capacity_comes_from_the_lowest_cpu_time_that_was_measured() {
+        let capacity = |millis: &[u64]| {
+            let loads: Vec<_> = millis.iter().map(|&node| measurement(Load::Flood, node, 0, 0)).collect();
+            ProgramFigures::new("node", &loads).capacity_per_second
+        };
+        assert_eq!(capacity(&[500, 250, 0]), Some(4000.0));
+        assert_eq!(capacity(&[0]), None);
     }
 
     #[test]

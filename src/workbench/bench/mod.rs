@@ -1,10 +1,11 @@
-//! Measures the throughput, processor time, memory and latency of one node over its pipes.
+//! Measures the throughput, CPU time, memory and latency of one node over its pipes.
 //!
 //! `rounds` gives each program its turns. In a turn, a `session` connects one `process` to the `network`, which has the
 //! `clients` and the services. The `pacer` decides when a request is due, and `traffic` decides what it contains.
 //!
-//! Each response is checked when it arrives, and only its latency is kept. So memory does not grow with time.
+//! Each response is checked when it arrives or after its `burst`, and only its latency is kept. So memory does not grow with time.
 
+mod burst;
 mod clients;
 mod error;
 mod figures;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use super::burst::Burst;
 use super::clients::{Clients, Response};
 use super::error::{MessageError, NodeError};
 use super::pending::Pending;
@@ -39,6 +40,7 @@ pub(super) struct Network {
     unchecked_call_bytes: usize,
     /// Messages to the node that are not in its pipe yet.
     inbox: OutBuffer,
+    has_calls: bool,
 }
 
 impl Network {
@@ -49,6 +51,7 @@ impl Network {
             rng: Rng::with_seed(0),
             unchecked_call_bytes: 0,
             inbox: OutBuffer::new(),
+            has_calls: false,
         }
     }
 
@@ -68,6 +71,28 @@ impl Network {
     pub(super) fn send_request(&mut self, due: Duration, now: Duration) {
         self.clients.write_request(due, now, self.inbox.start_line());
         self.inbox.end_line();
+    }
+
+    /// Whether the node has sent a message to a service or to itself. Such a message cannot wait for the end of a burst.
+    pub(super) const fn has_calls(&self) -> bool {
+        self.has_calls
+    }
+
+    /// Writes the next requests into a burst, at most `count_max`. No other request may be pending.
+    pub(super) fn prepare(&mut self, burst: &mut Burst, count_max: u64, now: Duration) {
+        burst.prepare(|out| {
+            let has_room = (self.pending().len() as u64) < count_max;
+            if has_room {
+                self.clients.write_request(now, now, out);
+            }
+            has_room
+        });
+    }
+
+    /// Starts the latencies of a burst's requests, and puts its unwritten bytes into the inbox.
+    pub(super) fn end(&mut self, burst: &Burst, now: Duration) {
+        self.clients.pending_mut().set_due(burst.times(now));
+        self.inbox.append_lines(burst.unwritten());
     }
 
     /// Delivers a message of the node. Returns `None` if it is not for a client.
@@ -90,6 +115,7 @@ impl Network {
             return self.clients.handle_response(message, now).map(Some);
         }
 
+        self.has_calls = true;
         if message.dest == NODE {
             self.inbox.start_line().extend_from_slice(message.line().as_bytes());
             self.inbox.end_line();

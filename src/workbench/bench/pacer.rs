@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::settings::Load;
 
 /// Maximum pending requests of a flood. Short requests and their responses then fill both pipes.
-const WINDOW_MAX: usize = 8192;
+pub(super) const WINDOW_MAX: usize = 8192;
 
 /// Time that the requests of a flood may wait in queues.
 const QUEUE_TIME: Duration = Duration::from_millis(100);
 
-/// The schedule of one load on one process. It has at least one request.
+/// The schedule of one load on one process. It has at least one request, unless its limit is 0.
 pub(super) struct Pacer {
     load: Load,
     span: Range<Duration>,
@@ -71,6 +71,11 @@ impl Pacer {
 
     pub(super) const fn on_request(&mut self) {
         self.sent += 1;
+    }
+
+    /// Ends the schedule after the requests that were sent.
+    pub(super) const fn stop(&mut self) {
+        self.requests_max = self.sent;
     }
 
     pub(super) fn on_response(&mut self, latency: Duration) {

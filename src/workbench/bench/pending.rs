@@ -71,6 +71,13 @@ impl Pending {
         self.len += 1;
     }
 
+    /// Sets the time at which the latency of each pending request starts.
+    pub(super) fn set_due(&mut self, times: impl Iterator<Item = Duration>) {
+        for (request, due) in self.slots.iter_mut().flatten().zip(times) {
+            request.due = due;
+        }
+    }
+
     #[inline]
     pub(super) fn remove(&mut self, msg_id: u64, now: Duration) -> Result<Request, MessageError> {
         if !(Self::FIRST_ID..self.next_id()).contains(&msg_id) {

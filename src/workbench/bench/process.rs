@@ -13,7 +13,6 @@ use super::error::{Error, NodeError};
 use super::usage::Usage;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
-use crate::wire::out::OutBuffer;
 use crate::wire::reader::{Read, Reader};
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::stderr::Stderr;
@@ -69,23 +68,56 @@ impl<'a> Process<'a> {
         Usage::of_processes(self.running.processes())
     }
 
-    /// Writes as much of the inbox as the pipe has room for.
-    pub(super) fn write(&mut self, inbox: &mut OutBuffer) -> io::Result<()> {
-        if inbox.is_empty() {
-            return Ok(());
+    /// Writes as many bytes as the pipe has room for. Returns their number.
+    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if bytes.is_empty() {
+            return Ok(0);
         }
-        match self.stdin.write(inbox.waiting()) {
-            Ok(count) => inbox.consume(count),
-            Err(error) if is_transient(&error) => {}
+        match self.stdin.write(bytes) {
+            Err(error) if is_transient(&error) => Ok(0),
             // The node's exit status or a missing response is the better explanation.
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => inbox.consume(inbox.len()),
-            Err(error) => return Err(error),
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(bytes.len()),
+            result => result,
         }
-        Ok(())
     }
 
     /// Waits for output, or for room in stdin if `has_input`, and reads once. Returns the bytes read from stdout.
     pub(super) fn read(&mut self, timeout: Duration, has_input: bool) -> Result<usize, Error> {
+        if !self.wait_for_stdout(timeout, has_input)? {
+            return Ok(0);
+        }
+        let space = self.lines.space();
+        let count = read_stdout(&mut self.stdout, &mut self.running, space)?;
+        self.partial_line_bytes = partial_line_bytes(self.partial_line_bytes, &space[..count])?;
+        self.lines.filled(count);
+        Ok(count)
+    }
+
+    /// Like [`read`](Self::read), but only stores the bytes. They have to be passed to [`replay`](Self::replay) later.
+    pub(super) fn read_into(
+        &mut self,
+        space: &mut [u8],
+        timeout: Duration,
+        has_input: bool,
+    ) -> Result<usize, Error> {
+        if !self.wait_for_stdout(timeout, has_input)? {
+            return Ok(0);
+        }
+        read_stdout(&mut self.stdout, &mut self.running, space)
+    }
+
+    /// Takes some stored bytes as the last read. Returns the rest.
+    pub(super) fn replay<'b>(&mut self, bytes: &'b [u8]) -> Result<&'b [u8], NodeError> {
+        let space = self.lines.space();
+        let (taken, rest) = bytes.split_at(bytes.len().min(space.len()));
+        space[..taken.len()].copy_from_slice(taken);
+        self.partial_line_bytes = partial_line_bytes(self.partial_line_bytes, taken)?;
+        self.lines.filled(taken.len());
+        Ok(rest)
+    }
+
+    /// Waits until a pipe is ready, and reads stderr. Returns whether stdout is ready.
+    fn wait_for_stdout(&mut self, timeout: Duration, has_input: bool) -> io::Result<bool> {
         let mut pipes = SmallVec::<[_; 3]>::new();
         pipes.push(PollFd::new(&self.stdout, PollFlags::IN));
         if let Some(stderr) = &self.stderr {
@@ -103,7 +135,7 @@ impl<'a> Process<'a> {
         if is_stderr_ready {
             self.read_stderr()?;
         }
-        if is_stdout_ready { self.read_stdout() } else { Ok(0) }
+        Ok(is_stdout_ready)
     }
 
     /// Passes the messages of the last read to `handle`, until the first error.
@@ -126,31 +158,6 @@ impl<'a> Process<'a> {
         result
     }
 
-    fn read_stdout(&mut self) -> Result<usize, Error> {
-        let space = self.lines.space();
-        let count = match self.stdout.read(space) {
-            Ok(0) => {
-                let status = self.running.wait_briefly()?;
-                return Err(status.map_or(NodeError::ClosedStdout, NodeError::Exited).into());
-            }
-            Ok(count) => count,
-            Err(error) if is_transient(&error) => return Ok(0),
-            Err(error) => return Err(error.into()),
-        };
-
-        // The line buffer reports a long line only at its end, which may never come.
-        self.partial_line_bytes = match memchr::memrchr(b'\n', &space[..count]) {
-            Some(newline) => count - newline - 1,
-            None => self.partial_line_bytes + count,
-        };
-        if self.partial_line_bytes > LINE_MAX {
-            return Err(NodeError::LineTooLong { limit: LINE_MAX }.into());
-        }
-
-        self.lines.filled(count);
-        Ok(count)
-    }
-
     fn read_stderr(&mut self) -> io::Result<()> {
         let Some(stderr) = &mut self.stderr else { return Ok(()) };
         match stderr.read(&mut self.stderr_buffer) {
@@ -170,6 +177,21 @@ impl Drop for Process<'_> {
             let _ = self.read_stderr();
         }
     }
+}
+
+fn read_stdout(stdout: &mut ChildStdout, running: &mut Running, space: &mut [u8]) -> Result<usize, Error> {
+    match stdout.read(space) {
+        Ok(0) => Err(running.wait_briefly()?.map_or(NodeError::ClosedStdout, NodeError::Exited).into()),
+        Ok(count) => Ok(count),
+        Err(error) if is_transient(&error) => Ok(0),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Counts the bytes after the last newline. The line buffer reports a long line only at its end, which may never come.
+fn partial_line_bytes(before: usize, read: &[u8]) -> Result<usize, NodeError> {
+    let count = memchr::memrchr(b'\n', read).map_or(before + read.len(), |newline| read.len() - newline - 1);
+    if count > LINE_MAX { Err(NodeError::LineTooLong { limit: LINE_MAX }) } else { Ok(count) }
 }
 
 /// Enlarges a pipe, and makes the driver's end of it non-blocking.

@@ -121,7 +121,8 @@ impl Drop for Runner<'_> {
 /// A part of a turn with one load.
 enum Stage {
     Fixed(Load),
-    /// An open loop at this fraction of the throughput that the first stage had in the first round.
+    /// An open loop at this fraction of the throughput that the first stage had in the first round. An open loop has
+    /// no bursts, so that throughput counts only as far as the driver can handle it without them.
     Relative(f64),
 }
 
@@ -130,7 +131,9 @@ impl Stage {
         match *self {
             Self::Fixed(load) => load,
             Self::Relative(fraction) => {
-                let throughput = earlier[0].rounds[0].throughput();
+                let flood = &earlier[0];
+                let throughput =
+                    flood.rounds[0].throughput().min(flood.rate_without_bursts.unwrap_or(f64::MAX));
                 Load::Open { rate: round_to_two_digits(fraction * throughput) }
             }
         }

@@ -3,15 +3,16 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::burst::Burst;
 use super::clients::Response;
 use super::error::{Error, NodeError};
-use super::measurement::Measurement;
+use super::measurement::{Measurement, Round};
 use super::network::Network;
-use super::pacer::{Due, Pacer};
+use super::pacer::{Due, Pacer, WINDOW_MAX};
 use super::process::Process;
-use super::settings::{Observer, Settings};
+use super::settings::{Load, Observer, Settings};
 use super::traffic::Traffic;
-use super::usage::driver_cpu;
+use super::usage::{Usage, driver_cpu};
 use crate::wire::error::ErrorCode;
 
 /// Minimum timeout of `init`, which includes the start of the program.
@@ -32,6 +33,12 @@ const SPIN_TIME: Duration = Duration::from_micros(if cfg!(target_os = "linux") {
 /// Delay after which a request counts as sent late.
 const LATE: Duration = Duration::from_millis(1);
 
+/// After this time of a flood, the driver decides whether to send bursts.
+const PROBE_TIME: Duration = Duration::from_millis(50);
+
+/// Maximum duration of a burst. The first call of a node can wait this long for its reply.
+const BURST_TIME: Duration = Duration::from_millis(100);
+
 pub(super) struct Session<'a> {
     process: Process<'a>,
     network: Network,
@@ -42,6 +49,14 @@ pub(super) struct Session<'a> {
     /// The last time at which the node had no room for requests.
     blocked_at: Duration,
     requests_left: u64,
+}
+
+/// The clocks at one moment.
+#[derive(Clone, Copy)]
+struct Clocks {
+    now: Duration,
+    driver_cpu: Duration,
+    node: Option<Usage>,
 }
 
 impl<'a> Session<'a> {
@@ -76,16 +91,28 @@ impl<'a> Session<'a> {
     /// Sends the measurement's load for `duration`, or until the session is exhausted.
     pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
         let usage_before = self.process.usage();
-        let driver_cpu_before = driver_cpu();
-        let elapsed = self.run_load(duration, measurement)?;
+        let start = self.now();
+        let end = start + duration;
+        let mut burst = Burst::default();
+        loop {
+            if measurement.rate_without_bursts.is_some() && !self.network.has_calls() {
+                self.run_burst(&mut burst, end, measurement)?;
+            } else {
+                let pacer = Pacer::new(measurement.load, start..end, self.requests_left);
+                self.timed(measurement, |session, measurement| session.run_load(pacer, end, measurement))?;
+            }
 
-        measurement.current.elapsed += elapsed;
-        measurement.current.driver_cpu += driver_cpu().saturating_sub(driver_cpu_before);
+            // Only a flood changes between the two ways.
+            if measurement.load != Load::Flood || self.is_exhausted() || self.now() >= end {
+                break;
+            }
+        }
 
         if let Some((before, after)) = usage_before.zip(self.process.usage()) {
             *measurement.current.node_cpu.get_or_insert_default() += after.cpu.saturating_sub(before.cpu);
             measurement.peak_bytes = measurement.peak_bytes.max(Some(after.peak_bytes));
         }
+
         Ok(())
     }
 
@@ -125,13 +152,107 @@ impl<'a> Session<'a> {
         Ok(error)
     }
 
-    /// Returns the time from the first request to the last response, or to the end of the schedule.
-    fn run_load(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<Duration, Error> {
+    fn clocks(&self) -> Clocks {
+        let node = self.process.usage();
+        Clocks { now: self.now(), driver_cpu: driver_cpu(), node }
+    }
+
+    /// Adds the duration of `run` and the driver's CPU time for it to the measurement.
+    fn timed(
+        &mut self,
+        measurement: &mut Measurement,
+        run: impl FnOnce(&mut Self, &mut Measurement) -> Result<Duration, Error>,
+    ) -> Result<(), Error> {
+        let cpu_before = driver_cpu();
+        let elapsed = run(self, measurement)?;
+        measurement.current.elapsed += elapsed;
+        measurement.current.driver_cpu += driver_cpu().saturating_sub(cpu_before);
+        Ok(())
+    }
+
+    /// Sends one burst, and checks its responses. The time before and after the burst is not measured.
+    fn run_burst(
+        &mut self,
+        burst: &mut Burst,
+        end: Duration,
+        measurement: &mut Measurement,
+    ) -> Result<(), Error> {
+        self.network.prepare(burst, self.requests_left, self.now());
+        self.requests_left -= self.network.pending().len() as u64;
+
+        self.timed(measurement, |session, _| session.copy_burst(burst))?;
+
+        self.network.end(burst, self.now());
+        for (mut bytes, time) in burst.reads() {
+            while !bytes.is_empty() {
+                bytes = self.process.replay(bytes)?;
+                self.deliver(time, |response| measurement.record_response(response))?;
+            }
+        }
+        self.tick(self.now())?;
+
+        // Requests are left if the burst has ended early.
+        let pacer = Pacer::new(Load::Flood, end..end, 0);
+        self.timed(measurement, |session, measurement| session.run_load(pacer, end, measurement))
+    }
+
+    /// Writes the requests of a burst, and stores the output. Returns the time that this took.
+    fn copy_burst(&mut self, burst: &mut Burst) -> Result<Duration, Error> {
         let start = self.now();
-        let end = start + duration;
-        let mut pacer = Pacer::new(measurement.load, start..end, self.requests_left);
+        let mut now = start;
+        while !burst.is_over() && now < start + BURST_TIME {
+            let sent = burst.send(now);
+            let written = self.process.write(sent)?;
+            let has_input = written < sent.len();
+            burst.on_written(written);
+
+            let count = self.process.read_into(burst.space(), TICK, has_input)?;
+            now = self.now();
+            if count > 0 {
+                burst.on_read(count, now);
+            }
+        }
+        Ok(now.saturating_sub(start))
+    }
+
+    /// Starts bursts if the driver's work could slow the flood of this node down. Returns whether it did.
+    ///
+    /// A node that waits before it responds gets none, because it would be idle at the end of each burst.
+    fn starts_bursts(&self, before: Clocks, responses: u64, measurement: &mut Measurement) -> bool {
+        /// A node with this many times the driver's CPU time is the limit anyway.
+        const SLOWER: u32 = 4;
+
+        let after = self.clocks();
+        let driver_cpu = after.driver_cpu.saturating_sub(before.driver_cpu);
+        let node_cpu =
+            before.node.zip(after.node).map(|(before, after)| after.cpu.saturating_sub(before.cpu));
+        let is_fast = node_cpu.unwrap_or(after.now.saturating_sub(before.now)) < SLOWER * driver_cpu;
+        let has_waited = Duration::from_nanos(measurement.latency_nanos.min()) > LATE;
+
+        let starts = is_fast && !has_waited && responses >= WINDOW_MAX as u64 && !self.network.has_calls();
+        let round = Round { responses, elapsed: driver_cpu, ..Round::default() };
+        measurement.rate_without_bursts = starts.then(|| round.throughput());
+        starts
+    }
+
+    /// Returns the time from the first request to the last response, or to the end of the schedule.
+    fn run_load(
+        &mut self,
+        mut pacer: Pacer,
+        end: Duration,
+        measurement: &mut Measurement,
+    ) -> Result<Duration, Error> {
+        let start = self.now();
+        let may_start_bursts = measurement.load == Load::Flood && measurement.rate_without_bursts.is_none();
+        let mut probe = may_start_bursts.then(|| (self.clocks(), measurement.current.responses));
 
         loop {
+            if let Some((before, responses)) = probe.take_if(|_| self.now() > start + PROBE_TIME)
+                && self.starts_bursts(before, measurement.current.responses - responses, measurement)
+            {
+                pacer.stop();
+            }
+
             let next = self.send_due_requests(&mut pacer, measurement);
             match self.network.pending().oldest() {
                 None if next == Due::Never => {
@@ -187,8 +308,9 @@ impl<'a> Session<'a> {
     }
 
     /// Writes once, waits at most until the next request is due, and handles the messages of one read.
-    fn exchange(&mut self, next: Due, mut on_response: impl FnMut(Response)) -> Result<(), Error> {
-        self.process.write(self.network.inbox())?;
+    fn exchange(&mut self, next: Due, on_response: impl FnMut(Response)) -> Result<(), Error> {
+        let inbox = self.network.inbox();
+        inbox.consume(self.process.write(inbox.waiting())?);
 
         let is_blocked = !self.network.has_room();
         let wait = match next {
@@ -201,15 +323,20 @@ impl<'a> Session<'a> {
         if is_blocked {
             self.blocked_at = now;
         }
+        self.deliver(now, on_response)?;
+
+        self.batch_output(bytes_read);
+        self.tick(now)
+    }
+
+    /// Delivers the messages of the last read, which was at `now`.
+    fn deliver(&mut self, now: Duration, mut on_response: impl FnMut(Response)) -> Result<(), NodeError> {
         self.process.for_each_message(|message| {
             if let Some(response) = self.network.deliver(message, now)? {
                 on_response(response);
             }
             Ok(())
-        })?;
-
-        self.batch_output(bytes_read);
-        self.tick(now)
+        })
     }
 
     /// Returns how long the driver can sleep before a request is due.
@@ -248,6 +375,95 @@ impl<'a> Session<'a> {
                 Err(NodeError::Missing { kind: oldest.rpc.request, msg_id: oldest.msg_id, timeout }.into())
             }
             _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::{env, fs, io, process};
+
+    use super::*;
+    use crate::workbench::bench::{Candidate, Mix};
+    use crate::workbench::driver::stderr::Stderr;
+    use crate::workbench::processes::Program;
+
+    const REQUESTS: u64 = 2000;
+
+    /// An echo node in sed.
+    const ECHO: &str = concat!(
+        r#"s/"node_id.*\],//; s/^[^,]*,"src":("c."),"dest":"n0"/{"src":"n0","dest":\1/;"#,
+        r#"s/","msg_id":/_ok","in_reply_to":/"#
+    );
+
+    struct NoObserver;
+
+    impl Observer for NoObserver {
+        fn on_load(&self, _: &Candidate, _: Load) {}
+
+        fn on_tick(&self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    /// Sends a flood in bursts. The node runs `script` on each response.
+    fn flood(name: &str, script: &str) -> Result<Measurement, Error> {
+        let folder = env::temp_dir().join(format!("messenger-burst-{name}-{}", process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        let args = ["-uE", "-e", ECHO, "-e", script].map(Into::into).into();
+        let program = Program {
+            path: "sed".into(),
+            args,
+            data: folder.clone(),
+            logs: folder.clone(),
+            shows_stderr: false,
+        };
+        let minute = Duration::from_secs(60);
+        let settings = Settings {
+            mix: Mix::Echo,
+            echo_size: 100,
+            loads: Vec::new(),
+            time_limit: minute,
+            rounds: 1,
+            timeout: minute,
+        };
+
+        let mut log = Stderr::with_limit(&program, 0, 1000).unwrap();
+        let mut session =
+            Session::start(Process::start(&program, &mut log).unwrap(), &settings, &NoObserver).unwrap();
+        session.requests_left = REQUESTS;
+        let mut measurement = Measurement { rate_without_bursts: Some(1.0), ..Measurement::new(Load::Flood) };
+        let result = session.measure(minute, &mut measurement);
+        fs::remove_dir_all(folder).unwrap();
+        result.map(|()| measurement)
+    }
+
+    #[test]
+    fn each_response_of_a_burst_is_counted_also_after_a_call_or_a_pause() {
+        let call = r#"/:1000\}\}/i {"src":"n0","dest":"lin-tso","body":{"type":"ts","msg_id":1}}"#;
+        for (name, script) in [
+            ("plain", String::new()),
+            ("call", format!("/lin-tso/d\n{call}")),
+            ("pause", r"/:1000\}\}/e sleep 0.3".into()),
+        ] {
+            let measurement = flood(name, &script).unwrap();
+            assert_eq!(
+                (measurement.current.responses, measurement.latency_nanos.len()),
+                (REQUESTS, REQUESTS)
+            );
+        }
+    }
+
+    #[test]
+    fn each_response_of_a_burst_is_checked() {
+        for (name, script, reason) in [
+            ("first", r"/:3\}\}/s/abc/cba/", "wrong echo"),
+            ("last", r"/:2002\}\}/s/abc/cba/", "wrong echo"),
+            ("duplicate", r"/:1000\}\}/p", "duplicate response"),
+            ("text", r"/:1000\}\}/i hello", "not a JSON object"),
+        ] {
+            let error = flood(name, script).err().expect(name).to_string();
+            assert!(error.contains(reason), "{name}: {error}");
         }
     }
 }

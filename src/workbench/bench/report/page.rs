@@ -39,6 +39,12 @@ pub(super) fn page(title: &str, outcome: Result<&[ProgramFigures], &Failure>) ->
 fn figures(programs: &[ProgramFigures]) -> Markup {
     let comparisons = table::comparisons(programs);
     html! {
+        @for program in programs {
+            @if let Some(capacity) = table::capacity(program) {
+                p { (printable(&program.program)) ": " strong { (capacity) } }
+            }
+        }
+
         h2 { "Latency over load" }
         figure {
             div.picture { (PreEscaped(chart::draw(programs))) }

@@ -14,7 +14,7 @@ pub(super) type Row = [String; HEADINGS.len()];
 type Condition = fn(&LoadFigures) -> bool;
 
 /// The notes on a load, each with its condition.
-const LOAD_NOTES: [(Condition, &str); 4] = [
+const LOAD_NOTES: [(Condition, &str); 5] = [
     (|figures| figures.below_rate, "the throughput stayed below the rate"),
     (
         |figures| figures.unfinished > 0,
@@ -25,10 +25,24 @@ const LOAD_NOTES: [(Condition, &str); 4] = [
         "the driver was the limit, so the node may be faster; compare CPU/message",
     ),
     (
-        |figures| figures.driver_limited && figures.load.rate().is_some(),
+        |figures| figures.driver_limited && figures.load.rate().is_some() && !figures.machine_busy,
         "the driver was the limit: it sent requests late, which adds to the latencies",
     ),
+    (
+        |figures| figures.machine_busy,
+        "the machine was busy: requests were sent late, which adds to the latencies",
+    ),
 ];
+
+/// Returns the headline of a program, or `None` if its CPU time is not measured.
+pub(super) fn capacity(program: &ProgramFigures) -> Option<String> {
+    let capacity = program.capacity_per_second?;
+    Some(format!(
+        "capacity: {} messages/s on one core ({} of CPU time each)",
+        brief(capacity),
+        time(1e6 / capacity)
+    ))
+}
 
 pub(super) fn row(figures: &LoadFigures) -> Row {
     [

@@ -13,6 +13,7 @@ pub(super) fn figures(title: &str, programs: &[ProgramFigures]) -> Vec<String> {
         rows.extend(program.loads.iter().map(table::row));
 
         lines.push(format!("{title}: {}", program.program));
+        lines.extend(indented(table::capacity(program).as_slice()));
         lines.extend(indented(&aligned(&rows)));
         lines.extend(indented(&table::notes(program)));
         lines.push(String::new());

@@ -1,0 +1,171 @@
+//! A burst of a flood. Its requests are prepared before it, and its responses are checked after it.
+//!
+//! Writing a request and checking its response take longer than a fast node needs. In a burst, the driver only copies bytes.
+
+use std::time::Duration;
+
+use super::pacer::WINDOW_MAX;
+
+/// Maximum number of requests.
+const REQUESTS_MAX: usize = 4 * WINDOW_MAX;
+
+/// No further request is added to this many bytes.
+const REQUEST_BYTES: usize = 8 << 20;
+
+/// Maximum bytes of stored output.
+const OUTPUT_MAX: usize = 2 * REQUEST_BYTES;
+
+/// Number of requests that are sent at the same time.
+const BATCH_LEN: usize = 256;
+
+/// The bytes of a burst, and their times. Later bursts reuse the memory.
+#[derive(Default)]
+pub(super) struct Burst {
+    requests: Vec<u8>,
+    request_count: usize,
+    /// The end of each batch in `requests`.
+    batch_ends: Vec<usize>,
+    /// The time of each batch that was sent.
+    sent_at: Vec<Duration>,
+    /// Bytes of `requests` that are in the pipe, or were read from it.
+    written: usize,
+    output: Vec<u8>,
+    /// The end of each read in `output`, and its time.
+    reads: Vec<(usize, Duration)>,
+    line_count: usize,
+}
+
+impl Burst {
+    /// Starts the next burst. `write` appends a request, or returns `false` if none is left.
+    pub(super) fn prepare(&mut self, mut write: impl FnMut(&mut Vec<u8>) -> bool) {
+        self.requests.clear();
+        self.batch_ends.clear();
+        self.sent_at.clear();
+        self.reads.clear();
+        self.request_count = 0;
+        self.written = 0;
+        self.line_count = 0;
+        self.output.resize(OUTPUT_MAX, 0);
+
+        while self.request_count < REQUESTS_MAX
+            && self.requests.len() < REQUEST_BYTES
+            && write(&mut self.requests)
+        {
+            self.requests.push(b'\n');
+            self.batch_ends.truncate(self.request_count / BATCH_LEN);
+            self.batch_ends.push(self.requests.len());
+            self.request_count += 1;
+        }
+    }
+
+    /// Whether there is a line for each request, or no room for more output.
+    pub(super) fn is_over(&self) -> bool {
+        self.line_count >= self.request_count || self.output_len() == OUTPUT_MAX
+    }
+
+    /// Sends the batches that fit into the window of a flood. Returns the sent bytes that are not written yet.
+    pub(super) fn send(&mut self, now: Duration) -> &[u8] {
+        let batches = self.batch_ends.len().min((self.line_count + WINDOW_MAX) / BATCH_LEN);
+        self.sent_at.resize(batches, now);
+        &self.requests[self.written..self.batch_ends[..batches].last().copied().unwrap_or(0)]
+    }
+
+    pub(super) const fn on_written(&mut self, count: usize) {
+        self.written += count;
+    }
+
+    /// Room for the next read.
+    pub(super) fn space(&mut self) -> &mut [u8] {
+        let start = self.output_len();
+        &mut self.output[start..]
+    }
+
+    pub(super) fn on_read(&mut self, count: usize, now: Duration) {
+        let start = self.output_len();
+        self.line_count += memchr::memchr_iter(b'\n', &self.output[start..start + count]).count();
+        self.reads.push((start + count, now));
+    }
+
+    /// The time at which each request was sent. Those that are left are sent at `now`.
+    pub(super) fn times(&self, now: Duration) -> impl Iterator<Item = Duration> {
+        (0..self.request_count).map(move |index| self.sent_at.get(index / BATCH_LEN).copied().unwrap_or(now))
+    }
+
+    /// The bytes that are left if the burst has ended early.
+    pub(super) fn unwritten(&self) -> &[u8] {
+        &self.requests[self.written..]
+    }
+
+    /// The bytes and the time of each read.
+    pub(super) fn reads(&self) -> impl Iterator<Item = (&[u8], Duration)> {
+        let starts = [0].into_iter().chain(self.reads.iter().map(|&(end, _)| end));
+        starts.zip(&self.reads).map(|(start, &(end, time))| (&self.output[start..end], time))
+    }
+
+    fn output_len(&self) -> usize {
+        self.reads.last().map_or(0, |&(end, _)| end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// A burst of lines with this many bytes.
+    fn burst(line_len: usize) -> Burst {
+        let mut burst = Burst::default();
+        burst.prepare(|out| {
+            out.resize(out.len() + line_len - 1, b'x');
+            true
+        });
+        burst
+    }
+
+    fn read(burst: &mut Burst, bytes: &[u8], now: Duration) {
+        burst.space()[..bytes.len()].copy_from_slice(bytes);
+        burst.on_read(bytes.len(), now);
+    }
+
+    #[test]
+    fn requests_are_limited_by_number_and_by_bytes() {
+        assert_eq!(burst(2).request_count, REQUESTS_MAX);
+        assert_eq!(burst(REQUEST_BYTES / 4).request_count, 4);
+    }
+
+    #[test]
+    fn a_batch_is_sent_when_the_window_has_room_for_it() {
+        let mut burst = burst(2);
+        assert_eq!(burst.send(SECOND).len(), 2 * WINDOW_MAX);
+        burst.on_written(2 * WINDOW_MAX - 1);
+
+        read(&mut burst, &[b'\n'; BATCH_LEN - 1], SECOND);
+        assert_eq!(burst.send(2 * SECOND).len(), 1);
+        read(&mut burst, b"\n", SECOND);
+        assert_eq!(burst.send(3 * SECOND).len(), 1 + 2 * BATCH_LEN);
+
+        let times: Vec<_> = burst.times(4 * SECOND).map(|time| time.as_secs()).collect();
+        let runs: Vec<_> = times.chunk_by(PartialEq::eq).map(|run| (run[0], run.len())).collect();
+        assert_eq!(runs, [(1, WINDOW_MAX), (3, BATCH_LEN), (4, REQUESTS_MAX - WINDOW_MAX - BATCH_LEN)]);
+    }
+
+    #[test]
+    fn a_burst_ends_with_its_last_line_and_keeps_each_read() {
+        let mut burst = burst(REQUEST_BYTES / 2);
+        read(&mut burst, b"a\nb", SECOND);
+        assert!(!burst.is_over());
+        read(&mut burst, b"\n", 2 * SECOND);
+        assert!(burst.is_over());
+        assert_eq!(burst.reads().collect::<Vec<_>>(), [(&b"a\nb"[..], SECOND), (b"\n", 2 * SECOND)]);
+    }
+
+    #[test]
+    fn a_burst_ends_when_its_output_is_full() {
+        let mut burst = burst(2);
+        burst.on_read(OUTPUT_MAX - 1, SECOND);
+        assert!(!burst.is_over());
+        burst.on_read(1, SECOND);
+        assert!(burst.is_over());
+    }
+}
