@@ -20,7 +20,7 @@ pub(crate) fn check_flat(line: &[u8], start: usize, tape: &mut Tape) -> Option<u
     Some(start + length)
 }
 
-/// Maximum number of elements. Longer arrays are indexed, and the size of the index decides when a tape is freed.
+/// Maximum number of elements. Longer arrays are indexed.
 const SCALARS_MAX: usize = 64 * 1024;
 
 #[inline(never)]

@@ -91,6 +91,11 @@ impl Tape {
         self.length = 0;
     }
 
+    /// Whether the tape has more memory than a text of 1 MiB needs.
+    pub(crate) const fn is_large(&self) -> bool {
+        self.storage.len() > 1 << 20
+    }
+
     /// The value whose entry has this index.
     #[inline(always)]
     pub(crate) fn tree(&self, index: usize) -> Tree<'_> {

@@ -615,6 +615,26 @@ fn hash_sets_of_each_size_and_type_have_the_order_of_their_texts() {
 }
 
 #[test]
+fn a_hash_set_of_values_keeps_their_escapes() {
+    for others in [0, 30] {
+        let mut texts: Vec<_> = (0..others).map(|n| format!(r#""{n}""#)).collect();
+        texts.extend([r#""caf\u00e9""#, r#""a\/b""#, r#""\u0061""#, r#""a""#].map(str::to_owned));
+        texts.sort();
+        let set: HashSet<_> = texts.iter().map(|text| OwnedValue::parse(text).unwrap()).collect();
+        assert_eq!(written(set), format!("[{}]", texts.join(",")));
+    }
+}
+
+#[test]
+fn only_an_array_of_up_to_16384_entries_gives_its_length_as_a_hint() {
+    for (count, is_exact) in [(16_384, true), (16_385, false)] {
+        let array = OwnedValue::parse(&format!("[{}]", vec!["true"; count].join(","))).unwrap();
+        let read: Vec<bool> = array.value().parse("array").unwrap();
+        assert_eq!((read.len(), read.capacity() == count), (count, is_exact));
+    }
+}
+
+#[test]
 fn a_key_of_a_hash_map_comes_before_longer_keys() {
     let map = HashMap::from([("a b", HashMap::from([(9, 1), (10, 2), (-1, 3)])), ("a", HashMap::new())]);
     assert_eq!(written(map), r#"{"a":{},"a b":{"-1":3,"10":2,"9":1}}"#);

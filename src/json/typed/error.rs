@@ -1,7 +1,7 @@
 //! Errors of reading values, with the location of the wrong value.
 //!
-//! serde drops the error of each variant of an `untagged` enum that does not fit. So an error keeps its parts, and gets its
-//! text only when it is shown.
+//! serde drops the error of each variant of an `untagged` enum that does not fit. So an error keeps serde's words, and
+//! they are translated only when it is shown.
 
 use std::borrow::Cow;
 use std::fmt::{self, Write as _};

@@ -7,6 +7,7 @@ use serde_core::de::{self, Deserialize};
 use serde_core::ser::{Serialize, SerializeMap as _, SerializeSeq as _};
 
 use super::name::EXACT;
+use super::probe::Probe;
 use super::read::Reader;
 use super::read_body::BodyReader;
 use super::transcode::transcode;
@@ -25,6 +26,10 @@ impl Serialize for Value<'_> {
     fn serialize<S: serde_core::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if is_same_type::<S, Writer<'_, VALUE>>() {
             return serializer.serialize_newtype_struct(EXACT, self.raw());
+        }
+        // The writer would write the decoded string, without the original escapes.
+        if is_same_type::<S, Probe<true>>() && self.raw().contains('\\') {
+            return serializer.serialize_unit();
         }
 
         match self.kind() {

@@ -84,7 +84,7 @@ pub(super) fn read_with_nans<'de, T: Deserialize<'de>>(
     };
     read(&[])
         .or_else(|error| {
-            search.find_nans(&Vec::from_iter(nulls(text.line))).map_or(Err(error), |nans| read(&nans))
+            search.find_nans(&nulls(text.line).collect::<Vec<_>>()).map_or(Err(error), |nans| read(&nans))
         })
         .map_err(|error| explain(text.line, name, None, *error.0))
 }

@@ -52,11 +52,11 @@ pub(super) fn take_accepted<T, P>(
 }
 
 /// Without `STRINGS`, the code for a string is short enough to be inlined and removed.
-struct Probe<const STRINGS: bool>;
+pub(super) struct Probe<const STRINGS: bool>;
 
 /// The result of a probe. It is an error, so that it ends the serialization.
 #[derive(Debug)]
-enum Found {
+pub(super) enum Found {
     Variant(&'static str),
     Natural(u64),
     ShortString(ShortString),

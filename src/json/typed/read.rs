@@ -430,7 +430,7 @@ impl<'de, 'e, I: Iterator<Item = Tree<'e>> + Clone> SeqAccess<'de> for &mut Elem
         self.next_element_seed(PhantomData)
     }
 
-    /// The exact number lets a collection allocate once.
+    /// The exact number lets a collection allocate once. A long array gives none: see [`COUNTED_ENTRIES_MAX`].
     #[inline]
     fn size_hint(&self) -> Option<usize> {
         self.is_countable.then(|| self.unread.clone().count())

@@ -1,18 +1,18 @@
-//! Sorts integers in linear time. A sort by comparisons takes more instructions than writing them.
+//! Sorts integers by their bits. A sort by comparisons takes more instructions than writing them.
 
 use std::mem;
 
 /// A bitmap is used if it has at most this many bits for each number.
 const BITS_PER_NUMBER_MAX: u64 = 128;
 
-/// With a larger bucket, the standard library sorts the numbers, because insertions would take quadratic time.
+/// A larger bucket is sorted separately, because insertions would take quadratic time.
 const BUCKET_MAX: u32 = 16;
 
 /// With more numbers, the counts of the buckets do not fit into a cache.
 const BUCKETED_MAX: usize = 1 << 18;
 
 /// Sorts numbers in ascending order.
-pub(super) fn sort(numbers: &mut Vec<u64>) {
+pub(super) fn sort(numbers: &mut [u64]) {
     let Some(&first) = numbers.first() else { return };
     let differing = numbers.iter().fold(0, |bits, number| bits | (number ^ first));
     let Some(highest_bit) = differing.checked_ilog2() else { return };
@@ -55,7 +55,7 @@ fn sort_by_bitmap(numbers: &mut [u64], mask: u64) -> bool {
 
 /// Distributes numbers by their highest bits, about one for each bucket. Then few of them are out of order.
 #[allow(clippy::cast_possible_truncation, reason = "there are at most four buckets for each number")]
-fn sort_by_buckets(numbers: &mut Vec<u64>) {
+fn sort_by_buckets(numbers: &mut [u64]) {
     let (min, max) =
         numbers.iter().fold((u64::MAX, 0), |(min, max), &number| (min.min(number), max.max(number)));
     let shift = (max - min).ilog2().saturating_sub(numbers.len().ilog2() + 1);
@@ -65,21 +65,33 @@ fn sort_by_buckets(numbers: &mut Vec<u64>) {
     for &number in &*numbers {
         positions[bucket(number)] += 1;
     }
-    if positions.iter().fold(0, |max, &count| count.max(max)) > BUCKET_MAX {
-        return numbers.sort_unstable();
-    }
+    let has_clusters = positions.iter().fold(0, |max, &count| count.max(max)) > BUCKET_MAX;
     let mut start = 0;
     for position in &mut positions {
         start += mem::replace(position, start);
     }
 
-    // Each number goes to the end of its bucket, and moves down to its place. The room before a bucket has smaller numbers
-    // or zeros.
-    let mut sorted = vec![0; numbers.len()];
-    for &number in &*numbers {
+    let unsorted = numbers.to_vec();
+    let places = unsorted.into_iter().map(|number| {
         let position = &mut positions[bucket(number)];
-        let mut at = *position as usize;
-        *position += 1;
+        (mem::replace(position, *position + 1) as usize, number)
+    });
+    if !has_clusters {
+        return insert(places, numbers);
+    }
+
+    places.for_each(|(at, number)| numbers[at] = number);
+    for bucket in numbers.chunk_by_mut(|&one, &other| bucket(one) == bucket(other)) {
+        if bucket.len() > BUCKET_MAX as usize { sort(bucket) } else { bucket.sort_unstable() }
+    }
+}
+
+/// Puts each number at the end of its bucket, and moves it down to its place.
+#[inline(always)]
+fn insert(places: impl Iterator<Item = (usize, u64)>, sorted: &mut [u64]) {
+    // So the room before a bucket has only smaller numbers.
+    sorted.fill(0);
+    for (mut at, number) in places {
         while let Some(&before) = sorted.get(at.wrapping_sub(1))
             && before > number
         {
@@ -88,7 +100,6 @@ fn sort_by_buckets(numbers: &mut Vec<u64>) {
         }
         sorted[at] = number;
     }
-    *numbers = sorted;
 }
 
 #[cfg(test)]
