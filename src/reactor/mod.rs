@@ -319,18 +319,18 @@ impl Reactor {
         Ok(())
     }
 
-    /// Frees the memory of long messages, at most once in [`MEMORY_KEPT`].
+    /// Frees the memory of long messages after [`MEMORY_KEPT`], or before a longer line needs it.
     fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>) {
-        if self.shrink_at <= self.now {
+        if self.shrink_at == Instant::END {
+            if self.lines.is_large() || self.out.is_large() || node.reader().is_large() {
+                self.shrink_at = self.now + MEMORY_KEPT;
+            }
+        } else if self.shrink_at <= self.now || self.lines.is_full() {
+            // A line is skipped if there is too little free memory for it. A buffer that is in use waits for a later turn.
             self.lines.shrink();
             self.out.shrink();
             node.reader().shrink();
             self.shrink_at = Instant::END;
-        }
-
-        let is_large = self.lines.is_large() || self.out.is_large() || node.reader().is_large();
-        if is_large && self.shrink_at == Instant::END {
-            self.shrink_at = self.now + MEMORY_KEPT;
         }
     }
 

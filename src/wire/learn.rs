@@ -143,9 +143,10 @@ impl<'a> Draft<'a> {
 
     /// Adds the value of a key.
     fn value(&mut self, name: Name, key: Entry, value: Entry) -> Option<()> {
-        let (expect, slot) = scalar_slot(value).unwrap_or_else(|| {
-            (Expect::Nested(self.nested.number_of(&self.text.line[key.range()])), value.range())
-        });
+        let (expect, slot) = match scalar_slot(value) {
+            Some(slot) => slot,
+            None => (Expect::Nested(self.nested.number_of(&self.text.line[key.range()])?), value.range()),
+        };
 
         let is_first = self.parts[name as usize].replace(slot.clone()).is_none();
         let is_usual = match name {

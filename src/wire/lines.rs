@@ -155,6 +155,12 @@ impl LineBuffer {
         }
     }
 
+    /// Whether the next read makes the buffer grow.
+    #[cfg(unix)]
+    pub(crate) const fn is_full(&self) -> bool {
+        self.end - self.whole == self.bytes.len() - MARGIN
+    }
+
     /// Adds the `count` bytes that were read into [`space`](Self::space).
     #[inline]
     pub fn filled(&mut self, count: usize) {

@@ -34,17 +34,17 @@ impl NestedReader {
         Self { index: Index::new(), is_indexed: false, fields: Vec::new() }
     }
 
-    /// Returns the number of the field with this name.
-    pub(super) fn number_of(&mut self, name: &str) -> u8 {
-        for number in 0..FIELDS_MAX {
-            match self.fields.get(usize::from(number)) {
-                Some((known, _)) if **known != *name => continue,
-                Some(_) => {}
-                None => self.fields.push((name.into(), Shapes::new())),
-            }
-            return number;
+    /// Returns the number of the field with this name, or `None` if the name is too long for a template.
+    pub(super) fn number_of(&mut self, name: &str) -> Option<u8> {
+        if name.len() > usize::from(u8::MAX) {
+            return None;
         }
-        FIELDS_MAX - 1
+
+        let known = self.fields.iter().position(|(known, _)| **known == *name);
+        if known.is_none() && self.fields.len() < usize::from(FIELDS_MAX) {
+            self.fields.push((name.into(), Shapes::new()));
+        }
+        known.unwrap_or(self.fields.len() - 1).try_into().ok()
     }
 
     pub(super) fn remove_fields(&mut self) {
@@ -138,8 +138,27 @@ mod tests {
         let mut reader = NestedReader::new();
         for _ in 0..2 {
             for number in 0..=FIELDS_MAX {
-                assert_eq!(reader.number_of(&number.to_string()), number.min(FIELDS_MAX - 1));
+                assert_eq!(reader.number_of(&number.to_string()), Some(number.min(FIELDS_MAX - 1)));
             }
+        }
+    }
+
+    #[test]
+    fn a_long_name_is_not_kept() {
+        let mut reader = NestedReader::new();
+        assert_eq!([256, 255].map(|length| reader.number_of(&"k".repeat(length))), [None, Some(0)]);
+    }
+
+    #[test]
+    fn a_value_with_a_known_shape_is_not_indexed() {
+        let mut reader = reader();
+        for (value, is_indexed, has_escapes) in
+            [(r#"{"a":"x"}"#, true, false), (r#"{"a":"yz"}"#, false, false), (r#"{"a":"\n"}"#, false, true)]
+        {
+            let mut escapes = false;
+            let line = format!("{value}\n{:64}", "");
+            let end = reader.read(line.as_bytes(), None, slot(0), &mut escapes, &mut Tape::default());
+            assert_eq!((end, reader.is_indexed, escapes), (Some(value.len()), is_indexed, has_escapes));
         }
     }
 

@@ -124,7 +124,8 @@ impl Shrink for OutBuffer {
 
     #[inline]
     fn shrink(&mut self) {
-        if self.bytes.is_empty() {
+        if self.ended == 0 {
+            self.bytes.clear();
             self.bytes.shrink_to(CAPACITY_KEPT);
         }
     }

@@ -341,5 +341,6 @@ mod tests {
             last = segments.add_segment(last, b"x", Expect::More).unwrap();
         }
         assert_eq!(segments.add_segment(last, b"x", Expect::More), None);
+        assert_eq!(segments.add([(&b"y"[..], Expect::End(0))].into_iter()), Added::NoRoom);
     }
 }

@@ -2,8 +2,8 @@
 
 /// A buffer that frees the memory of a long message. By default, it does so after each such message.
 ///
-/// The next long message then causes a page fault for each page, which takes longer than reading the message. A shell with
-/// a clock can free the memory less often.
+/// The next long message then causes a page fault for each page, which takes longer than reading the message. So the
+/// reactor frees the memory less often.
 #[cfg_attr(not(unix), allow(dead_code, reason = "only the reactor has a clock"))]
 pub(crate) trait Shrink {
     /// Keeps the memory until [`shrink`](Self::shrink) is called.

@@ -183,7 +183,7 @@ impl Templates {
 
     /// Whether a long line has left more memory than usual lines need.
     pub(super) const fn is_large(&self) -> bool {
-        self.nested.index.is_large()
+        self.nested.index.is_large() || self.slots.tape.is_large()
     }
 
     /// Frees the memory that a long line needed.
@@ -455,6 +455,17 @@ mod tests {
         templates.credit = CREDIT_MAX;
         templates.count_miss();
         assert_eq!(templates.credit, CREDIT_MAX);
+    }
+
+    #[test]
+    fn the_memory_for_many_long_flat_arrays_is_freed() {
+        let line = |array: &str| echo("1", &vec![array; 20].join(r#","a":"#));
+        let mut templates = trained(&line("[]"));
+        read(&mut templates, &line(&format!("[{}-1]", "-1,".repeat(60_000)))).unwrap();
+        assert!(templates.is_large());
+
+        templates.shrink();
+        assert!(!templates.is_large());
     }
 
     #[test]
