@@ -228,14 +228,14 @@ fn a_hash_table_allocates_nothing_for_each_element() {
 }
 
 #[test]
-fn a_read_in_async_code_has_nine_allocations() {
+fn a_read_in_async_code_has_seven_allocations() {
     let handler = messenger::handler_fn(|request, cx| {
         cx.wait(request, async |node| {
             let value: i64 = Kv::<Lin, _>::new(&node).read("x").await?;
             Ok(messenger::Answer::new("read_ok").field("value", value))
         })
     });
-    assert_eq!(allocations_per_request(handler, true), 9);
+    assert_eq!(allocations_per_request(handler, true), 7);
 }
 
 /// Calls n2 `times` times, in the way that the request's type names.

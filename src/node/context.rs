@@ -346,6 +346,11 @@ impl<H> Context<'_, H> {
     pub(crate) const fn first_call_id(&self) -> u64 {
         self.core.writer.first_call_id
     }
+
+    /// See [`Config::max_waiting`](super::Config::max_waiting).
+    pub(crate) const fn max_waiting(&self) -> usize {
+        self.core.config.max_waiting
+    }
 }
 
 #[inline(always)]

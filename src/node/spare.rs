@@ -1,7 +1,7 @@
 //! Allocations that are kept for reuse.
 
 /// Maximum number of kept values. One read of stdin can start or end about a thousand calls.
-const VALUES_KEPT: usize = 4096;
+const VALUES_KEPT: usize = 2048;
 
 /// Maximum capacity of a kept buffer, in bytes.
 pub(super) const CAPACITY_KEPT: usize = 4096;

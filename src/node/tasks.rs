@@ -18,9 +18,6 @@ use super::deferred::Deferred;
 use super::inbox::lock;
 use crate::wire::error::RpcError;
 
-/// When the last task ends, the memory for more tasks than this is freed.
-const CAPACITY_KEPT: usize = 16 * 1024;
-
 /// The tasks of a node, and their commands of type `C`.
 pub(super) struct Tasks<C> {
     running: Slab<Task>,
@@ -124,7 +121,7 @@ impl<C> Tasks<C> {
     pub(super) fn poll(&mut self) -> Option<thread::Result<TaskEnd>> {
         loop {
             let index = self.round.pop_front()?;
-            let Some((signal, waker)) = self.signals.get(index) else { continue };
+            let (signal, waker) = &self.signals[index];
             signal.is_queued.swap(false, Ordering::AcqRel);
             let Some(task) = self.running.get_mut(index) else { continue };
 
@@ -144,11 +141,6 @@ impl<C> Tasks<C> {
         result: thread::Result<Result<Answer, RpcError>>,
     ) -> thread::Result<TaskEnd> {
         let Task { future, request } = self.running.remove(index);
-        if self.running.is_empty() && self.signals.len() > CAPACITY_KEPT {
-            self.running = Slab::new();
-            self.signals = Vec::new();
-        }
-
         let dropped = catch_unwind(AssertUnwindSafe(|| drop(future)));
         result.and_then(|response| dropped.map(|()| TaskEnd { request, response }))
     }
@@ -214,22 +206,6 @@ mod tests {
             for _ in 0..polls_before_the_start {
                 assert!(run_round(&mut tasks, &polled).0.is_empty());
             }
-            start(&mut tasks, 1, 1, &polled);
-            assert_eq!(run_round(&mut tasks, &polled).0, [1]);
-        }
-    }
-
-    #[test]
-    fn memory_is_freed_only_after_many_tasks() {
-        for (count, kept) in [(CAPACITY_KEPT, CAPACITY_KEPT), (CAPACITY_KEPT + 1, 0)] {
-            let (mut tasks, polled) = (Tasks::new(), Wakers::default());
-            for _ in 0..count {
-                start(&mut tasks, 0, 1, &polled);
-            }
-            let (_, stale) = run_round(&mut tasks, &polled);
-            assert_eq!(tasks.signals.len(), kept);
-
-            stale.iter().for_each(Waker::wake_by_ref);
             start(&mut tasks, 1, 1, &polled);
             assert_eq!(run_round(&mut tasks, &polled).0, [1]);
         }

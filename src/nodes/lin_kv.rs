@@ -25,6 +25,7 @@ const READ_ATTEMPTS: u32 = 3;
 ///
 /// The node keeps no state, so it is as linearizable as the service. A `write` or `cas` is sent once, because it must not take
 /// effect twice. After a timeout, the client gets error 0: the result is indeterminate. Codes 20 and 22 come from the service.
+/// While [`Config::max_waiting`](crate::Config::max_waiting) requests wait for the service, further ones get error 11.
 #[derive(Debug)]
 pub struct LinKv {
     /// The timeout of a call to the service.
@@ -60,7 +61,7 @@ enum Operation {
     Cas { from: OwnedValue },
 }
 
-/// Forwards a request to a service. One call needs no async code, and a callback takes half the time.
+/// Forwards a request to a service. One call needs no async code, and a callback is faster.
 pub(super) fn forward<S: Service, H>(
     request: &Request<'_>,
     timeout: Duration,
@@ -70,12 +71,20 @@ pub(super) fn forward<S: Service, H>(
         "read" => (Operation::Read, Policy::repeat(READ_ATTEMPTS, timeout / READ_ATTEMPTS), &["key"]),
         "write" => (Operation::Write, Policy::once(timeout), &["key", "value"]),
         "cas" => {
+            // If both are missing, the error names the key.
             request.required("key")?;
             let from = request.required("from")?.detach();
             (Operation::Cas { from }, Policy::once(timeout), &["key", "from", "to"])
         }
         kind => return Err(RpcError::not_supported(kind)),
     };
+
+    let limit = cx.max_waiting();
+    if cx.pending_calls() >= limit {
+        return Err(RpcError::temporarily_unavailable(format!(
+            "{limit} requests wait, which is the maximum"
+        )));
+    }
 
     let client = cx.defer(request);
     let mut call = cx.call(S::NAME, request.kind()).policy(policy);

@@ -152,6 +152,14 @@ fn a_retried_read_reports_a_missing_key() {
 }
 
 #[test]
+fn a_request_beyond_the_limit_of_lin_kv_is_refused_without_a_call() {
+    let config = Config { max_waiting: 1, ..Config::default() };
+    let mut cluster = started(LinKv::default(), config, json!({"type": "read", "key": 1}));
+    let sent = cluster.deliver("c2", &json!({"type": "write", "key": 1, "value": 2, "msg_id": 1}));
+    assert_eq!(sent.iter().map(|(_, body)| &body["code"]).collect::<Vec<_>>(), [11]);
+}
+
+#[test]
 fn an_update_creates_a_key_after_a_retried_read() {
     let update = handler_fn(|request, cx| {
         cx.wait(request, async |node| {

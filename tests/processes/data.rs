@@ -58,8 +58,8 @@ fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
     fs::write(folder.join("file"), "").unwrap();
     let stderr = expect_error(&folder.join("file"), "");
     assert!(stderr.contains("data folder") && stderr.contains("expected a folder, found a file"), "{stderr}");
-    fs::create_dir_all(folder.join("other/log.redb")).unwrap();
-    let stderr = expect_error(&folder.join("other"), "");
+    fs::create_dir_all(folder.join("odd/log.redb")).unwrap();
+    let stderr = expect_error(&folder.join("odd"), "");
     assert!(stderr.contains("cannot open log.redb: Is a directory"), "{stderr}");
     // A folder to which not even root can write.
     let stderr = expect_error(&PathBuf::from("/sys/messenger"), "");
