@@ -9,11 +9,14 @@ use super::pacer::WINDOW_MAX;
 /// Maximum number of requests.
 const REQUESTS_MAX: usize = 4 * WINDOW_MAX;
 
-/// No further request is added to this many bytes.
+/// A burst is full when its requests have this many bytes.
 const REQUEST_BYTES: usize = 8 << 20;
 
 /// Maximum bytes of stored output.
 const OUTPUT_MAX: usize = 2 * REQUEST_BYTES;
+
+/// Bytes that wait for room in the pipe, at which no further batch is sent.
+const UNWRITTEN_MAX: usize = 128 << 10;
 
 /// Number of requests that are sent at the same time.
 const BATCH_LEN: usize = 256;
@@ -65,9 +68,11 @@ impl Burst {
 
     /// Sends the batches that fit into the window of a flood. Returns the sent bytes that are not written yet.
     pub(super) fn send(&mut self, now: Duration) -> &[u8] {
-        let batches = self.batch_ends.len().min((self.line_count + WINDOW_MAX) / BATCH_LEN);
-        self.sent_at.resize(batches, now);
-        &self.requests[self.written..self.batch_ends[..batches].last().copied().unwrap_or(0)]
+        let batches_max = self.batch_ends.len().min((self.line_count + WINDOW_MAX) / BATCH_LEN);
+        while self.sent_at.len() < batches_max && self.unwritten().len() < UNWRITTEN_MAX {
+            self.sent_at.push(now);
+        }
+        self.unwritten()
     }
 
     pub(super) const fn on_written(&mut self, count: usize) {
@@ -86,14 +91,16 @@ impl Burst {
         self.reads.push((start + count, now));
     }
 
-    /// The time at which each request was sent. Those that are left are sent at `now`.
-    pub(super) fn times(&self, now: Duration) -> impl Iterator<Item = Duration> {
-        (0..self.request_count).map(move |index| self.sent_at.get(index / BATCH_LEN).copied().unwrap_or(now))
+    /// The time of each request that was sent.
+    pub(super) fn times(&self) -> impl ExactSizeIterator<Item = Duration> {
+        let count = self.request_count.min(self.sent_at.len() * BATCH_LEN);
+        (0..count).map(|index| self.sent_at[index / BATCH_LEN])
     }
 
-    /// The bytes that are left if the burst has ended early.
+    /// The bytes of sent requests that are not in the pipe yet.
     pub(super) fn unwritten(&self) -> &[u8] {
-        &self.requests[self.written..]
+        let end = self.batch_ends[..self.sent_at.len()].last().copied().unwrap_or(0);
+        &self.requests[self.written..end]
     }
 
     /// The bytes and the time of each read.
@@ -145,9 +152,17 @@ mod tests {
         read(&mut burst, b"\n", SECOND);
         assert_eq!(burst.send(3 * SECOND).len(), 1 + 2 * BATCH_LEN);
 
-        let times: Vec<_> = burst.times(4 * SECOND).map(|time| time.as_secs()).collect();
+        let times: Vec<_> = burst.times().map(|time| time.as_secs()).collect();
         let runs: Vec<_> = times.chunk_by(PartialEq::eq).map(|run| (run[0], run.len())).collect();
-        assert_eq!(runs, [(1, WINDOW_MAX), (3, BATCH_LEN), (4, REQUESTS_MAX - WINDOW_MAX - BATCH_LEN)]);
+        assert_eq!(runs, [(1, WINDOW_MAX), (3, BATCH_LEN)]);
+    }
+
+    #[test]
+    fn no_batch_is_sent_while_many_bytes_wait() {
+        let mut burst = burst(UNWRITTEN_MAX / BATCH_LEN);
+        assert_eq!(burst.send(SECOND).len(), UNWRITTEN_MAX);
+        burst.on_written(1);
+        assert_eq!(burst.send(SECOND).len(), 2 * UNWRITTEN_MAX - 1);
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub(crate) struct LoadFigures {
     pub below_rate: bool,
     /// Whether the node could have better figures with a faster driver.
     pub driver_limited: bool,
-    /// Whether the driver was limited only by late requests, at a rate that it can handle.
+    /// Whether requests were late although the driver reached the rate. The usual cause is a lack of idle cores.
     pub machine_busy: bool,
 }
 
@@ -77,6 +77,7 @@ impl LoadFigures {
         let is_busy = 2 * rounds().filter(|round| is_driver_busy(round)).count() >= rounds().len();
         // An open loop spins, so the driver is often busy. Late requests matter once they can change p99.
         let is_too_slow = is_busy && (below_rate || load.rate().is_none());
+        let keeps_rate = load.rate().is_some_and(|rate| throughput.median >= 0.99 * rate);
         let is_late = load.rate().is_some() && 100 * late > responses + unfinished;
 
         Self {
@@ -90,7 +91,7 @@ impl LoadFigures {
             latency_us: Percentiles::new(&measurement.latency_nanos),
             below_rate,
             driver_limited: is_too_slow || is_late,
-            machine_busy: is_late && !is_too_slow,
+            machine_busy: is_late && keeps_rate,
         }
     }
 }
@@ -142,7 +143,7 @@ mod tests {
 
     #[test]
     fn late_requests_at_a_rate_that_is_reached_mean_a_busy_machine() {
-        for (rate, late, is_busy) in [(1000.0, 10, false), (1000.0, 11, true), (2000.0, 500, false)] {
+        for (rate, late, is_busy) in [(1000.0, 10, false), (1000.0, 11, true), (1050.0, 500, false)] {
             let figures = LoadFigures::new(&measurement(Load::Open { rate }, 100, 1000, late));
             assert_eq!(figures.machine_busy, is_busy, "{rate} {late}");
         }

@@ -13,6 +13,7 @@ mod measurement;
 mod network;
 mod pacer;
 mod pending;
+mod probe;
 mod process;
 mod report;
 mod rounds;

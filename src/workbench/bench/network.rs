@@ -89,9 +89,9 @@ impl Network {
         });
     }
 
-    /// Starts the latencies of a burst's requests, and puts its unwritten bytes into the inbox.
-    pub(super) fn end(&mut self, burst: &Burst, now: Duration) {
-        self.clients.pending_mut().set_due(burst.times(now));
+    /// Starts the latencies of a burst's requests, withdraws the unsent ones, and puts unwritten bytes into the inbox.
+    pub(super) fn end(&mut self, burst: &Burst) {
+        self.clients.pending_mut().keep_sent(burst.times());
         self.inbox.append_lines(burst.unwritten());
     }
 

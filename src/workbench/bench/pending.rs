@@ -71,8 +71,11 @@ impl Pending {
         self.len += 1;
     }
 
-    /// Sets the time at which the latency of each pending request starts.
-    pub(super) fn set_due(&mut self, times: impl Iterator<Item = Duration>) {
+    /// Keeps one request for each time, at which its latency starts. Later requests were not sent, and are removed.
+    pub(super) fn keep_sent(&mut self, times: impl ExactSizeIterator<Item = Duration>) {
+        debug_assert_eq!(self.len, self.slots.len(), "no request has a response");
+        self.slots.truncate(times.len());
+        self.len = self.slots.len();
         for (request, due) in self.slots.iter_mut().flatten().zip(times) {
             request.due = due;
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
+use rustix::process::Pid;
 use smallvec::SmallVec;
 
 use super::error::{Error, NodeError};
@@ -62,6 +63,11 @@ impl<'a> Process<'a> {
             partial_line_bytes: 0,
             reader: Reader::new(),
         })
+    }
+
+    /// The node and its children.
+    pub(super) fn pids(&self) -> Vec<Pid> {
+        self.running.processes().collect()
     }
 
     pub(super) fn usage(&self) -> Option<Usage> {

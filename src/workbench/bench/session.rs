@@ -1,18 +1,20 @@
 //! The event loop that sends loads to one process. All times count from the start of the process.
 
+use std::ops::Range;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::burst::Burst;
 use super::clients::Response;
 use super::error::{Error, NodeError};
-use super::measurement::{Measurement, Round};
+use super::measurement::Measurement;
 use super::network::Network;
-use super::pacer::{Due, Pacer, WINDOW_MAX};
+use super::pacer::{Due, Pacer};
+use super::probe::Probe;
 use super::process::Process;
 use super::settings::{Load, Observer, Settings};
 use super::traffic::Traffic;
-use super::usage::{Usage, driver_cpu};
+use super::usage::driver_cpu;
 use crate::wire::error::ErrorCode;
 
 /// Minimum timeout of `init`, which includes the start of the program.
@@ -33,11 +35,11 @@ const SPIN_TIME: Duration = Duration::from_micros(if cfg!(target_os = "linux") {
 /// Delay after which a request counts as sent late.
 const LATE: Duration = Duration::from_millis(1);
 
-/// After this time of a flood, the driver decides whether to send bursts.
-const PROBE_TIME: Duration = Duration::from_millis(50);
+/// A burst has as many requests as the driver handles in this time without bursts.
+const BURST_TIME: Duration = Duration::from_millis(10);
 
-/// Maximum duration of a burst. The first call of a node can wait this long for its reply.
-const BURST_TIME: Duration = Duration::from_millis(100);
+/// A burst ends early after this time, because a call of the node can be in the stored output.
+const BURST_TIME_MAX: Duration = Duration::from_millis(30);
 
 pub(super) struct Session<'a> {
     process: Process<'a>,
@@ -49,14 +51,7 @@ pub(super) struct Session<'a> {
     /// The last time at which the node had no room for requests.
     blocked_at: Duration,
     requests_left: u64,
-}
-
-/// The clocks at one moment.
-#[derive(Clone, Copy)]
-struct Clocks {
-    now: Duration,
-    driver_cpu: Duration,
-    node: Option<Usage>,
+    allows_bursts: bool,
 }
 
 impl<'a> Session<'a> {
@@ -75,6 +70,7 @@ impl<'a> Session<'a> {
             next_tick: Duration::ZERO,
             blocked_at: Duration::ZERO,
             requests_left: settings.mix.requests_per_process(),
+            allows_bursts: !settings.mix.follows_responses(),
         };
         session.round_trip()?;
 
@@ -91,21 +87,13 @@ impl<'a> Session<'a> {
     /// Sends the measurement's load for `duration`, or until the session is exhausted.
     pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
         let usage_before = self.process.usage();
-        let start = self.now();
-        let end = start + duration;
-        let mut burst = Burst::default();
-        loop {
-            if measurement.rate_without_bursts.is_some() && !self.network.has_calls() {
-                self.run_burst(&mut burst, end, measurement)?;
-            } else {
-                let pacer = Pacer::new(measurement.load, start..end, self.requests_left);
-                self.timed(measurement, |session, measurement| session.run_load(pacer, end, measurement))?;
-            }
-
-            // Only a flood changes between the two ways.
-            if measurement.load != Load::Flood || self.is_exhausted() || self.now() >= end {
-                break;
-            }
+        if measurement.load == Load::Flood && self.allows_bursts {
+            self.run_flood(duration, measurement)?;
+        } else {
+            let start = self.now();
+            self.timed(measurement, |session, measurement| {
+                session.run_load(start..start + duration, None, measurement)
+            })?;
         }
 
         if let Some((before, after)) = usage_before.zip(self.process.usage()) {
@@ -152,11 +140,6 @@ impl<'a> Session<'a> {
         Ok(error)
     }
 
-    fn clocks(&self) -> Clocks {
-        let node = self.process.usage();
-        Clocks { now: self.now(), driver_cpu: driver_cpu(), node }
-    }
-
     /// Adds the duration of `run` and the driver's CPU time for it to the measurement.
     fn timed(
         &mut self,
@@ -170,85 +153,92 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Sends one burst, and checks its responses. The time before and after the burst is not measured.
+    /// Sends a flood, in bursts whenever the [`Probe`] asks for them.
+    fn run_flood(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
+        let pids = self.process.pids();
+        let span = self.now()..self.now() + duration;
+        let mut burst = Burst::default();
+        loop {
+            let mut probe = Probe::new(&pids, self.now());
+            self.timed(measurement, |session, measurement| {
+                session.run_load(span.clone(), Some(&mut probe), measurement)
+            })?;
+            let Some(rate) = probe.driver_rate else { return Ok(()) };
+            measurement.rate_without_bursts = Some(rate);
+            if self.is_exhausted() {
+                return Ok(());
+            }
+
+            #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate is positive")]
+            let length = (rate * BURST_TIME.as_secs_f64()).ceil() as u64;
+            // After a burst that has ended early, requests are pending.
+            while self.network.pending().len() == 0 && !self.network.has_calls() {
+                if self.is_exhausted() || self.now() >= span.end {
+                    return Ok(());
+                }
+                self.run_burst(&mut burst, length, measurement)?;
+            }
+        }
+    }
+
+    /// Sends a burst of at most `length` requests, and checks its responses. The time before and after it is not measured.
     fn run_burst(
         &mut self,
         burst: &mut Burst,
-        end: Duration,
+        length: u64,
         measurement: &mut Measurement,
     ) -> Result<(), Error> {
-        self.network.prepare(burst, self.requests_left, self.now());
+        self.network.prepare(burst, length.min(self.requests_left), self.now());
+        let copied = self.timed(measurement, |session, _| session.copy_burst(burst));
+        self.network.end(burst);
         self.requests_left -= self.network.pending().len() as u64;
 
-        self.timed(measurement, |session, _| session.copy_burst(burst))?;
-
-        self.network.end(burst, self.now());
         for (mut bytes, time) in burst.reads() {
             while !bytes.is_empty() {
                 bytes = self.process.replay(bytes)?;
                 self.deliver(time, |response| measurement.record_response(response))?;
             }
         }
-        self.tick(self.now())?;
-
-        // Requests are left if the burst has ended early.
-        let pacer = Pacer::new(Load::Flood, end..end, 0);
-        self.timed(measurement, |session, measurement| session.run_load(pacer, end, measurement))
+        // A wrong response explains more than the exit after it.
+        copied?;
+        self.tick(self.now())
     }
 
     /// Writes the requests of a burst, and stores the output. Returns the time that this took.
     fn copy_burst(&mut self, burst: &mut Burst) -> Result<Duration, Error> {
         let start = self.now();
+        let end = start + BURST_TIME_MAX;
         let mut now = start;
-        while !burst.is_over() && now < start + BURST_TIME {
+        while !burst.is_over() && now < end {
             let sent = burst.send(now);
             let written = self.process.write(sent)?;
-            let has_input = written < sent.len();
             burst.on_written(written);
 
-            let count = self.process.read_into(burst.space(), TICK, has_input)?;
+            let has_input = !burst.send(now).is_empty();
+            let count = self.process.read_into(burst.space(), end.saturating_sub(now), has_input)?;
             now = self.now();
             if count > 0 {
                 burst.on_read(count, now);
             }
+            self.batch_output(count);
         }
         Ok(now.saturating_sub(start))
-    }
-
-    /// Starts bursts if the driver's work could slow the flood of this node down. Returns whether it did.
-    ///
-    /// A node that waits before it responds gets none, because it would be idle at the end of each burst.
-    fn starts_bursts(&self, before: Clocks, responses: u64, measurement: &mut Measurement) -> bool {
-        /// A node with this many times the driver's CPU time is the limit anyway.
-        const SLOWER: u32 = 4;
-
-        let after = self.clocks();
-        let driver_cpu = after.driver_cpu.saturating_sub(before.driver_cpu);
-        let node_cpu =
-            before.node.zip(after.node).map(|(before, after)| after.cpu.saturating_sub(before.cpu));
-        let is_fast = node_cpu.unwrap_or(after.now.saturating_sub(before.now)) < SLOWER * driver_cpu;
-        let has_waited = Duration::from_nanos(measurement.latency_nanos.min()) > LATE;
-
-        let starts = is_fast && !has_waited && responses >= WINDOW_MAX as u64 && !self.network.has_calls();
-        let round = Round { responses, elapsed: driver_cpu, ..Round::default() };
-        measurement.rate_without_bursts = starts.then(|| round.throughput());
-        starts
     }
 
     /// Returns the time from the first request to the last response, or to the end of the schedule.
     fn run_load(
         &mut self,
-        mut pacer: Pacer,
-        end: Duration,
+        span: Range<Duration>,
+        mut probe: Option<&mut Probe<'_>>,
         measurement: &mut Measurement,
     ) -> Result<Duration, Error> {
         let start = self.now();
-        let may_start_bursts = measurement.load == Load::Flood && measurement.rate_without_bursts.is_none();
-        let mut probe = may_start_bursts.then(|| (self.clocks(), measurement.current.responses));
+        let end = span.end;
+        let mut pacer = Pacer::new(measurement.load, span, self.requests_left);
 
         loop {
-            if let Some((before, responses)) = probe.take_if(|_| self.now() > start + PROBE_TIME)
-                && self.starts_bursts(before, measurement.current.responses - responses, measurement)
+            if !self.network.has_calls()
+                && probe.as_mut().is_some_and(|probe| probe.starts_bursts(self.now()))
             {
                 pacer.stop();
             }
@@ -269,6 +259,9 @@ impl<'a> Session<'a> {
 
             self.exchange(next, |response| {
                 pacer.on_response(response.latency);
+                if let Some(probe) = &mut probe {
+                    probe.on_response(response.latency);
+                }
                 measurement.record_response(response);
             })?;
         }
@@ -384,11 +377,14 @@ mod tests {
     use std::{env, fs, io, process};
 
     use super::*;
-    use crate::workbench::bench::{Candidate, Mix};
+    use crate::workbench::bench::pacer::WINDOW_MAX;
+    use crate::workbench::bench::settings::Candidate;
+    use crate::workbench::bench::traffic::Mix;
     use crate::workbench::driver::stderr::Stderr;
     use crate::workbench::processes::Program;
 
-    const REQUESTS: u64 = 2000;
+    /// More than fit into a window, or into both pipes.
+    const REQUESTS: u64 = WINDOW_MAX as u64 + 1000;
 
     /// An echo node in sed.
     const ECHO: &str = concat!(
@@ -406,7 +402,7 @@ mod tests {
         }
     }
 
-    /// Sends a flood in bursts. The node runs `script` on each response.
+    /// Sends one burst, and the other requests as a flood. The node runs `script` on each response.
     fn flood(name: &str, script: &str) -> Result<Measurement, Error> {
         let folder = env::temp_dir().join(format!("messenger-burst-{name}-{}", process::id()));
         fs::create_dir_all(&folder).unwrap();
@@ -432,21 +428,20 @@ mod tests {
         let mut session =
             Session::start(Process::start(&program, &mut log).unwrap(), &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
-        let mut measurement = Measurement { rate_without_bursts: Some(1.0), ..Measurement::new(Load::Flood) };
-        let result = session.measure(minute, &mut measurement);
+        let mut measurement = Measurement::new(Load::Flood);
+        let result = session.run_burst(&mut Burst::default(), REQUESTS, &mut measurement).and_then(|()| {
+            assert!(session.network.pending().len() <= WINDOW_MAX);
+            session.measure(minute, &mut measurement)
+        });
         fs::remove_dir_all(folder).unwrap();
         result.map(|()| measurement)
     }
 
     #[test]
-    fn each_response_of_a_burst_is_counted_also_after_a_call_or_a_pause() {
-        let call = r#"/:1000\}\}/i {"src":"n0","dest":"lin-tso","body":{"type":"ts","msg_id":1}}"#;
-        for (name, script) in [
-            ("plain", String::new()),
-            ("call", format!("/lin-tso/d\n{call}")),
-            ("pause", r"/:1000\}\}/e sleep 0.3".into()),
-        ] {
-            let measurement = flood(name, &script).unwrap();
+    fn each_request_gets_one_response_after_a_burst_that_ends_early() {
+        let call = r#"/:5\}\}/i {"src":"n0","dest":"lin-tso","body":{"type":"ts","msg_id":1}}"#;
+        for (name, script) in [("call", &*format!("/lin-tso/d\n{call}")), ("pause", r"/:5\}\}/e sleep 0.3")] {
+            let measurement = flood(name, script).unwrap();
             assert_eq!(
                 (measurement.current.responses, measurement.latency_nanos.len()),
                 (REQUESTS, REQUESTS)
@@ -457,10 +452,10 @@ mod tests {
     #[test]
     fn each_response_of_a_burst_is_checked() {
         for (name, script, reason) in [
-            ("first", r"/:3\}\}/s/abc/cba/", "wrong echo"),
-            ("last", r"/:2002\}\}/s/abc/cba/", "wrong echo"),
-            ("duplicate", r"/:1000\}\}/p", "duplicate response"),
-            ("text", r"/:1000\}\}/i hello", "not a JSON object"),
+            ("echo", r"/:3\}\}/s/abc/cba/", "wrong echo"),
+            ("exit", r"/:3\}\}/{s/abc/cba/;q}", "wrong echo"),
+            ("duplicate", r"/:9\}\}/p", "duplicate response"),
+            ("text", r"/:9\}\}/i hello", "not a JSON object"),
         ] {
             let error = flood(name, script).err().expect(name).to_string();
             assert!(error.contains(reason), "{name}: {error}");

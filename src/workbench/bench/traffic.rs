@@ -65,6 +65,11 @@ impl Mix {
         }
     }
 
+    /// Whether a request depends on earlier responses. Such a request cannot be prepared for a burst.
+    pub(super) const fn follows_responses(self) -> bool {
+        matches!(self, Self::Kafka)
+    }
+
     /// Maximum measured requests to one process. It bounds the memory of nodes that have to keep every value.
     pub(super) const fn requests_per_process(self) -> u64 {
         match self {

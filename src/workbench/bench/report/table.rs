@@ -30,18 +30,17 @@ const LOAD_NOTES: [(Condition, &str); 5] = [
     ),
     (
         |figures| figures.machine_busy,
-        "the machine was busy: requests were sent late, which adds to the latencies",
+        "requests were sent late, probably because the machine was busy; this adds to the latencies",
     ),
 ];
 
 /// Returns the headline of a program, or `None` if its CPU time is not measured.
 pub(super) fn capacity(program: &ProgramFigures) -> Option<String> {
     let capacity = program.capacity_per_second?;
-    Some(format!(
-        "capacity: {} messages/s on one core ({} of CPU time each)",
-        brief(capacity),
-        time(1e6 / capacity)
-    ))
+    let has_flood = program.loads.iter().any(|figures| figures.load == Load::Flood);
+    let hint = if has_flood { "" } else { " at these loads; --flood can show more" };
+    let cpu = time(1e6 / capacity);
+    Some(format!("capacity: {} messages/s on one core ({cpu} of CPU time each){hint}", brief(capacity)))
 }
 
 pub(super) fn row(figures: &LoadFigures) -> Row {
