@@ -21,7 +21,7 @@ fn handle_traffic(criterion: &mut Criterion) {
         group.throughput(Throughput::Elements(requests as u64));
         group.bench_function(kind.name, |bencher| match kind.handler {
             Handler::Exercises => measure(bencher, State::default, &input),
-            Handler::Store => measure(bencher, Store::default, &input),
+            Handler::Store | Handler::Leases => measure(bencher, Store::default, &input),
             Handler::Untagged => measure(bencher, || Untagged, &input),
         });
     }

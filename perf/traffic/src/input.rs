@@ -26,6 +26,8 @@ pub enum Handler {
     Exercises,
     /// [`Store`](crate::store::Store).
     Store,
+    /// [`Store`](crate::store::Store), for its timers.
+    Leases,
     /// [`Untagged`](crate::store::Untagged).
     Untagged,
 }
@@ -59,7 +61,7 @@ impl Kind {
             },
             Self {
                 name: "timers-100000",
-                handler: Handler::Store,
+                handler: Handler::Leases,
                 requests: 2 * BURST,
                 lines: Box::new(timers),
             },
@@ -164,7 +166,7 @@ fn timers(count: usize) -> String {
     )
 }
 
-/// Returns the sender and the members of a message. The argument is the number of the first line of a pair.
+/// Returns the sender and the fields of a message. The argument is the number of the first line of a pair.
 type Half = fn(u64) -> (&'static str, String);
 
 /// Returns `count` pairs of lines. The second lines follow after [`BURST`] first lines.

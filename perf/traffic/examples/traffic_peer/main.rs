@@ -30,7 +30,8 @@ fn main() -> Result<()> {
 fn start(library: impl Library, handler: Handler) -> Result<()> {
     match handler {
         Handler::Exercises => run(library, exercises::Exercises::default()),
-        Handler::Store => run(library, store::Store::default()),
+        Handler::Store => run(library, store::Store),
+        Handler::Leases => run(library, store::Leases::default()),
         Handler::Untagged => run(library, store::Untagged),
     }
 }
@@ -44,9 +45,13 @@ fn run<L: Library>(mut library: L, mut node: impl Node) -> Result<()> {
         if filled == buffer.len() {
             buffer.resize(2 * filled, 0);
         }
-        match io::stdin().read(&mut buffer[filled..])? {
-            0 => return Ok(()),
-            count => filled += count,
+        let count = io::stdin().read(&mut buffer[filled..])?;
+        if count == 0 {
+            return Ok(());
+        }
+        filled += count;
+        if memchr::memrchr(b'\n', &buffer[filled - count..filled]).is_none() {
+            continue;
         }
 
         let mut start = 0;
