@@ -326,7 +326,8 @@ impl Reactor {
                 self.shrink_at = self.now + MEMORY_KEPT;
             }
         } else if self.shrink_at <= self.now || self.lines.is_full() {
-            // A line is skipped if there is too little free memory for it. A buffer that is in use waits for a later turn.
+            // Kept memory could leave too little for a longer line, which would be skipped. A buffer that is in use stays
+            // large, and a later turn sets the time again.
             self.lines.shrink();
             self.out.shrink();
             node.reader().shrink();

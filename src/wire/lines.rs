@@ -156,7 +156,7 @@ impl LineBuffer {
     }
 
     /// Whether the next read makes the buffer grow.
-    #[cfg(unix)]
+    #[cfg(any(unix, test))]
     pub(crate) const fn is_full(&self) -> bool {
         self.end - self.whole == self.bytes.len() - MARGIN
     }
@@ -486,7 +486,10 @@ mod tests {
             [(usize::MAX, 2 * READ_SIZE), (READ_SIZE + 9, READ_SIZE + 10), (READ_SIZE, READ_SIZE + 1)]
         {
             let mut buffer = LineBuffer::new(limit);
-            fill_long_line(&mut buffer, READ_SIZE);
+            fill_long_line(&mut buffer, READ_SIZE - 1);
+            assert!(!buffer.is_full());
+            fill(&mut buffer, b"x");
+            assert!(buffer.is_full());
             buffer.space();
             assert_eq!(buffer.bytes.len(), room + MARGIN, "limit {limit}");
         }

@@ -144,6 +144,7 @@ mod tests {
         out.consume(CAPACITY_KEPT + 1);
         assert!(out.is_large());
 
+        out.start_line().extend_from_slice(b"a line that is never ended");
         out.shrink();
         assert!(!out.is_large());
     }

@@ -36,8 +36,10 @@ impl Clients {
         &self.pending
     }
 
-    pub(super) const fn pending_mut(&mut self) -> &mut Pending {
-        &mut self.pending
+    /// See [`Pending::keep_sent`].
+    pub(super) fn keep_sent(&mut self, times: impl ExactSizeIterator<Item = Duration>) {
+        self.pending.keep_sent(times);
+        self.traffic.rewind(self.pending.next_id());
     }
 
     /// Appends the next request without a newline. Its members have the same order as in Maelstrom.

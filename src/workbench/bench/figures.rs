@@ -30,7 +30,7 @@ pub(crate) struct LoadFigures {
     pub below_rate: bool,
     /// Whether the node could have better figures with a faster driver.
     pub driver_limited: bool,
-    /// Whether requests were late although the driver reached the rate. The usual cause is a lack of idle cores.
+    /// Whether requests were late although the driver reached the rate or was not busy. The usual cause is a lack of idle cores.
     pub machine_busy: bool,
 }
 
@@ -91,7 +91,7 @@ impl LoadFigures {
             latency_us: Percentiles::new(&measurement.latency_nanos),
             below_rate,
             driver_limited: is_too_slow || is_late,
-            machine_busy: is_late && keeps_rate,
+            machine_busy: is_late && (keeps_rate || !is_busy),
         }
     }
 }

@@ -91,7 +91,7 @@ impl Network {
 
     /// Starts the latencies of a burst's requests, withdraws the unsent ones, and puts unwritten bytes into the inbox.
     pub(super) fn end(&mut self, burst: &Burst) {
-        self.clients.pending_mut().keep_sent(burst.times());
+        self.clients.keep_sent(burst.times());
         self.inbox.append_lines(burst.unwritten());
     }
 

@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use rustix::process::Pid;
-
 use super::pacer::WINDOW_MAX;
-use super::usage::{Usage, driver_cpu};
 
 /// The time between two decisions.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -14,8 +11,7 @@ const PERIOD: Duration = Duration::from_millis(50);
 const LATENCY_MAX: Duration = Duration::from_millis(20);
 
 /// Watches a flood without bursts.
-pub(super) struct Probe<'a> {
-    pids: &'a [Pid],
+pub(super) struct Probe {
     start: Times,
     responses: u32,
     period: Period,
@@ -23,11 +19,12 @@ pub(super) struct Probe<'a> {
     pub(super) driver_rate: Option<f64>,
 }
 
-#[derive(Clone, Copy)]
-struct Times {
-    driver: Duration,
+/// The clocks of CPU time at one moment.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Times {
+    pub driver: Duration,
     /// The CPU time of the node, or the real time if the system cannot measure it.
-    node: Duration,
+    pub node: Duration,
 }
 
 /// The responses since the last decision.
@@ -37,15 +34,9 @@ struct Period {
     latency_max: Duration,
 }
 
-impl<'a> Probe<'a> {
-    pub(super) fn new(pids: &'a [Pid], now: Duration) -> Self {
-        Self {
-            pids,
-            start: Times::read(pids, now),
-            responses: 0,
-            period: Period::new(now),
-            driver_rate: None,
-        }
+impl Probe {
+    pub(super) fn new(start: Times, now: Duration) -> Self {
+        Self { start, responses: 0, period: Period::new(now), driver_rate: None }
     }
 
     pub(super) fn on_response(&mut self, latency: Duration) {
@@ -54,13 +45,14 @@ impl<'a> Probe<'a> {
         self.period.latency_max = self.period.latency_max.max(latency);
     }
 
-    /// Returns `true` once, when bursts should start.
-    pub(super) fn starts_bursts(&mut self, now: Duration) -> bool {
-        let pids = self.pids;
-        self.decide(now, || Times::read(pids, now))
-    }
-
-    fn decide(&mut self, now: Duration, read_times: impl FnOnce() -> Times) -> bool {
+    /// Returns `true` once, when bursts should start. `waited` is the latency of the oldest pending request so far.
+    pub(super) fn starts_bursts(
+        &mut self,
+        now: Duration,
+        waited: Duration,
+        read_times: impl FnOnce() -> Times,
+    ) -> bool {
+        self.period.latency_max = self.period.latency_max.max(waited);
         if now < self.period.end || self.driver_rate.is_some() {
             return false;
         }
@@ -77,13 +69,6 @@ impl<'a> Probe<'a> {
     }
 }
 
-impl Times {
-    fn read(pids: &[Pid], now: Duration) -> Self {
-        let node = Usage::of_processes(pids.iter().copied()).map_or(now, |usage| usage.cpu);
-        Self { driver: driver_cpu(), node }
-    }
-}
-
 impl Period {
     fn new(start: Duration) -> Self {
         Self { end: start + PERIOD, responses: 0, latency_max: Duration::ZERO }
@@ -95,17 +80,17 @@ mod tests {
     use super::*;
 
     /// Returns the decision at the end of a period in which the driver took a second.
-    fn decide(probe: &mut Probe<'_>, responses: usize, latency: Duration, node_millis: u64) -> bool {
+    fn decide(probe: &mut Probe, responses: usize, latency: Duration, node_millis: u64) -> bool {
         for index in 0..responses {
             probe.on_response(if index == 0 { latency } else { Duration::ZERO });
         }
-        let Times { driver, node } = probe.start;
-        let times = || Times {
-            driver: driver + Duration::from_secs(1),
-            node: node + Duration::from_millis(node_millis),
-        };
-        assert!(!probe.decide(probe.period.end.saturating_sub(Duration::from_nanos(1)), times));
-        probe.decide(probe.period.end, times)
+        let times = || Times { driver: Duration::from_secs(1), node: Duration::from_millis(node_millis) };
+        assert!(!probe.starts_bursts(
+            probe.period.end.saturating_sub(Duration::from_nanos(1)),
+            Duration::ZERO,
+            times
+        ));
+        probe.starts_bursts(probe.period.end, Duration::ZERO, times)
     }
 
     #[test]
@@ -116,15 +101,22 @@ mod tests {
             (WINDOW_MAX, LATENCY_MAX + Duration::from_nanos(1), 1999, None),
             (WINDOW_MAX, LATENCY_MAX, 2000, None),
         ] {
-            let mut probe = Probe::new(&[], Duration::ZERO);
+            let mut probe = Probe::new(Times::default(), Duration::ZERO);
             assert_eq!(decide(&mut probe, responses, latency, node_millis), rate.is_some());
             assert_eq!(probe.driver_rate, rate);
         }
     }
 
     #[test]
+    fn a_request_that_is_still_pending_counts_as_a_slow_response() {
+        let mut probe = Probe::new(Times::default(), Duration::ZERO);
+        assert!(!probe.starts_bursts(Duration::ZERO, 2 * LATENCY_MAX, Times::default));
+        assert!(!decide(&mut probe, WINDOW_MAX, Duration::ZERO, 1));
+    }
+
+    #[test]
     fn a_slow_response_counts_only_in_its_period() {
-        let mut probe = Probe::new(&[], Duration::ZERO);
+        let mut probe = Probe::new(Times::default(), Duration::ZERO);
         let decisions = [PERIOD, Duration::ZERO, Duration::ZERO]
             .map(|latency| decide(&mut probe, WINDOW_MAX, latency, 1));
         assert_eq!(decisions, [false, true, false]);

@@ -28,6 +28,7 @@ const LINE_MAX: usize = 16 << 20;
 /// A running node. Dropping it kills the node and its children.
 pub(super) struct Process<'a> {
     running: Running,
+    pids: Vec<Pid>,
     stdin: ChildStdin,
     stdout: ChildStdout,
     /// `None` after the node has closed it.
@@ -54,6 +55,7 @@ impl<'a> Process<'a> {
 
         Ok(Self {
             running,
+            pids: Vec::new(),
             stdin,
             stdout,
             stderr: Some(stderr),
@@ -65,13 +67,15 @@ impl<'a> Process<'a> {
         })
     }
 
-    /// The node and its children.
-    pub(super) fn pids(&self) -> Vec<Pid> {
-        self.running.processes().collect()
+    /// Finds the processes of the node, and returns their usage.
+    pub(super) fn usage(&mut self) -> Option<Usage> {
+        self.pids = self.running.processes().collect();
+        self.known_usage()
     }
 
-    pub(super) fn usage(&self) -> Option<Usage> {
-        Usage::of_processes(self.running.processes())
+    /// The usage of the processes that [`usage`](Self::usage) has found. A search of all processes would delay a load.
+    pub(super) fn known_usage(&self) -> Option<Usage> {
+        Usage::of_processes(self.pids.iter().copied())
     }
 
     /// Writes as many bytes as the pipe has room for. Returns their number.

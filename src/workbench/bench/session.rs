@@ -10,7 +10,7 @@ use super::error::{Error, NodeError};
 use super::measurement::Measurement;
 use super::network::Network;
 use super::pacer::{Due, Pacer};
-use super::probe::Probe;
+use super::probe::{Probe, Times};
 use super::process::Process;
 use super::settings::{Load, Observer, Settings};
 use super::traffic::Traffic;
@@ -140,6 +140,10 @@ impl<'a> Session<'a> {
         Ok(error)
     }
 
+    fn times(&self) -> Times {
+        Times { driver: driver_cpu(), node: self.process.known_usage().map_or(self.now(), |usage| usage.cpu) }
+    }
+
     /// Adds the duration of `run` and the driver's CPU time for it to the measurement.
     fn timed(
         &mut self,
@@ -153,13 +157,12 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Sends a flood, in bursts whenever the [`Probe`] asks for them.
+    /// Sends a flood, in bursts whenever the conditions of the [`Probe`] hold.
     fn run_flood(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
-        let pids = self.process.pids();
         let span = self.now()..self.now() + duration;
         let mut burst = Burst::default();
         loop {
-            let mut probe = Probe::new(&pids, self.now());
+            let mut probe = Probe::new(self.times(), self.now());
             self.timed(measurement, |session, measurement| {
                 session.run_load(span.clone(), Some(&mut probe), measurement)
             })?;
@@ -229,7 +232,7 @@ impl<'a> Session<'a> {
     fn run_load(
         &mut self,
         span: Range<Duration>,
-        mut probe: Option<&mut Probe<'_>>,
+        mut probe: Option<&mut Probe>,
         measurement: &mut Measurement,
     ) -> Result<Duration, Error> {
         let start = self.now();
@@ -237,10 +240,14 @@ impl<'a> Session<'a> {
         let mut pacer = Pacer::new(measurement.load, span, self.requests_left);
 
         loop {
-            if !self.network.has_calls()
-                && probe.as_mut().is_some_and(|probe| probe.starts_bursts(self.now()))
+            if let Some(probe) = &mut probe
+                && !self.network.has_calls()
             {
-                pacer.stop();
+                let now = self.now();
+                let oldest_due = self.network.pending().iter().next().map_or(now, |request| request.due);
+                if probe.starts_bursts(now, now.saturating_sub(oldest_due), || self.times()) {
+                    pacer.stop();
+                }
             }
 
             let next = self.send_due_requests(&mut pacer, measurement);
@@ -349,7 +356,7 @@ impl<'a> Session<'a> {
         const PAUSE: Duration = Duration::from_micros(100);
 
         if (1..SHORT_READ).contains(&bytes_read) && self.network.pending().len() >= LONG_QUEUE {
-            // A node that writes single lines would spend processor time on waking the driver for each one.
+            // A node that writes single lines would spend CPU time on waking the driver for each one.
             thread::sleep(PAUSE);
         }
     }
@@ -402,8 +409,8 @@ mod tests {
         }
     }
 
-    /// Sends one burst, and the other requests as a flood. The node runs `script` on each response.
-    fn flood(name: &str, script: &str) -> Result<Measurement, Error> {
+    /// Sends bursts of `length` until one ends early, and then a flood. The node runs `script` on each response.
+    fn flood(name: &str, length: u64, script: &str) -> Result<Measurement, Error> {
         let folder = env::temp_dir().join(format!("messenger-burst-{name}-{}", process::id()));
         fs::create_dir_all(&folder).unwrap();
         let args = ["-uE", "-e", ECHO, "-e", script].map(Into::into).into();
@@ -429,19 +436,27 @@ mod tests {
             Session::start(Process::start(&program, &mut log).unwrap(), &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
         let mut measurement = Measurement::new(Load::Flood);
-        let result = session.run_burst(&mut Burst::default(), REQUESTS, &mut measurement).and_then(|()| {
-            assert!(session.network.pending().len() <= WINDOW_MAX);
+        let mut run = || {
+            let mut burst = Burst::default();
+            while session.network.pending().len() == 0 && !session.is_exhausted() {
+                session.run_burst(&mut burst, length, &mut measurement)?;
+                assert!(session.network.pending().len() <= WINDOW_MAX);
+            }
             session.measure(minute, &mut measurement)
-        });
+        };
+        let result = run();
         fs::remove_dir_all(folder).unwrap();
         result.map(|()| measurement)
     }
 
     #[test]
-    fn each_request_gets_one_response_after_a_burst_that_ends_early() {
+    fn each_request_gets_one_response_in_whole_bursts_and_after_one_that_ends_early() {
         let call = r#"/:5\}\}/i {"src":"n0","dest":"lin-tso","body":{"type":"ts","msg_id":1}}"#;
-        for (name, script) in [("call", &*format!("/lin-tso/d\n{call}")), ("pause", r"/:5\}\}/e sleep 0.3")] {
-            let measurement = flood(name, script).unwrap();
+        let call = format!("/lin-tso/d\n{call}");
+        for (name, length, script) in
+            [("whole", 50, ""), ("call", REQUESTS, &*call), ("pause", REQUESTS, r"/:5\}\}/e sleep 0.3")]
+        {
+            let measurement = flood(name, length, script).unwrap();
             assert_eq!(
                 (measurement.current.responses, measurement.latency_nanos.len()),
                 (REQUESTS, REQUESTS)
@@ -453,11 +468,12 @@ mod tests {
     fn each_response_of_a_burst_is_checked() {
         for (name, script, reason) in [
             ("echo", r"/:3\}\}/s/abc/cba/", "wrong echo"),
+            ("last", r"/:9194\}\}/s/abc/cba/", "wrong echo"),
             ("exit", r"/:3\}\}/{s/abc/cba/;q}", "wrong echo"),
             ("duplicate", r"/:9\}\}/p", "duplicate response"),
             ("text", r"/:9\}\}/i hello", "not a JSON object"),
         ] {
-            let error = flood(name, script).err().expect(name).to_string();
+            let error = flood(name, 50, script).err().expect(name).to_string();
             assert!(error.contains(reason), "{name}: {error}");
         }
     }

@@ -4,6 +4,7 @@
 //! work for a request is constant, so that a fast node and a slow node can be compared.
 
 use std::io::Write as _;
+use std::iter;
 use std::ops::RangeInclusive;
 
 use fastrand::Rng;
@@ -94,8 +95,10 @@ pub(super) struct Traffic {
     rng: Rng,
     /// Letters that fill an echo request to its size.
     padding: String,
-    /// The `msg_id` of the next read in `broadcast`. `None` before `topology`.
-    next_read: Option<u64>,
+    /// The `msg_id` of `topology` in `broadcast`.
+    topology: Option<u64>,
+    /// The `msg_id` of the next read in `broadcast`.
+    next_read: u64,
     /// The last acknowledged message in `kafka`.
     acknowledged: Option<LogEntry>,
 }
@@ -113,7 +116,8 @@ impl Traffic {
             rpcs: mix.workload().rpcs(),
             rng: Rng::with_seed(0),
             padding: ('a'..='z').cycle().take(echo_size - ECHO_FRAME).collect(),
-            next_read: None,
+            topology: None,
+            next_read: 0,
             acknowledged: None,
         }
     }
@@ -128,6 +132,12 @@ impl Traffic {
             Mix::Kafka => self.kafka(msg_id.number, out),
             Mix::TxnRwRegister => self.transaction(msg_id.number, out),
         }
+    }
+
+    /// Makes `msg_id` the next request again, because it and the later ones were not sent.
+    pub(super) fn rewind(&mut self, msg_id: u64) {
+        let mut reads = iter::successors(self.topology, |&read| Some(read_after(read)));
+        self.next_read = reads.find(|&read| read >= msg_id).unwrap_or(0);
     }
 
     /// Handles a reply whose type and fields are correct.
@@ -175,17 +185,15 @@ impl Traffic {
         &self.padding[..length]
     }
 
-    /// A read returns all values, so the distance between reads grows with the number of values.
     fn broadcast(&mut self, msg_id: u64, out: &mut Vec<u8>) -> &'static Rpc {
-        if self.next_read.is_some_and(|next_read| msg_id < next_read) {
+        if msg_id < self.next_read {
             append!(out, r#""message":{msg_id},"#);
             return self.rpc("broadcast");
         }
 
-        let is_first = self.next_read.is_none();
-        let broadcasts = msg_id.div_ceil(VALUES_READ_PER_REQUEST);
-        self.next_read = Some(msg_id + broadcasts + 1);
-        if is_first {
+        self.next_read = read_after(msg_id);
+        if self.topology.is_none() {
+            self.topology = Some(msg_id);
             out.extend_from_slice(br#""topology":{"n0":[]},"#);
             return self.rpc("topology");
         }
@@ -255,6 +263,11 @@ impl Traffic {
     }
 }
 
+/// The `msg_id` of the next read in `broadcast`. A read returns all values, so the distance grows with their number.
+const fn read_after(read: u64) -> u64 {
+    read + read.div_ceil(VALUES_READ_PER_REQUEST) + 1
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -275,6 +288,21 @@ mod tests {
         for mix in Mix::ALL {
             let expected: BTreeSet<_> = mix.workload().rpcs().iter().map(|rpc| rpc.request).collect();
             assert_eq!(kinds(mix, 20).collect::<BTreeSet<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn requests_have_the_same_types_after_a_rewind() {
+        let mut traffic = Traffic::new(Mix::Broadcast, 100);
+        let write = |traffic: &mut Traffic, numbers: RangeInclusive<u64>| -> Vec<_> {
+            numbers
+                .map(|number| traffic.write_fields(MsgId { number, digits: "" }, &mut Vec::new()).request)
+                .collect()
+        };
+        let all = write(&mut traffic, 0..=200);
+        for first in 1..=200_u8 {
+            traffic.rewind(first.into());
+            assert_eq!(write(&mut traffic, first.into()..=200), all[usize::from(first)..]);
         }
     }
 
