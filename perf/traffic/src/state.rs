@@ -9,7 +9,7 @@ use messenger::{Answer, Config, Context, Duration, Handler, Policy, RpcError};
 use crate::messages::{Offsets, Request, Response, Unseeded};
 
 /// Long enough for a node under valgrind.
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The data in the responses.
 pub struct State {
