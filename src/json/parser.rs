@@ -1,7 +1,7 @@
 //! Reads whole lines: simd-json indexes a line, and its tokens become a tape.
 
 use std::cell::Cell;
-use std::fmt;
+use std::{fmt, mem};
 
 use super::error::SyntaxError;
 use super::grammar::{Violation, check_nested, is_white_space, not_indexed};
@@ -9,6 +9,9 @@ use super::index::Index;
 use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::{MAX_DEPTH, Text};
 use super::value::Value;
+
+/// Size in bytes. A longer text reuses the memory of an earlier long text.
+pub(crate) const SHORT_TEXT: usize = 64 * 1024;
 
 /// Runs `read` with the parser of this thread, for a text outside a line.
 #[inline]
@@ -46,6 +49,12 @@ impl Parser {
         }
     }
 
+    /// Exchanges the parser's memory with that of another reader.
+    pub(crate) const fn swap_memory(&mut self, index: &mut Index, tape: &mut Tape) {
+        mem::swap(&mut self.index, index);
+        mem::swap(&mut self.tape, tape);
+    }
+
     /// Reads a line that is an object or array.
     pub(crate) fn value<'a>(&mut self, line: &'a [u8]) -> Result<Value<'a>, Box<SyntaxError>> {
         let text = Text::from_utf8(line).ok_or_else(|| not_indexed(line))?;
@@ -64,7 +73,9 @@ impl Parser {
             return Err(SyntaxError::TooLong { length: line.len() });
         }
 
-        self.shrink();
+        if line.len() <= SHORT_TEXT {
+            self.shrink();
+        }
         self.tape.clear();
         let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
         let end = check_nested(&tokens, depth_max, text.escapes, &mut self.tape)

@@ -6,6 +6,7 @@
 
 mod alarm;
 mod fd;
+mod heap;
 mod log;
 mod spin;
 mod trace_file;
@@ -50,7 +51,7 @@ const MEMORY_KEPT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
-    /// length in memory while it is handled.
+    /// length in memory while it is handled, and for a second after that.
     pub max_line: usize,
     /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
     /// the output is written.
@@ -331,6 +332,7 @@ impl Reactor {
             self.lines.shrink();
             self.out.shrink();
             node.reader().shrink();
+            heap::trim();
             self.shrink_at = Instant::END;
         }
     }

@@ -8,7 +8,7 @@ pub const HIGH_WATER: usize = 256 * 1024;
 /// Low-water mark: the node reads again when this many bytes of output wait, or fewer.
 pub const LOW_WATER: usize = 64 * 1024;
 
-/// Memory in bytes that is kept when all output is written. Further memory is freed.
+/// Size in bytes. A larger buffer shrinks when all output is written.
 const CAPACITY_KEPT: usize = 1024 * 1024;
 
 /// Output that waits to be written. It consists of complete lines, but the first line can be partly written.
@@ -124,9 +124,9 @@ impl Shrink for OutBuffer {
 
     #[inline]
     fn shrink(&mut self) {
-        if self.ended == 0 {
+        if self.is_large() && self.ended == 0 {
             self.bytes.clear();
-            self.bytes.shrink_to(CAPACITY_KEPT);
+            self.bytes.shrink_to(HIGH_WATER);
         }
     }
 }

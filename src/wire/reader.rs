@@ -4,11 +4,11 @@
 //! line without a template is parsed whole, and can become a template.
 
 use super::envelope::{Envelope, SchemaError, UncheckedEnvelope};
-use super::lines::{Line, LineBuffer, NextLine, READ_SIZE};
+use super::lines::{Line, LineBuffer, NextLine};
 use super::shrink::Shrink;
 use super::template::Templates;
 use crate::json::error::SyntaxError;
-use crate::json::parser::Parser;
+use crate::json::parser::{Parser, SHORT_TEXT};
 
 /// Reads lines and reuses its memory.
 #[derive(Debug, Default)]
@@ -81,11 +81,19 @@ impl Reader {
     #[inline(never)]
     fn read_whole<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
         self.templates.count_miss();
-        // Two large indexes would double the peak of memory.
-        if line.bytes().len() > READ_SIZE {
-            self.templates.shrink();
+        if line.bytes().len() <= SHORT_TEXT {
+            return self.parse(line, take);
         }
 
+        // All long lines share the memory of the templates. Two large indexes would double the peak.
+        self.templates.swap_memory(&mut self.parser);
+        let result = self.parse(line, take);
+        self.templates.swap_memory(&mut self.parser);
+        result
+    }
+
+    #[inline(always)]
+    fn parse<T>(&mut self, line: Line<'_>, take: impl FnOnce(Read<'_>) -> T) -> T {
         let mut unchecked = UncheckedEnvelope::default();
         let message = match unchecked.read(&mut self.parser, line) {
             Ok(message) => message,
@@ -103,7 +111,6 @@ impl Reader {
 
     #[inline]
     fn end_turn(&mut self) {
-        self.parser.shrink();
         if !self.keeps_memory {
             self.templates.shrink();
         }
@@ -197,11 +204,12 @@ mod tests {
         };
         for keeps_memory in [false, true] {
             let mut reader = Reader { keeps_memory, ..Reader::new() };
-            for text in [line(0), line(1 << 20), message("c1") + &" ".repeat(SEGMENT_MAX)] {
+            // The first line has no template.
+            for text in [line(1 << 20), line(1 << 20), message("c1") + &" ".repeat(SEGMENT_MAX)] {
                 let line = Line::first_of(text.as_bytes(), text.len() - SEGMENT_MAX);
                 assert_eq!(reader.read_line(line, describe), "message from c1");
+                assert_eq!(reader.is_large(), keeps_memory);
             }
-            assert_eq!(reader.is_large(), keeps_memory);
 
             reader.shrink();
             assert!(!reader.is_large());

@@ -16,6 +16,7 @@ pub use super::segments::SEGMENT_MAX;
 use super::segments::{Match, NestedSlot, Segments};
 use crate::json::index::Index;
 use crate::json::members::{Layout, Members, Slots, Span};
+use crate::json::parser::Parser;
 use crate::json::tape::{TEXT_MAX, narrow};
 use crate::json::text::Text;
 use crate::json::unescape::unescape;
@@ -181,6 +182,11 @@ impl Templates {
         self.credit = CREDIT_MAX.min(self.credit.saturating_add(hits).saturating_add(1));
     }
 
+    /// Exchanges the memory for nested values with that of a parser.
+    pub(super) const fn swap_memory(&mut self, parser: &mut Parser) {
+        parser.swap_memory(&mut self.nested.index, &mut self.slots.tape);
+    }
+
     /// Whether a long line has left more memory than usual lines need.
     pub(super) const fn is_large(&self) -> bool {
         self.nested.index.is_large() || self.slots.tape.is_large()
@@ -215,7 +221,6 @@ fn is_line_end(bytes: &[u8], length: Option<NonZeroUsize>, at: usize) -> bool {
 mod tests {
     use super::*;
     use crate::json::lanes::WIDTH;
-    use crate::json::parser::Parser;
     use crate::wire::lines::LineBuffer;
     use crate::wire::segments::{ALTERNATIVES_MAX, SEGMENTS_MAX};
 

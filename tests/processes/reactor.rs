@@ -96,17 +96,20 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
     assert_eq!(node.request(INIT), INIT_OK);
     let before = node.memory("RssAnon");
 
-    let value = format!("[{}[]]", r#"{"a":"b"},"#.repeat(1 << 20));
-    for msg_id in 1..=3 {
-        assert!(node.request(&echo(msg_id, &value)) == echo_ok(msg_id, &value, msg_id));
-    }
-    assert!(node.memory("VmHWM") > before + (50 << 20));
+    // From the second series on, glibc takes the buffers from its heap.
+    let value = format!("[{}[]]", "[1], ".repeat(1 << 20));
+    for series in [1..=2, 3..=4] {
+        for msg_id in series {
+            assert!(node.request(&echo(msg_id, &value)) == echo_ok(msg_id, &value, msg_id));
+        }
+        assert!(node.memory("VmHWM") > before + (40 << 20));
 
-    let is_freed = (0..600).any(|_| {
-        std::thread::sleep(std::time::Duration::from_millis(100));
-        node.memory("RssAnon") < before + (4 << 20)
-    });
-    assert!(is_freed, "{before} bytes before, {} after", node.memory("RssAnon"));
+        let is_freed = (0..600).any(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(100));
+            node.memory("RssAnon") < before + (4 << 20)
+        });
+        assert!(is_freed, "{before} bytes before, {} after", node.memory("RssAnon"));
+    }
 }
 
 #[test]
