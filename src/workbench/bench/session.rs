@@ -168,13 +168,10 @@ impl<'a> Session<'a> {
             })?;
             let Some(rate) = probe.driver_rate else { return Ok(()) };
             measurement.rate_without_bursts = Some(rate);
-            if self.is_exhausted() {
-                return Ok(());
-            }
 
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate is positive")]
             let length = (rate * BURST_TIME.as_secs_f64()).ceil() as u64;
-            // After a burst that has ended early, requests are pending.
+            // Requests are pending after a slow response, or a burst that has ended early.
             while self.network.pending().len() == 0 && !self.network.has_calls() {
                 if self.is_exhausted() || self.now() >= span.end {
                     return Ok(());
@@ -238,6 +235,8 @@ impl<'a> Session<'a> {
         let start = self.now();
         let end = span.end;
         let mut pacer = Pacer::new(measurement.load, span, self.requests_left);
+        // Until then, the pending requests can get their responses before a burst.
+        let mut drain_until = None;
 
         loop {
             if let Some(probe) = &mut probe
@@ -247,6 +246,7 @@ impl<'a> Session<'a> {
                 let oldest_due = self.network.pending().iter().next().map_or(now, |request| request.due);
                 if probe.starts_bursts(now, now.saturating_sub(oldest_due), || self.times()) {
                     pacer.stop();
+                    drain_until = Some(now + BURST_TIME);
                 }
             }
 
@@ -256,15 +256,24 @@ impl<'a> Session<'a> {
                     self.requests_left -= pacer.sent();
                     break;
                 }
+                // A node with a slow response would be idle.
+                Some(_) if drain_until.is_some_and(|until| self.now() >= until) => {
+                    self.requests_left -= pacer.sent();
+                    break;
+                }
                 // Only a node that still responds gets here. A dropped request stays the oldest, and times out.
-                Some(oldest) if oldest.since > end + DRAIN_TIME && measurement.current.responses > 0 => {
+                Some(oldest)
+                    if oldest.since > end + DRAIN_TIME
+                        && measurement.current.responses > 0
+                        && drain_until.is_none() =>
+                {
                     self.abandon_queue(&pacer, measurement);
                     break;
                 }
                 _ => {}
             }
 
-            self.exchange(next, |response| {
+            self.exchange(drain_until.map_or(next, Due::At), |response| {
                 pacer.on_response(response.latency);
                 if let Some(probe) = &mut probe {
                     probe.on_response(response.latency);

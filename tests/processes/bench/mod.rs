@@ -229,6 +229,11 @@ fn programs_take_turns_and_their_names_stay_text() {
     let page = roxmltree::Document::parse(html.strip_prefix("<!DOCTYPE html>").unwrap()).unwrap();
     assert_eq!(page.descendants().filter(|element| element.has_tag_name("polyline")).count(), 4);
     assert!(html.contains("&lt;b&gt;"));
+
+    if cfg!(target_os = "linux") {
+        assert!(stdout.lines().nth(1).unwrap().starts_with("  capacity: "), "{stdout}");
+        assert_eq!(html.matches("<strong>capacity: ").count(), 2);
+    }
 }
 
 #[cfg(target_os = "linux")]

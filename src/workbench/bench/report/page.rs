@@ -41,7 +41,7 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
     html! {
         @for program in programs {
             @if let Some(capacity) = table::capacity(program) {
-                p { (printable(&program.program)) ": " strong { (capacity) } }
+                p { strong { (capacity) } " (" (printable(&program.program)) ")" }
             }
         }
 

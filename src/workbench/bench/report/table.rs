@@ -37,10 +37,19 @@ const LOAD_NOTES: [(Condition, &str); 5] = [
 /// Returns the headline of a program, or `None` if its CPU time is not measured.
 pub(super) fn capacity(program: &ProgramFigures) -> Option<String> {
     let capacity = program.capacity_per_second?;
-    let has_flood = program.loads.iter().any(|figures| figures.load == Load::Flood);
-    let hint = if has_flood { "" } else { " at these loads; --flood can show more" };
-    let cpu = time(1e6 / capacity);
-    Some(format!("capacity: {} messages/s on one core ({cpu} of CPU time each){hint}", brief(capacity)))
+    let flood = program.loads.iter().find(|figures| figures.load == Load::Flood);
+    let hint = match flood.map(|flood| flood.messages_per_second.median / capacity) {
+        None => " at these loads; --flood can show more".to_owned(),
+        Some(share @ ..0.5) => format!("; the flood reached only {} % of this", brief(100.0 * share)),
+        Some(_) => String::new(),
+    };
+
+    let unit = 10_f64.powf(capacity.log10().floor() - 2.0);
+    let rounded = brief((capacity / unit).round() * unit);
+    Some(format!(
+        "capacity: {rounded} messages/s per core, at {} of CPU time each{hint}",
+        time(1e6 / capacity)
+    ))
 }
 
 pub(super) fn row(figures: &LoadFigures) -> Row {
