@@ -142,11 +142,14 @@ mod tests {
     }
 
     #[test]
-    fn late_requests_at_a_rate_that_is_reached_mean_a_busy_machine() {
+    fn late_requests_mean_a_busy_machine_unless_the_driver_is_too_slow() {
         for (rate, late, is_busy) in [(1000.0, 10, false), (1000.0, 11, true), (1050.0, 500, false)] {
             let figures = LoadFigures::new(&measurement(Load::Open { rate }, 100, 1000, late));
             assert_eq!(figures.machine_busy, is_busy, "{rate} {late}");
         }
+
+        let idle_driver = measurement(Load::Open { rate: 1050.0 }, 100, 50, 500);
+        assert!(LoadFigures::new(&idle_driver).machine_busy);
     }
 
     #[test]

@@ -73,6 +73,11 @@ impl Pacer {
         self.sent += 1;
     }
 
+    /// Makes room in a flood's window for requests that were sent before this schedule.
+    pub(super) fn include(&mut self, pending: usize) {
+        self.window.half_requests = (2 * (pending + 1)).min(2 * WINDOW_MAX);
+    }
+
     /// Ends the schedule after the requests that were sent.
     pub(super) const fn stop(&mut self) {
         self.requests_max = self.sent;
@@ -162,6 +167,16 @@ mod tests {
         assert_eq!(pacer.next_due(START, 2), Due::At(START));
         assert_eq!(pacer.next_due(START, 3), Due::AfterResponse);
         assert_eq!(pacer.next_due(END, 0), Due::Never);
+    }
+
+    #[test]
+    fn earlier_requests_do_not_stop_a_flood() {
+        for (pending, due) in [(0, Due::At(START)), (100, Due::At(START)), (WINDOW_MAX, Due::AfterResponse)] {
+            let mut pacer = Pacer::new(Load::Flood, START..END, u64::MAX);
+            pacer.include(pending);
+            assert_eq!(pacer.next_due(START, pending), due);
+            assert_eq!(pacer.next_due(START, pending + 1), Due::AfterResponse);
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::pacer::WINDOW_MAX;
 const PERIOD: Duration = Duration::from_millis(50);
 
 /// A node with a slower response gets no bursts, because it would be idle while a burst waits for that response.
-const LATENCY_MAX: Duration = Duration::from_millis(20);
+pub(super) const LATENCY_MAX: Duration = Duration::from_millis(20);
 
 /// Watches a flood without bursts.
 pub(super) struct Probe {

@@ -10,7 +10,7 @@ use super::error::{Error, NodeError};
 use super::measurement::Measurement;
 use super::network::Network;
 use super::pacer::{Due, Pacer};
-use super::probe::{Probe, Times};
+use super::probe::{LATENCY_MAX, Probe, Times};
 use super::process::Process;
 use super::settings::{Load, Observer, Settings};
 use super::traffic::Traffic;
@@ -167,7 +167,6 @@ impl<'a> Session<'a> {
                 session.run_load(span.clone(), Some(&mut probe), measurement)
             })?;
             let Some(rate) = probe.driver_rate else { return Ok(()) };
-            measurement.rate_without_bursts = Some(rate);
 
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate is positive")]
             let length = (rate * BURST_TIME.as_secs_f64()).ceil() as u64;
@@ -176,6 +175,7 @@ impl<'a> Session<'a> {
                 if self.is_exhausted() || self.now() >= span.end {
                     return Ok(());
                 }
+                measurement.rate_without_bursts = Some(rate);
                 self.run_burst(&mut burst, length, measurement)?;
             }
         }
@@ -235,7 +235,8 @@ impl<'a> Session<'a> {
         let start = self.now();
         let end = span.end;
         let mut pacer = Pacer::new(measurement.load, span, self.requests_left);
-        // Until then, the pending requests can get their responses before a burst.
+        pacer.include(self.network.pending().len());
+        // A burst needs an empty queue. This is the end of the wait for it.
         let mut drain_until = None;
 
         loop {
@@ -246,7 +247,7 @@ impl<'a> Session<'a> {
                 let oldest_due = self.network.pending().iter().next().map_or(now, |request| request.due);
                 if probe.starts_bursts(now, now.saturating_sub(oldest_due), || self.times()) {
                     pacer.stop();
-                    drain_until = Some(now + BURST_TIME);
+                    drain_until = Some(now + LATENCY_MAX);
                 }
             }
 
@@ -256,7 +257,7 @@ impl<'a> Session<'a> {
                     self.requests_left -= pacer.sent();
                     break;
                 }
-                // A node with a slow response would be idle.
+                // A response is slow, so the flood continues without bursts.
                 Some(_) if drain_until.is_some_and(|until| self.now() >= until) => {
                     self.requests_left -= pacer.sent();
                     break;

@@ -1,4 +1,4 @@
-//! Processor time and memory of a node and of the driver.
+//! CPU time and memory of a node and of the driver.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ impl Usage {
     }
 }
 
-/// Returns the processor time of this process, or zero if the system has no such clock.
+/// Returns the CPU time of this process, or zero if the system has no such clock.
 pub(super) fn driver_cpu() -> Duration {
     #[cfg(any(target_os = "linux", target_os = "macos", target_os = "freebsd"))]
     if let Ok(time) = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime).try_into() {

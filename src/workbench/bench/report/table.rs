@@ -133,3 +133,33 @@ fn responses(program: &ProgramFigures) -> String {
     let percent = brief(100.0 * errors as f64 / responses as f64);
     format!("{checked}, of which {percent} % are errors that the workload allows")
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::workbench::bench::measurement::{Measurement, Round};
+
+    #[test]
+    fn the_capacity_has_three_digits_and_a_note_unless_a_flood_reached_half_of_it() {
+        for (load, seconds, note) in [
+            (Load::Flood, 5, ""),
+            (Load::Flood, 30, "; the flood reached only 10.0 % of this"),
+            (Load::Closed { concurrency: 1 }, 5, " at these loads; --flood can show more"),
+        ] {
+            let node_cpu = Some(Duration::from_secs(3));
+            let round = Round {
+                responses: 1_000_000,
+                elapsed: Duration::from_secs(seconds),
+                node_cpu,
+                ..Round::default()
+            };
+            let program =
+                ProgramFigures::new("node", &[Measurement { rounds: vec![round], ..Measurement::new(load) }]);
+            let expected =
+                format!("capacity: 333,000 messages/s per core, at 3.00 µs of CPU time each{note}");
+            assert_eq!(capacity(&program), Some(expected));
+        }
+    }
+}
