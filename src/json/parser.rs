@@ -10,7 +10,7 @@ use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::{MAX_DEPTH, Text};
 use super::value::Value;
 
-/// Size in bytes. A longer text reuses the memory of an earlier long text.
+/// Maximum bytes of a short text. Only a longer text reuses the memory of an earlier long text.
 pub(crate) const SHORT_TEXT: usize = 64 * 1024;
 
 /// Runs `read` with the parser of this thread, for a text outside a line.

@@ -17,7 +17,7 @@ pub struct Config {
     pub max_pending: usize,
     /// Maximum tasks of async code. Further requests that need a task get error 11.
     ///
-    /// The node keeps about 150 bytes for each task of its peak. The node `lin-kv` limits its pending calls to this number.
+    /// It also limits the pending calls of the node `lin-kv`. A node keeps about 150 bytes for each task of its peak.
     pub max_waiting: usize,
     /// Maximum commands from other threads in the queue. If it is full, [`Remote::run`](super::Remote::run) fails.
     pub max_remote: usize,

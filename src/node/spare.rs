@@ -1,7 +1,7 @@
 //! Allocations that are kept for reuse.
 
-/// Maximum number of kept values. One read of stdin can start or end about a thousand calls.
-const VALUES_KEPT: usize = 2048;
+/// Maximum number of kept values. A full pipe has some thousand requests, which can all start a call.
+const VALUES_KEPT: usize = 4096;
 
 /// Maximum capacity of a kept buffer, in bytes.
 pub(super) const CAPACITY_KEPT: usize = 4096;

@@ -51,7 +51,7 @@ const MEMORY_KEPT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
-    /// length in memory while it is handled, and for a second after that.
+    /// length in memory while it is handled. The memory for a line of over 1 MiB is freed within about a second.
     pub max_line: usize,
     /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
     /// the output is written.
@@ -320,21 +320,32 @@ impl Reactor {
         Ok(())
     }
 
-    /// Frees the memory of long messages after [`MEMORY_KEPT`], or before a longer line needs it.
+    /// Frees the memory of long messages after [`MEMORY_KEPT`].
+    ///
+    /// It is freed earlier if the line buffer has to grow, because a line is skipped if there is too little memory for it.
     fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>) {
         if self.shrink_at == Instant::END {
-            if self.lines.is_large() || self.out.is_large() || node.reader().is_large() {
+            if self.large_buffers(node) > 0 {
                 self.shrink_at = self.now + MEMORY_KEPT;
             }
         } else if self.shrink_at <= self.now || self.lines.is_full() {
-            // Kept memory could leave too little for a longer line, which would be skipped. A buffer that is in use stays
-            // large, and a later turn sets the time again.
-            self.lines.shrink();
+            let large_before = self.large_buffers(node);
             self.out.shrink();
             node.reader().shrink();
-            heap::trim();
+            self.lines.shrink();
+            if self.large_buffers(node) < large_before {
+                heap::trim();
+            }
+            // A buffer that is in use stays large, and a later turn sets the time again.
             self.shrink_at = Instant::END;
         }
+    }
+
+    fn large_buffers<H: Handler>(&self, node: &mut Node<H>) -> usize {
+        [self.lines.is_large(), self.out.is_large(), node.reader().is_large()]
+            .into_iter()
+            .filter(|&is_large| is_large)
+            .count()
     }
 
     /// Commits the records of this turn, and then releases its output.

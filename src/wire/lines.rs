@@ -217,8 +217,11 @@ impl Shrink for LineBuffer {
     fn shrink(&mut self) {
         if self.is_large() && self.end - self.start <= READ_SIZE / 2 {
             self.move_to_front();
-            self.bytes.truncate(READ_SIZE + MARGIN);
-            self.bytes.shrink_to_fit();
+            // A buffer that shrinks in place can keep the allocator from returning the memory below it.
+            let unread = self.bytes[..self.end].to_vec();
+            self.bytes = Vec::new();
+            self.bytes.resize(READ_SIZE + MARGIN, 0);
+            self.bytes[..self.end].copy_from_slice(&unread);
         }
     }
 }

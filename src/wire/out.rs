@@ -63,7 +63,7 @@ impl OutBuffer {
             self.written = 0;
             self.ended = 0;
             if !self.keeps_memory {
-                self.shrink();
+                self.bytes.shrink_to(CAPACITY_KEPT);
             }
         } else if self.written >= HIGH_WATER && self.written >= self.len() {
             // Moves at most as many bytes as were written since the last move.
@@ -122,11 +122,9 @@ impl Shrink for OutBuffer {
         self.bytes.capacity() > CAPACITY_KEPT
     }
 
-    #[inline]
     fn shrink(&mut self) {
         if self.is_large() && self.ended == 0 {
-            self.bytes.clear();
-            self.bytes.shrink_to(HIGH_WATER);
+            self.bytes = Vec::new();
         }
     }
 }

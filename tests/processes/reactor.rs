@@ -96,11 +96,17 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
     assert_eq!(node.request(INIT), INIT_OK);
     let before = node.memory("RssAnon");
 
-    // From the second series on, glibc takes the buffers from its heap.
+    // From the second series on, glibc takes the buffers from its heap. The first one has a short response.
     let value = format!("[{}[]]", "[1], ".repeat(1 << 20));
-    for series in [1..=2, 3..=4] {
+    for series in [1..=1, 2..=3, 4..=4] {
         for msg_id in series {
-            assert!(node.request(&echo(msg_id, &value)) == echo_ok(msg_id, &value, msg_id));
+            if msg_id == 1 {
+                let response =
+                    node.request(&echo(1, &value).replace(r#""type":"echo""#, r#""type":"other""#));
+                assert!(response.contains(r#""code":10"#), "{response}");
+            } else {
+                assert!(node.request(&echo(msg_id, &value)) == echo_ok(msg_id, &value, msg_id));
+            }
         }
         assert!(node.memory("VmHWM") > before + (40 << 20));
 
