@@ -1,5 +1,7 @@
 //! The log of a server: a snapshot and the entries after it (Raft paper, §5.3 and §7).
 
+use std::mem;
+
 use serde::{Deserialize, Serialize};
 
 use super::registers::Command;
@@ -32,6 +34,9 @@ pub(super) struct Log {
     snapshot_term: Term,
     /// The entries after the snapshot.
     entries: Vec<Entry>,
+    /// Entries that the snapshot includes. New entries free them, because freeing all at once would lengthen its pause.
+    #[serde(skip)]
+    compacted: Vec<Entry>,
 }
 
 impl Log {
@@ -71,6 +76,11 @@ impl Log {
 
     /// Replaces the entries after an index.
     pub(super) fn replace_after(&mut self, index: Index, entries: Vec<Entry>) {
+        match self.compacted.len().saturating_sub(2 * entries.len()) {
+            0 => self.compacted = Vec::new(),
+            left => self.compacted.truncate(left),
+        }
+
         self.entries.truncate(self.count_up_to(index));
         self.entries.extend(entries);
     }
@@ -78,7 +88,8 @@ impl Log {
     /// Removes the entries up to an index. The snapshot must include these entries.
     pub(super) fn compact(&mut self, index: Index) {
         if let Some(term) = self.term(index) {
-            self.entries.drain(..self.count_up_to(index));
+            let later = self.entries.split_off(self.count_up_to(index));
+            self.compacted = mem::replace(&mut self.entries, later);
             self.snapshot_index = index;
             self.snapshot_term = term;
         }
@@ -99,5 +110,24 @@ impl Log {
     fn count_up_to(&self, index: Index) -> usize {
         let count = usize::try_from(index.saturating_sub(self.snapshot_index)).unwrap_or(usize::MAX);
         count.min(self.entries.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_new_entry_frees_two_compacted_ones() {
+        let mut log = Log::default();
+        log.replace_after(0, (1..=4).map(Entry::no_op).collect());
+        log.compact(3);
+        assert_eq!((log.entry(3).is_none(), log.term(3), log.term(4)), (true, Some(3), Some(4)));
+
+        for left in [1, 0] {
+            log.replace_after(log.last_index(), vec![Entry::no_op(4)]);
+            assert_eq!(log.compacted.len(), left);
+        }
+        assert_eq!(log.compacted.capacity(), 0);
     }
 }
