@@ -51,7 +51,7 @@ const MEMORY_KEPT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
-    /// length in memory while it is handled. The memory for a line of over 1 MiB is freed within about a second.
+    /// length in memory while it is handled. The memory for a line of over 1 MiB is freed a second after the last such line.
     pub max_line: usize,
     /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
     /// the output is written.
@@ -316,19 +316,17 @@ impl Reactor {
             node.handle_written(self.now);
         }
         self.observe(node);
-        self.shrink_when_due(node);
+        self.shrink_when_due(node, now);
         Ok(())
     }
 
-    /// Frees the memory of long messages after [`MEMORY_KEPT`].
+    /// Frees the memory of long messages when none has arrived for [`MEMORY_KEPT`] before the turn that started at `now`.
     ///
     /// It is freed earlier if the line buffer has to grow, because a line is skipped if there is too little memory for it.
-    fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>) {
-        if self.shrink_at == Instant::END {
-            if self.large_buffers(node) > 0 {
-                self.shrink_at = self.now + MEMORY_KEPT;
-            }
-        } else if self.shrink_at <= self.now || self.lines.is_full() {
+    fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>, now: Instant) {
+        if self.lines.has_long_start() && !self.lines.is_full() {
+            self.shrink_at = Instant::END;
+        } else if self.shrink_at <= now || self.lines.is_full() {
             let large_before = self.large_buffers(node);
             self.out.shrink();
             node.reader().shrink();
@@ -338,6 +336,8 @@ impl Reactor {
             }
             // A buffer that is in use stays large, and a later turn sets the time again.
             self.shrink_at = Instant::END;
+        } else if self.shrink_at == Instant::END && self.large_buffers(node) > 0 {
+            self.shrink_at = self.now + MEMORY_KEPT;
         }
     }
 

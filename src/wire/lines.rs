@@ -155,6 +155,12 @@ impl LineBuffer {
         }
     }
 
+    /// Whether the incomplete line is longer than one read.
+    #[cfg(any(unix, test))]
+    pub(crate) const fn has_long_start(&self) -> bool {
+        self.end - self.whole > READ_SIZE
+    }
+
     /// Whether the next read makes the buffer grow.
     #[cfg(any(unix, test))]
     pub(crate) const fn is_full(&self) -> bool {
@@ -492,9 +498,11 @@ mod tests {
             fill_long_line(&mut buffer, READ_SIZE - 1);
             assert!(!buffer.is_full());
             fill(&mut buffer, b"x");
-            assert!(buffer.is_full());
+            assert!(buffer.is_full() && !buffer.has_long_start());
             buffer.space();
             assert_eq!(buffer.bytes.len(), room + MARGIN, "limit {limit}");
+            fill(&mut buffer, b"x");
+            assert!(buffer.has_long_start());
         }
     }
 
