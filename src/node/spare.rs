@@ -1,6 +1,6 @@
 //! Allocations that are kept for reuse.
 
-/// Maximum number of kept values. A full pipe has some thousand requests, which can all start a call.
+/// Maximum number of kept values. A full pipe has a few thousand requests, which can all start a call.
 const VALUES_KEPT: usize = 4096;
 
 /// Maximum capacity of a kept buffer, in bytes.

@@ -320,7 +320,7 @@ impl Reactor {
         Ok(())
     }
 
-    /// Frees the memory of long messages when none has arrived for [`MEMORY_KEPT`] before the turn that started at `now`.
+    /// Frees the memory of long messages [`MEMORY_KEPT`] after the last one. `now` is the start of the turn.
     ///
     /// It is freed earlier if the line buffer has to grow, because a line is skipped if there is too little memory for it.
     fn shrink_when_due<H: Handler>(&mut self, node: &mut Node<H>, now: Instant) {

@@ -155,10 +155,10 @@ impl LineBuffer {
         }
     }
 
-    /// Whether the incomplete line is longer than one read.
+    /// Whether the incomplete line needs a [large](Shrink::is_large) buffer.
     #[cfg(any(unix, test))]
     pub(crate) const fn has_long_start(&self) -> bool {
-        self.end - self.whole > READ_SIZE
+        self.end - self.whole > CAPACITY_KEPT
     }
 
     /// Whether the next read makes the buffer grow.
@@ -498,11 +498,9 @@ mod tests {
             fill_long_line(&mut buffer, READ_SIZE - 1);
             assert!(!buffer.is_full());
             fill(&mut buffer, b"x");
-            assert!(buffer.is_full() && !buffer.has_long_start());
+            assert!(buffer.is_full());
             buffer.space();
             assert_eq!(buffer.bytes.len(), room + MARGIN, "limit {limit}");
-            fill(&mut buffer, b"x");
-            assert!(buffer.has_long_start());
         }
     }
 
@@ -536,7 +534,10 @@ mod tests {
     fn kept_memory_is_freed_on_request_without_a_loss_of_lines() {
         let mut buffer = LineBuffer::new(usize::MAX);
         buffer.keep_memory();
-        fill_long_line(&mut buffer, 2 * CAPACITY_KEPT);
+        for (length, is_long) in [(CAPACITY_KEPT, false), (1, true), (CAPACITY_KEPT - 1, true)] {
+            fill_long_line(&mut buffer, length);
+            assert_eq!(buffer.has_long_start(), is_long);
+        }
         buffer.shrink();
         fill(&mut buffer, b"\n");
         assert_eq!(next_line(&mut buffer.lines()).bytes().len(), 2 * CAPACITY_KEPT);

@@ -34,7 +34,7 @@ pub(super) struct Log {
     snapshot_term: Term,
     /// The entries after the snapshot.
     entries: Vec<Entry>,
-    /// Entries that the snapshot includes. New entries free them, because freeing all at once would lengthen its pause.
+    /// Entries that the snapshot includes. New entries free them, which shortens the pause for the snapshot.
     #[serde(skip)]
     compacted: Vec<Entry>,
 }
