@@ -32,6 +32,8 @@ pub struct TimerId {
 pub(super) struct Timers<C> {
     running: Slab<Timer<C>>,
     started: u64,
+    /// Number of timers that the node waits for before it exits.
+    foreground: usize,
 }
 
 pub(super) struct Timer<C> {
@@ -47,7 +49,7 @@ pub(super) struct Timer<C> {
 
 impl<C> Timers<C> {
     pub(super) const fn new() -> Self {
-        Self { running: Slab::new(), started: 0 }
+        Self { running: Slab::new(), started: 0, foreground: 0 }
     }
 
     pub(super) fn start(
@@ -60,6 +62,7 @@ impl<C> Timers<C> {
     ) -> TimerId {
         let id = TimerId { index: self.running.vacant_key(), started: self.started };
         self.started += 1;
+        self.foreground += usize::from(is_foreground);
 
         let key = wheel.insert(due, TimerEvent::Handler(id));
         self.running.insert(Timer { id, key, period, is_foreground, callback: Some(callback) });
@@ -75,7 +78,7 @@ impl<C> Timers<C> {
         due: Instant,
     ) -> Option<C> {
         let timer = self.get_mut(id)?;
-        let Some(period) = timer.period else { return self.running.remove(id.index).callback };
+        let Some(period) = timer.period else { return self.remove(id).callback };
 
         // Count from the last deadline, not from now, so the timer does not drift. After a pause, skip the missed periods.
         let next = if due + period > now { due + period } else { now + period };
@@ -87,9 +90,16 @@ impl<C> Timers<C> {
     pub(super) fn stop(&mut self, wheel: &mut Wheel<TimerEvent>, id: TimerId) -> bool {
         let is_running = self.get_mut(id).is_some();
         if is_running {
-            wheel.cancel(self.running.remove(id.index).key);
+            wheel.cancel(self.remove(id).key);
         }
         is_running
+    }
+
+    #[inline]
+    fn remove(&mut self, id: TimerId) -> Timer<C> {
+        let timer = self.running.remove(id.index);
+        self.foreground -= usize::from(timer.is_foreground);
+        timer
     }
 
     pub(super) fn get_mut(&mut self, id: TimerId) -> Option<&mut Timer<C>> {
@@ -97,7 +107,7 @@ impl<C> Timers<C> {
     }
 
     /// Whether the node waits for a timer before it exits.
-    pub(super) fn has_foreground(&self) -> bool {
-        self.running.iter().any(|(_, timer)| timer.is_foreground)
+    pub(super) const fn has_foreground(&self) -> bool {
+        self.foreground > 0
     }
 }

@@ -8,8 +8,8 @@
 //! 1986), whose root is the earliest timer of the slot. So a slot is a list of heaps, and most heaps have one entry. A
 //! million timers in one slot cost as much as in a heap, and timers of later turns are not visited.
 
-use std::mem;
 use std::num::NonZeroU64;
+use std::{iter, mem};
 
 use slab::Slab;
 
@@ -45,6 +45,8 @@ pub struct Wheel<T> {
     slots: Box<[Slot; SLOTS]>,
     /// One bit per slot, set if the slot is not empty.
     occupied: [u64; WORDS],
+    /// For the slots of each word of `occupied`, a time that is not above their bounds.
+    groups: [Instant; WORDS],
     /// A lower bound of all deadlines. It is not above the bound of any slot.
     earliest: Bound,
     /// The sequence number of the next entry.
@@ -99,6 +101,7 @@ impl<T> Wheel<T> {
             entries: Slab::new(),
             slots: vec![empty; SLOTS].try_into().expect("the vector has `SLOTS` elements"),
             occupied: [0; WORDS],
+            groups: [Instant::END; WORDS],
             earliest: Bound::NONE,
             sequence: NonZeroU64::MIN,
             removed: 0,
@@ -126,6 +129,7 @@ impl<T> Wheel<T> {
         self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous: NIL, value });
 
         self.slots[slot].earliest.insert(deadline);
+        self.groups[slot / WORD] = self.groups[slot / WORD].min(deadline);
         self.earliest.insert(deadline);
         TimerKey { index, sequence }
     }
@@ -169,7 +173,7 @@ impl<T> Wheel<T> {
     /// The earliest deadline, or `None` if no timer is pending.
     ///
     /// The deadline is stored until the earliest timer is removed. Then this method searches the next slots: usually one or
-    /// two, in the worst case all slots.
+    /// two, otherwise the 64 groups of slots and the slots of the earliest groups.
     #[inline]
     pub fn next_deadline(&mut self) -> Option<Instant> {
         if self.is_empty() {
@@ -192,36 +196,37 @@ impl<T> Wheel<T> {
         }
     }
 
-    /// Returns the earliest bound of all slots. This is the first bound in the turn that starts at `earliest`. If that turn
-    /// has no bound, it is the smallest bound. The bitmap skips empty slots.
-    fn search(&self) -> Bound {
+    /// Returns the earliest bound of all slots. Usually this is the next bound in the group of `earliest`.
+    fn search(&mut self) -> Bound {
         let start = tick(self.earliest.deadline);
-        let first = slot_of(self.earliest.deadline);
-        let mut after_this_turn = Bound::NONE;
+        let is_in_turn = |bound: &Bound| tick(bound.deadline) - start < SLOTS as u64;
+        let next = self.bounds_from(slot_of(self.earliest.deadline)).find(is_in_turn);
+        next.unwrap_or_else(|| self.search_groups())
+    }
 
-        // The word of `first` is visited twice: at the start for the slots from `first` on, and at the end for the others.
-        for step in 0..=WORDS {
-            let word = (first / WORD + step) % WORDS;
-            let mut occupied = self.occupied[word];
-            match step {
-                0 => occupied &= u64::MAX << (first % WORD),
-                WORDS => occupied &= !(u64::MAX << (first % WORD)),
-                _ => {}
-            }
+    /// Returns the earliest bound of all slots, and visits few slots, however many have timers of later turns.
+    fn search_groups(&mut self) -> Bound {
+        loop {
+            let occupied_words = (0..WORDS).filter(|&word| self.occupied[word] != 0);
+            let word = occupied_words.min_by_key(|&word| self.groups[word]).expect("the wheel is not empty");
+            let bound = self.bounds_from(word * WORD).min_by_key(|bound| bound.deadline);
+            let bound = bound.expect("the word has an occupied slot");
 
-            while occupied != 0 {
-                let slot = word * WORD + occupied.trailing_zeros() as usize;
-                let bound = self.slots[slot].earliest;
-                if tick(bound.deadline) - start < SLOTS as u64 {
-                    return bound;
-                }
-                if bound.deadline <= after_this_turn.deadline {
-                    after_this_turn = bound;
-                }
-                occupied &= occupied - 1;
+            // After a removal, the time of a group is too early. Another group can be the earliest one then.
+            if mem::replace(&mut self.groups[word], bound.deadline) == bound.deadline {
+                return bound;
             }
         }
-        after_this_turn
+    }
+
+    /// The bounds of the occupied slots from `first` to the end of its group.
+    fn bounds_from(&self, first: usize) -> impl Iterator<Item = Bound> {
+        let mut occupied = self.occupied[first / WORD] >> (first % WORD);
+        iter::from_fn(move || {
+            let offset = NonZeroU64::new(occupied)?.trailing_zeros() as usize;
+            occupied &= occupied - 1;
+            Some(self.slots[first + offset].earliest)
+        })
     }
 
     /// Melds the heaps of a non-empty slot into one heap, and returns its root.
