@@ -1,7 +1,8 @@
 //! Errors in messages.
 
 use std::borrow::Cow;
-use std::fmt;
+use std::error::Error;
+use std::{fmt, iter};
 
 use super::envelope::SchemaError;
 use crate::json::text::excerpt;
@@ -98,6 +99,27 @@ impl RpcError {
         Self { code, text: text.into() }
     }
 
+    /// An error with this code, and the texts of another error and of its [sources](Error::source).
+    ///
+    /// `?` does this for a `Box<dyn Error>`, with code 13.
+    pub fn with_causes(code: ErrorCode, error: &dyn Error) -> Self {
+        /// An error can be its own source.
+        const CAUSES_MAX: usize = 32;
+
+        let mut text = error.to_string();
+        let mut causes = iter::successors(error.source(), |&cause| cause.source());
+        for cause in causes.by_ref().take(CAUSES_MAX).map(ToString::to_string) {
+            // Some errors end with the text of their source.
+            if !text.ends_with(&format!(": {cause}")) && text != cause {
+                text = format!("{text}: {cause}");
+            }
+        }
+        if causes.next().is_some() {
+            text += ": …";
+        }
+        Self::new(code, text)
+    }
+
     /// 10: the type of the request is not supported.
     pub fn not_supported(kind: &str) -> Self {
         Self::new(
@@ -137,6 +159,9 @@ impl RpcError {
 pub trait OrCode<T> {
     /// Returns the value, or an error with this code and the text of the original error.
     ///
+    /// The text is that of `{:#}`, which has the causes of an error of anyhow or eyre. For the causes of other errors, use
+    /// [`RpcError::with_causes`].
+    ///
     /// # Errors
     /// If `self` is an error.
     fn or_code(self, code: ErrorCode) -> Result<T, RpcError>;
@@ -144,7 +169,7 @@ pub trait OrCode<T> {
 
 impl<T, E: fmt::Display> OrCode<T> for Result<T, E> {
     fn or_code(self, code: ErrorCode) -> Result<T, RpcError> {
-        self.map_err(|error| RpcError::new(code, error.to_string()))
+        self.map_err(|error| RpcError::new(code, format!("{error:#}")))
     }
 }
 
@@ -154,7 +179,7 @@ impl fmt::Display for RpcError {
     }
 }
 
-impl std::error::Error for RpcError {}
+impl Error for RpcError {}
 
 impl From<SchemaError> for RpcError {
     fn from(error: SchemaError) -> Self {
