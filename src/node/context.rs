@@ -98,7 +98,7 @@ impl<H> Continuations<H> {
     #[inline]
     pub(super) fn backlog(&self) -> Backlog {
         Backlog {
-            is_ready: self.tasks.is_ready() || self.inbox.is_ready(),
+            is_ready: self.tasks.is_ready() || self.inbox.len() > 0,
             has_foreground: self.calls.has_foreground() || self.timers.has_foreground(),
             calls: self.calls.len(),
         }
@@ -137,7 +137,7 @@ impl<H> Context<'_, H> {
     }
 
     /// Defers the response to a request, until [`answer`](Self::answer) or [`answer_error`](Self::answer_error). If the
-    /// returned value is dropped instead, the client gets error 13.
+    /// returned value is dropped instead, or the node ends first, the client gets error 13.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {

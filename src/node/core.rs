@@ -6,7 +6,7 @@ use fastrand::Rng;
 
 use super::cluster::{Cluster, SERVICES};
 use super::config::Config;
-use super::deferred::Abandoned;
+use super::deferred::OpenRequests;
 use super::durability::TurnLog;
 use super::spare::{CAPACITY_KEPT, Spare};
 use super::timers::TimerEvent;
@@ -39,8 +39,9 @@ pub(super) struct Core {
     pub(super) peers: Vec<Peer>,
     /// The timers of the handler and the timeouts of calls.
     pub(super) wheel: Wheel<TimerEvent>,
-    /// Deferred requests that were dropped without a response. Each [`Deferred`](super::Deferred) refers to this list.
-    pub(super) abandoned: Abandoned,
+    pub(super) open: OpenRequests,
+    /// The text of the latest panic, for the requests that it dropped.
+    pub(super) last_panic: String,
     pub(super) is_shut_down: bool,
     /// Whether code of the handler has run in this turn.
     pub(super) has_run_handler: bool,
@@ -68,7 +69,8 @@ impl Core {
             clock: None,
             peers: Vec::new(),
             wheel: Wheel::new(),
-            abandoned: Abandoned::default(),
+            open: OpenRequests::default(),
+            last_panic: String::new(),
             is_shut_down: false,
             has_run_handler: false,
             bad_record: None,

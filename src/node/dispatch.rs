@@ -166,11 +166,14 @@ fn run_timers<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     }
 }
 
+/// Runs the commands that are queued. Later ones run in the next turn, so a busy thread cannot keep the node from reading.
 #[inline(always)]
 fn run_remote_commands<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
-    while cx.out.len() < HIGH_WATER
-        && let Some(command) = cx.continuations.inbox.take()
-    {
+    for _ in 0..cx.continuations.inbox.len() {
+        if cx.out.len() >= HIGH_WATER {
+            return;
+        }
+        let Some(command) = cx.continuations.inbox.take() else { return };
         let _ = guard(cx, |cx| command(handler, cx));
         settle(handler, cx);
     }
@@ -180,7 +183,7 @@ fn run_remote_commands<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
     let _ = guard(cx, |cx| handler.on_turn_end(cx));
-    if !cx.core.abandoned.borrow().is_empty() {
+    if cx.core.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
     }
     cx.core.pass_output(start, cx.out);
@@ -215,7 +218,7 @@ fn guard<H, T>(cx: &mut Context<'_, H>, run: impl FnOnce(&mut Context<'_, H>) ->
 /// Runs the tasks that can continue, and answers abandoned requests with an error.
 #[inline]
 pub(super) fn settle<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
-    if cx.continuations.tasks.is_ready() || !cx.core.abandoned.borrow().is_empty() {
+    if cx.continuations.tasks.is_ready() || cx.core.open.has_abandoned() {
         settle_tasks(handler, cx);
     }
 }
@@ -244,7 +247,7 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         }
     }
 
-    if !cx.core.abandoned.borrow().is_empty() {
+    if cx.core.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
     }
 }

@@ -1,12 +1,11 @@
 //! Error responses and log entries for bad lines, failed handlers and abandoned requests.
 
 use std::any::Any;
-use std::rc::Rc;
 
 use log::{error, warn};
 
 use super::core::Core;
-use super::deferred::{Deferred, ReturnAddress};
+use super::deferred::DropCause;
 use super::message::Message;
 use super::request::Request;
 use crate::assertions::record_panic;
@@ -79,6 +78,7 @@ impl Core {
         let text = panic_text(panic);
         self.writer.counters.panics += 1;
         record_panic(&text);
+        self.last_panic.clone_from(&text);
         text
     }
 
@@ -101,10 +101,7 @@ impl Core {
 
         if request.is_answered() {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
-            let abandoned = self.take_abandoned(|address| {
-                address.dest.is(request.src()) && address.msg_id.is(msg_id.as_str())
-            });
-            match abandoned {
+            match self.open.take_abandoned(request.src(), msg_id.as_str()) {
                 Some(deferred) => self.answer_error(deferred, error, out),
                 None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
             }
@@ -141,17 +138,23 @@ impl Core {
 
     /// Responds with an error to deferred requests that were dropped without a response.
     pub(super) fn answer_abandoned(&mut self, out: &mut OutBuffer) {
-        while let Some(deferred) = self.take_abandoned(|_| true) {
-            let error = RpcError::new(ErrorCode::CRASH, "the handler dropped the request without a response");
-            self.answer_error(deferred, &error, out);
+        while let Some((deferred, cause)) = self.open.pop_abandoned() {
+            let text = match cause {
+                DropCause::Handler => "the handler dropped the request without a response".to_owned(),
+                DropCause::Panic => format!("the code that had the request panicked: {}", self.last_panic),
+            };
+            self.answer_error(deferred, &RpcError::new(ErrorCode::CRASH, text), out);
         }
     }
 
-    fn take_abandoned(&self, matches: impl Fn(&ReturnAddress) -> bool) -> Option<Deferred> {
-        let mut abandoned = self.abandoned.borrow_mut();
-        let index = abandoned.iter().rposition(|address| matches(address))?;
-        let address = Some(abandoned.swap_remove(index));
-        Some(Deferred { address, abandoned: Rc::clone(&self.abandoned) })
+    /// Responds with an error to all deferred requests, because the node ends.
+    pub(super) fn answer_open(&mut self, out: &mut OutBuffer) {
+        let start = self.watch_output(out);
+        let error = RpcError::new(ErrorCode::CRASH, "the node ended before the request was completed");
+        for deferred in self.open.take_all() {
+            self.answer_error(deferred, &error, out);
+        }
+        self.pass_output(start, out);
     }
 }
 

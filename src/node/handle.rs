@@ -15,10 +15,11 @@ use super::call::{CallId, write_forwarded};
 use super::context::{Command, Context};
 use super::fields::{NewBody, builder};
 use super::message::answered_twice;
-use super::oneshot::{Receiver, oneshot};
+use super::oneshot::{Receiver, Sender, oneshot};
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
 use super::tasks::Commands;
+use super::timers::TimerId;
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
@@ -161,12 +162,27 @@ impl<H: 'static> Handle<H> {
         WaitingCall { node: self.clone(), peer: Label::new(peer), body, policy: Policy::default() }
     }
 
-    /// Waits at least this long.
+    /// Waits at least this long. If the future is dropped, its timer is cancelled.
     pub async fn sleep(&self, delay: impl Into<Duration>) {
-        let delay = delay.into();
-        let (sender, receiver) = oneshot::<(), ()>();
-        self.with(move |_, cx| cx.start_once(delay, false, move |_, _| sender.send(()))).await;
-        receiver.await;
+        self.start_sleep(delay.into()).await;
+    }
+
+    pub(super) fn start_sleep(&self, delay: Duration) -> Awaited<H, (), TimerId> {
+        self.start(move |sender, cx| {
+            let timer_sender = sender.clone();
+            sender.set_work(cx.start_once(delay, false, move |_, _| timer_sender.send(())));
+        })
+    }
+
+    /// Queues a command that starts some work, and returns the future of its result.
+    #[inline]
+    pub(super) fn start<T: 'static, W: Work>(
+        &self,
+        start: impl FnOnce(Sender<T, W>, &mut Context<'_, H>) + 'static,
+    ) -> Awaited<H, T, W> {
+        let (sender, receiver) = oneshot();
+        self.queue(move |_, cx| start(sender, cx));
+        Awaited { node: self.clone(), receiver: Some(receiver) }
     }
 
     /// Runs `act` with exclusive access to the handler and the node, and returns its result: see [`Context::spawn`]. Between
@@ -207,8 +223,7 @@ impl<H: 'static> WaitingCall<H> {
     /// Queues the request. Unlike `into_future`, this returns a future without a box.
     pub(crate) fn send(self) -> PendingCall<H> {
         let Self { node, peer, body, policy } = self;
-        let (sender, receiver) = oneshot();
-        node.queue(move |_, cx| {
+        node.start(move |sender, cx| {
             let other_sender = sender.clone();
             let callback =
                 cx.continuations.store(|_: &mut H, outcome: CallOutcome<'_>, _: &mut Context<'_, H>| {
@@ -221,9 +236,7 @@ impl<H: 'static> WaitingCall<H> {
                 Ok(id) => other_sender.set_work(id),
                 Err(error) => other_sender.send(Err(error)),
             }
-        });
-
-        PendingCall { node, receiver: Some(receiver) }
+        })
     }
 }
 
@@ -236,31 +249,51 @@ impl<H: 'static> IntoFuture for WaitingCall<H> {
     }
 }
 
-/// The future of a call. If it is dropped before the reply, the call is cancelled.
-pub(crate) struct PendingCall<H: 'static> {
-    node: Handle<H>,
-    /// Gets the id when the request is sent, and then the outcome. `None` after the call has ended.
-    receiver: Option<Receiver<Result<OwnedReply, CallError>, CallId>>,
+/// The future of a call.
+pub(crate) type PendingCall<H> = Awaited<H, Result<OwnedReply, CallError>, CallId>;
+
+/// Identifies something that the node does for async code, such as a call.
+pub(crate) trait Work: 'static {
+    fn cancel<H>(self, cx: &mut Context<'_, H>);
 }
 
-impl<H> Future for PendingCall<H> {
-    type Output = Result<OwnedReply, CallError>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        let receiver = self.receiver.as_mut().expect("a future is not polled after its end");
-        let outcome = ready!(Pin::new(receiver).poll(cx));
-        self.receiver = None;
-        Poll::Ready(outcome)
+impl Work for CallId {
+    fn cancel<H>(self, cx: &mut Context<'_, H>) {
+        cx.cancel_call(self);
     }
 }
 
-impl<H> Drop for PendingCall<H> {
+impl Work for TimerId {
+    fn cancel<H>(self, cx: &mut Context<'_, H>) {
+        cx.cancel(self);
+    }
+}
+
+/// The future of some [`Work`]. If it is dropped before the result, the work is cancelled.
+pub(crate) struct Awaited<H: 'static, T: 'static, W: Work> {
+    node: Handle<H>,
+    /// Gets the id when the work starts, and then the result. `None` after the result.
+    receiver: Option<Receiver<T, W>>,
+}
+
+impl<H, T, W: Work> Future for Awaited<H, T, W> {
+    type Output = T;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<T> {
+        let receiver = self.receiver.as_mut().expect("a future is not polled after its end");
+        let result = ready!(Pin::new(receiver).poll(cx));
+        self.receiver = None;
+        Poll::Ready(result)
+    }
+}
+
+impl<H, T, W: Work> Drop for Awaited<H, T, W> {
     fn drop(&mut self) {
         let Some(receiver) = self.receiver.take() else { return };
         receiver.forget_waker();
         self.node.queue(move |_, cx| {
-            if let Some(id) = receiver.work() {
-                cx.cancel_call(id);
+            if let Some(work) = receiver.take_work() {
+                work.cancel(cx);
             }
         });
     }

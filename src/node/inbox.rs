@@ -15,8 +15,8 @@ pub(super) struct Inbox<C> {
 }
 
 impl<C> Inbox<C> {
-    pub(super) fn is_ready(&self) -> bool {
-        self.queue.as_ref().is_some_and(|queue| !lock(queue).is_empty())
+    pub(super) fn len(&self) -> usize {
+        self.queue.as_ref().map_or(0, |queue| lock(queue).len())
     }
 
     pub(super) fn take(&self) -> Option<C> {

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use super::fields::builder;
 use super::request::Request;
-use super::spare::CAPACITY_KEPT;
 use super::writer::{Draft, MessageWriter};
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
@@ -117,19 +116,16 @@ impl<'m> Message<'m> {
             Draft::Plain => self.writer.end(self.out, self.in_reply_to.as_bytes()),
             Draft::Discarded => {}
             Draft::Refused(error) => return Err(error),
-            Draft::Deferred { mut request, is_late } => {
-                let Some(address) = request.address.take() else { return Ok(()) };
-                let msg_id = address.msg_id.bytes();
-                if is_late {
-                    self.writer.withhold(self.out, msg_id);
-                } else {
-                    self.writer.metrics.count_late_response(address.kind, address.arrived);
-                    self.writer.end(self.out, msg_id);
-                }
-
-                if address.dest.bytes().len() + msg_id.len() <= CAPACITY_KEPT {
-                    self.writer.addresses.recycle(address);
-                }
+            Draft::Deferred { request, is_late } => {
+                request.with_address(|address| match address {
+                    None => {}
+                    Some(address) if is_late => self.writer.withhold(self.out, address.msg_id.bytes()),
+                    Some(address) => {
+                        self.writer.metrics.count_late_response(address.kind, address.arrived);
+                        self.writer.end(self.out, address.msg_id.bytes());
+                    }
+                });
+                request.close();
             }
         }
         Ok(())

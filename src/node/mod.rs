@@ -14,7 +14,7 @@
 //! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
-//! | `spare` | memory that later calls and responses reuse |
+//! | `spare` | memory that later calls reuse |
 
 mod admission;
 mod answer;
@@ -46,7 +46,6 @@ mod timers;
 mod typed;
 mod writer;
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 pub use self::answer::Answer;
@@ -244,8 +243,7 @@ impl<H: Handler> Node<H> {
     /// Calls that are [forgotten](Call::forget) and tasks that are [spawned](Context::spawn) do not count.
     pub fn is_idle(&self) -> bool {
         let core = &self.core;
-        let has_deferred = Rc::strong_count(&core.abandoned) > 1;
-        if has_deferred || self.backlog().has_foreground {
+        if core.open.is_in_use() || self.backlog().has_foreground {
             return false;
         }
         core.boundary.chaos.poll_timeout().is_none() && !core.log.is_busy()
@@ -257,6 +255,8 @@ impl<H: Handler> Node<H> {
     }
 
     /// Calls [`Handler::on_shutdown`], unless it was already called or there was no `init`. Returns whether it was called.
+    ///
+    /// Requests that are still deferred after that get error 13.
     pub fn shut_down(&mut self, now: Instant, out: &mut OutBuffer) -> bool {
         if self.core.cluster.is_none() || self.core.is_shut_down {
             return false;
@@ -264,6 +264,7 @@ impl<H: Handler> Node<H> {
 
         self.core.is_shut_down = true;
         self.turn(now, out, |_, handler, cx| dispatch(handler, Input::Shutdown, cx));
+        self.turn(now, out, |_, _, cx| cx.core.answer_open(cx.out));
         true
     }
 

@@ -35,9 +35,9 @@ impl<T, W> Sender<T, W> {
     }
 }
 
-impl<T, W: Copy> Receiver<T, W> {
-    pub(super) fn work(&self) -> Option<W> {
-        self.0.borrow().work
+impl<T, W> Receiver<T, W> {
+    pub(super) fn take_work(&self) -> Option<W> {
+        self.0.borrow_mut().work.take()
     }
 
     pub(super) fn forget_waker(&self) {

@@ -1,8 +1,5 @@
 //! Responses to `init` and to deferred requests.
 
-use std::rc::Rc;
-use std::thread;
-
 use log::warn;
 
 use super::answer::Answer;
@@ -15,7 +12,8 @@ use super::request::{ReplyState, Request};
 use super::tasks::TaskEnd;
 use super::writer::Draft;
 use crate::json::text::excerpt;
-use crate::wire::error::RpcError;
+use crate::telemetry::label::Label;
+use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
 
 impl Core {
@@ -48,16 +46,14 @@ impl Core {
         let msg_id = request.msg_id.filter(|_| !request.is_answered());
         request.reply_state.set(ReplyState::Deferred);
 
-        let address = msg_id.map(|msg_id| {
-            let mut address = self.writer.addresses.take().unwrap_or_default();
-            address.dest.set(request.src());
-            address.msg_id.set(msg_id.as_str());
-            address.kind = self.writer.metrics.kind(request.kind());
-            address.arrived = self.arrived();
-            address.until = self.now + self.config.answer_within;
-            address
+        let address = msg_id.map(|msg_id| ReturnAddress {
+            dest: Label::new(request.src()),
+            msg_id: Label::new(msg_id.as_str()),
+            kind: self.writer.metrics.kind(request.kind()),
+            arrived: self.arrived(),
+            until: self.now + self.config.answer_within,
         });
-        Deferred { address, abandoned: Rc::clone(&self.abandoned) }
+        self.open.insert(address)
     }
 
     /// See [`Context::answer`](super::Context::answer).
@@ -67,23 +63,20 @@ impl Core {
         kind: &str,
         out: &'m mut OutBuffer,
     ) -> Message<'m> {
-        let is_late = deferred.address.as_ref().is_some_and(|address| self.is_late(address));
-        let dest = match &deferred.address {
-            Some(address) => address.dest.bytes(),
-            None => &[],
-        };
+        let is_late = deferred.with_address(|address| {
+            self.writer.start(out, address.map_or(&[], |address| address.dest.bytes()), kind);
+            address.is_some_and(|address| self.is_late(address))
+        });
 
         let writer = &mut self.writer;
-        writer.start(out, dest, kind);
         writer.draft = Draft::Deferred { request: deferred, is_late };
         Message { writer, out, in_reply_to: "", request: None }
     }
 
     /// See [`Context::answer_error`](super::Context::answer_error).
     pub(super) fn answer_error(&mut self, deferred: Deferred, error: &RpcError, out: &mut OutBuffer) {
-        let Some(address) = &deferred.address else { return };
         // A late response is counted as late, not as an error.
-        if !self.is_late(address) {
+        if deferred.with_address(|address| address.is_some_and(|address| !self.is_late(address))) {
             self.writer.counters.errors += 1;
         }
         self.answer(deferred, "error", out).send_error(error);
@@ -96,11 +89,15 @@ impl Core {
     }
 
     /// Sends the response of a task that has ended.
-    pub(super) fn end_task(&mut self, end: thread::Result<TaskEnd>, out: &mut OutBuffer) {
-        let TaskEnd { request, response } = match end {
-            Ok(end) => end,
+    pub(super) fn end_task(&mut self, end: TaskEnd, out: &mut OutBuffer) {
+        let TaskEnd { request, result } = end;
+        let response = match result {
+            Ok(response) => response,
             Err(panic) => {
-                self.count_panic(&*panic);
+                let text = format!("the task of the request panicked: {}", self.count_panic(&*panic));
+                if let Some(deferred) = request {
+                    self.answer_error(deferred, &RpcError::new(ErrorCode::CRASH, text), out);
+                }
                 return;
             }
         };

@@ -39,7 +39,8 @@ struct Task {
 pub(super) struct TaskEnd {
     /// `None` for a background task.
     pub(super) request: Option<Deferred>,
-    pub(super) response: Result<Answer, RpcError>,
+    /// The response, or the panic.
+    pub(super) result: thread::Result<Result<Answer, RpcError>>,
 }
 
 /// Commands of tasks, the oldest first.
@@ -118,7 +119,7 @@ impl<C> Tasks<C> {
     }
 
     /// Polls the tasks of the round until one ends or panics. Returns `None` at the end of the round.
-    pub(super) fn poll(&mut self) -> Option<thread::Result<TaskEnd>> {
+    pub(super) fn poll(&mut self) -> Option<TaskEnd> {
         loop {
             let index = self.round.pop_front()?;
             let (signal, waker) = &self.signals[index];
@@ -135,14 +136,10 @@ impl<C> Tasks<C> {
         }
     }
 
-    fn end(
-        &mut self,
-        index: usize,
-        result: thread::Result<Result<Answer, RpcError>>,
-    ) -> thread::Result<TaskEnd> {
+    fn end(&mut self, index: usize, result: thread::Result<Result<Answer, RpcError>>) -> TaskEnd {
         let Task { future, request } = self.running.remove(index);
         let dropped = catch_unwind(AssertUnwindSafe(|| drop(future)));
-        result.and_then(|response| dropped.map(|()| TaskEnd { request, response }))
+        TaskEnd { request, result: result.and_then(|response| dropped.map(|()| response)) }
     }
 
     pub(super) fn next_command(&self) -> Option<C> {
@@ -173,7 +170,7 @@ mod tests {
     fn run_round(tasks: &mut Tasks<()>, wakers: &Wakers) -> (Vec<u32>, Vec<Waker>) {
         tasks.start_round();
         while let Some(end) = tasks.poll() {
-            assert!(end.is_ok());
+            assert!(end.result.is_ok());
         }
         wakers.take().into_iter().unzip()
     }

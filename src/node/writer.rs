@@ -6,10 +6,9 @@ use std::ops::Range;
 use foldhash::fast::FixedState;
 
 use super::config::Config;
-use super::deferred::{Deferred, ReturnAddress};
+use super::deferred::Deferred;
 use super::fields::type_name;
 use super::request::{ReplyState, Request};
-use super::spare::Spare;
 use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
 use crate::rpc::pending::PeerId;
@@ -41,7 +40,6 @@ pub(super) struct MessageWriter {
     numbering: Numbering,
     /// The state of the unfinished [`Message`](super::Message). It is stored here, because each method of a message moves the message.
     pub(super) draft: Draft,
-    pub(super) addresses: Spare<Box<ReturnAddress>>,
 }
 
 /// Number of headers in the cache.
@@ -75,7 +73,6 @@ impl MessageWriter {
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
-            addresses: Spare::new(),
         }
     }
 

@@ -95,7 +95,9 @@ pub fn data_folder() -> Option<PathBuf> {
 /// Runs a node until stdin ends, stdout is closed, or a signal arrives.
 ///
 /// After the end of stdin, the node waits for pending calls and deferred responses, up to [`Options::drain_timeout`]. Then
-/// it writes the rest of its output, without a time limit. SIGTERM, SIGINT and SIGHUP end the node when its output is
+/// it responds to the other requests with error 13, and writes the rest of its output, without a time limit.
+///
+/// SIGTERM, SIGINT and SIGHUP end the node when its output is
 /// written, after [`Options::drain_timeout`], or at once if a second signal arrives. SIGHUP stays ignored under `nohup`.
 /// Without `/proc`, as on macOS, SIGHUP ends the process at once. At the end, the metrics are logged.
 ///
@@ -270,8 +272,7 @@ impl Reactor {
                 if !node.shut_down(self.now, &mut self.out) {
                     return Ok(());
                 }
-                self.make_durable(node)?;
-                self.write()?;
+                self.end_turn(node, now)?;
             }
         }
     }

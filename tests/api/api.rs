@@ -3,6 +3,7 @@
 #[path = "../support/one_node.rs"]
 mod one_node;
 
+mod endings;
 mod errors;
 mod node;
 mod panics;

@@ -1004,6 +1004,26 @@ impl Handler for Counted {
 }
 
 #[test]
+fn a_turn_ends_although_commands_of_other_threads_remain() {
+    /// Stands for a thread that refills the queue.
+    fn refill(this: &mut Counted, cx: &mut Context<'_, Counted>) {
+        this.count += 1;
+        if this.count < 100 {
+            cx.remote().run(refill).unwrap();
+        }
+    }
+
+    let mut cluster = n1(Counted::default(), Config::default());
+    let now = cluster.now();
+    let node = cluster.node_mut::<Counted>("n1");
+    node.handler().remote.as_ref().unwrap().run(refill).unwrap();
+    for turn in 1..=3 {
+        node.handle_timeout(now, &mut messenger::wire::out::OutBuffer::new());
+        assert_eq!((node.handler().count, node.poll_timeout()), (turn, Some(now)));
+    }
+}
+
+#[test]
 fn other_threads_can_run_a_limited_number_of_callbacks() {
     let mut cluster = n1(Counted::default(), Config { max_remote: 3, ..Config::default() });
     let remote = cluster.node::<Counted>("n1").handler().remote.clone().unwrap();

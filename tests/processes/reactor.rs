@@ -601,6 +601,26 @@ fn many_pending_calls_do_not_outlast_the_drain_timeout() {
     }
 }
 
+#[test]
+fn deferred_requests_get_an_error_when_the_node_ends() {
+    for signal in [None, Some("TERM")] {
+        let mut node = Node::spawn(&mut messenger(&["--drain-timeout", "0.1"]));
+        assert_eq!(node.request(INIT), INIT_OK);
+        assert!(node.request(proxies(1).trim_end()).contains(r#""dest":"n2""#));
+        match signal {
+            Some(signal) => kill(node.child.id(), signal),
+            None => node.stdin = None,
+        }
+
+        // On a slow machine, the call can time out first.
+        let response = message(&node.line());
+        assert_eq!((&response["dest"], &response["body"]["in_reply_to"]), (&"c1".into(), &1.into()));
+        assert!(matches!(response["body"]["code"].as_i64(), Some(0 | 13)), "{response}");
+        assert_eq!(node.line(), "");
+        assert!(node.wait().success());
+    }
+}
+
 fn proxies(count: u64) -> String {
     let proxy = |id| {
         format!(
