@@ -75,6 +75,10 @@
 //! | send to one node, or to all | [`Context::message`], [`Context::broadcast`]; `for peer in cx.peers()` |
 //! | call a node, with a callback | [`Context::call`] and [`Call::then`](node::Call::then) |
 //! | call nodes in code that waits | [`Context::wait`] for a request, [`Context::spawn`] without one; then [`Handle::call`], [`Handle::sleep`], and [`Handle::with`] for the state |
+//! | call all nodes, and go on with a majority | [`Handle::quorum`], [`Context::quorum`] |
+//! | wait for a condition, or with a time limit | [`Handle::until`], [`Handle::timeout`] |
+//! | cancel a task, or wait for it | [`Context::start_task`] |
+//! | run code that blocks | [`Handle::blocking`] |
 //! | respond later | [`Context::defer`] and [`Context::answer`] |
 //! | run something later, or repeatedly | [`Context::after`], [`Context::every`] |
 //! | retry | a [`Policy`] |
@@ -83,7 +87,7 @@
 //! | batch the work of many requests | [`Handler::on_turn_end`] |
 //! | run something from another thread | [`Context::remote`] |
 //! | use Maelstrom's services | [`kv`] |
-//! | respond with another library's error | [`OrCode`] |
+//! | respond with another library's error | [`OrCode`]; `?` for a `Box<dyn Error>` |
 //! | check invariants | [`always!`], [`agree!`], [`sometimes!`] |
 //!
 //! Methods that end in `_with` take a whole body instead of a type and fields.

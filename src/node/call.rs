@@ -149,10 +149,9 @@ impl<H> Context<'_, H> {
     /// # });
     /// ```
     pub fn call<'m>(&'m mut self, peer: &str, kind: &str) -> Call<'m, H> {
-        let Context { core, continuations, out } = self;
-        let members = core.writer.start_call(out, peer, kind);
-        let peer = core.writer.peer.ok_or_else(|| no_such_peer(peer));
-        Call { cx: Context { core, continuations, out }, peer, policy: Policy::default(), members }
+        let members = self.core.writer.start_call(self.out, peer, kind);
+        let peer = self.core.writer.peer.ok_or_else(|| no_such_peer(peer));
+        Call { cx: self.reborrow(), peer, policy: Policy::default(), members }
     }
 
     /// Starts a call with a received body. The fields of the body keep their order and bytes. The `msg_id` is new.

@@ -1,5 +1,6 @@
 //! The ids of a node and its cluster.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use crate::telemetry::label::Label;
@@ -10,24 +11,29 @@ pub(super) const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"]
 /// The ids of a node and its cluster, from `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    pub(super) id: String,
+    pub(super) id: Rc<str>,
     /// The id again, for quick comparisons.
     pub(super) label: Label,
-    pub(super) nodes: Vec<String>,
+    pub(super) nodes: Rc<[String]>,
+    /// All nodes, each once: `init` can repeat a name.
+    pub(super) distinct_nodes: Rc<[Rc<str>]>,
     /// All nodes but this one.
     pub(super) peers: Rc<[Rc<str>]>,
 }
 
 impl Cluster {
-    pub(super) fn new(id: String, nodes: Vec<String>) -> Self {
+    pub(super) fn new(id: &str, nodes: Vec<String>) -> Self {
         let peers = nodes.iter().filter(|node| **node != id).map(|node| Rc::from(&**node)).collect();
-        Self { label: Label::new(&id), id, nodes, peers }
+        let mut seen = BTreeSet::new();
+        let distinct_nodes =
+            nodes.iter().filter(|&node| seen.insert(node)).map(|node| Rc::from(&**node)).collect();
+        Self { label: Label::new(id), id: id.into(), nodes: nodes.into(), distinct_nodes, peers }
     }
 
     /// Whether `dest` is this node.
     #[inline(always)]
     pub(super) fn is_own_id(&self, dest: &str) -> bool {
-        self.label.is(dest) || self.id == dest
+        self.label.is(dest) || *self.id == *dest
     }
 
     /// This node's id.
@@ -38,6 +44,11 @@ impl Cluster {
     /// All nodes of the cluster, in the order of `init`.
     pub fn nodes(&self) -> &[String] {
         &self.nodes
+    }
+
+    /// The smallest number of nodes that is more than half of the cluster.
+    pub fn majority(&self) -> usize {
+        self.distinct_nodes.len() / 2 + 1
     }
 
     /// All nodes but this one.

@@ -1,15 +1,19 @@
 //! The interface of a node to its handler.
 
 use std::any::Any;
+use std::collections::VecDeque;
 use std::fmt;
+use std::rc::Rc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use fastrand::Rng;
 
 use super::cluster::Cluster;
-use super::core::Core;
+use super::core::{Core, Date};
 use super::deferred::Deferred;
 use super::inbox::Inbox;
 use super::message::Message;
+use super::oneshot::Sender;
 use super::outcome::CallOutcome;
 use super::request::Request;
 use super::spare::Spare;
@@ -41,6 +45,8 @@ pub(super) struct Continuations<H> {
     pub(super) slots: Spare<Callback<H>>,
     pub(super) timers: Timers<TimerCallback<H>>,
     pub(super) tasks: Tasks<Command<H>>,
+    /// The conditions that tasks wait for, the oldest first.
+    pub(super) conditions: VecDeque<Condition<H>>,
     /// Commands from other threads.
     pub(super) inbox: Inbox<RemoteCommand<H>>,
 }
@@ -54,6 +60,8 @@ pub struct Backlog {
     pub(super) has_foreground: bool,
     /// Number of pending calls.
     pub(super) calls: usize,
+    /// Whether the handler has created a [`Remote`](super::Remote).
+    pub(super) has_remote: bool,
 }
 
 pub(super) type Callback<H> = Box<dyn CallbackSlot<H>>;
@@ -82,6 +90,12 @@ pub(super) type TimerCallback<H> = Box<dyn FnMut(&mut H, &mut Context<'_, H>)>;
 /// Code of a task that needs the handler and the node.
 pub(super) type Command<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>)>;
 
+/// See [`Handle::until`](super::Handle::until).
+pub(super) struct Condition<H> {
+    pub(super) holds: Box<dyn FnMut(&H) -> bool>,
+    pub(super) sender: Sender<(), ()>,
+}
+
 pub(super) type RemoteCommand<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>) + Send>;
 
 impl<H> Continuations<H> {
@@ -91,6 +105,7 @@ impl<H> Continuations<H> {
             slots: Spare::new(),
             timers: Timers::new(),
             tasks: Tasks::new(),
+            conditions: VecDeque::new(),
             inbox: Inbox { queue: None, wake: None },
         }
     }
@@ -101,6 +116,7 @@ impl<H> Continuations<H> {
             is_ready: self.tasks.is_ready() || self.inbox.len() > 0,
             has_foreground: self.calls.has_foreground() || self.timers.has_foreground(),
             calls: self.calls.len(),
+            has_remote: self.inbox.queue.is_some(),
         }
     }
 
@@ -127,6 +143,12 @@ impl<H> fmt::Debug for Continuations<H> {
 }
 
 impl<H> Context<'_, H> {
+    /// Returns this context with a shorter lifetime, for a builder.
+    #[inline(always)]
+    pub(super) const fn reborrow(&mut self) -> Context<'_, H> {
+        Context { core: self.core, continuations: self.continuations, out: self.out }
+    }
+
     /// Starts the response to a request: add its fields, then send it.
     ///
     /// If the request has no `msg_id`, the response is discarded. [`send`](Message::send) refuses a second response with
@@ -292,7 +314,19 @@ impl<H> Context<'_, H> {
         self.cluster().id()
     }
 
-    /// The ids of this node and its cluster.
+    /// This node's id. Like [`peers`](Self::peers), it does not borrow the node, so it can be a field of a message.
+    ///
+    /// ```
+    /// # let _ = messenger::handler_fn(|request, cx| {
+    /// let id = cx.own_id();
+    /// cx.broadcast("elected").field("leader", &*id).send()
+    /// # });
+    /// ```
+    pub fn own_id(&self) -> Rc<str> {
+        Rc::clone(&self.cluster().id)
+    }
+
+    /// The ids of this node and its cluster. A clone shares the ids.
     ///
     /// # Panics
     /// Never in a handler, because handlers run only after `init`.
@@ -300,9 +334,21 @@ impl<H> Context<'_, H> {
         self.core.cluster.as_ref().expect("handlers run after init")
     }
 
-    /// The time at which this turn started.
+    /// The time at which this turn started. It begins at 0 with each start of the node, and never goes back.
     pub const fn now(&self) -> Instant {
         self.core.now
+    }
+
+    /// The date of the node's machine. It goes on over a restart, can differ between nodes, and can jump in both directions.
+    ///
+    /// Unlike `SystemTime::now`, it follows the virtual time of a simulation and its `clock` faults.
+    pub fn date(&self) -> SystemTime {
+        match self.core.date {
+            Date::Since(start) => {
+                UNIX_EPOCH + std::time::Duration::from_micros(start.saturating_add(self.now().as_micros()))
+            }
+            Date::Read(read) => read(),
+        }
     }
 
     /// Time since the input of this turn arrived. In virtual time it is zero.

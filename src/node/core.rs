@@ -1,9 +1,11 @@
 //! The state of a node that does not depend on its handler's type.
 
 use std::fmt;
+use std::time::SystemTime;
 
 use fastrand::Rng;
 
+use super::blocking::Workers;
 use super::cluster::{Cluster, SERVICES};
 use super::config::Config;
 use super::deferred::OpenRequests;
@@ -35,11 +37,13 @@ pub(super) struct Core {
     pub(super) arrived: Option<Instant>,
     /// The clock for measurements. All other code uses `now`.
     pub(super) clock: Option<Box<dyn Fn() -> Instant>>,
+    pub(super) date: Date,
     /// The nodes of the cluster and the services, which this node can call.
     pub(super) peers: Vec<Peer>,
     /// The timers of the handler and the timeouts of calls.
     pub(super) wheel: Wheel<TimerEvent>,
     pub(super) open: OpenRequests,
+    pub(super) workers: Workers,
     /// The text of the latest panic, for the requests that it dropped.
     pub(super) last_panic: String,
     pub(super) is_shut_down: bool,
@@ -49,6 +53,16 @@ pub(super) struct Core {
     pub(super) bad_record: Option<(u64, BadRecord)>,
     buffers: Spare<Vec<u8>>,
     pub(super) retries: Spare<Box<Retries>>,
+}
+
+/// The source of [`Context::date`](super::Context::date).
+#[derive(Clone, Copy)]
+pub(crate) enum Date {
+    /// The date advances with the node's time. This is its value at [`Instant::START`], as Unix time in microseconds.
+    Since(u64),
+    /// A function reads the date, which can jump at any time.
+    #[cfg_attr(not(unix), allow(dead_code, reason = "only the reactor has a real date"))]
+    Read(fn() -> SystemTime),
 }
 
 pub(super) struct Peer {
@@ -67,9 +81,11 @@ impl Core {
             boundary: Boundary::new(config.chaos.clone(), config.dedup),
             arrived: None,
             clock: None,
+            date: Date::Since(0),
             peers: Vec::new(),
             wheel: Wheel::new(),
             open: OpenRequests::default(),
+            workers: Workers::new(config.seed),
             last_panic: String::new(),
             is_shut_down: false,
             has_run_handler: false,

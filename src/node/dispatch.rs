@@ -3,6 +3,7 @@
 //! This code is compiled for each type of handler. So steps that need no handler are methods of
 //! [`Core`](super::core::Core).
 
+use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::admission::Admitted;
@@ -182,11 +183,51 @@ fn run_remote_commands<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 /// Runs [`Handler::on_turn_end`]. Tasks that it wakes run in the next turn, because that turn ends with another call.
 fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
+    if !cx.continuations.conditions.is_empty() {
+        continue_waiting_tasks(handler, cx);
+    }
     let _ = guard(cx, |cx| handler.on_turn_end(cx));
+    if !cx.continuations.conditions.is_empty() {
+        request_turn_for_conditions(handler, cx);
+    }
     if cx.core.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
     }
     cx.core.pass_output(start, cx.out);
+}
+
+/// Checks each condition once. If it is true, runs its task before the next check.
+#[inline(never)]
+fn continue_waiting_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
+    let mut waiting = mem::take(&mut cx.continuations.conditions);
+    for _ in 0..waiting.len() {
+        let Some(mut condition) = waiting.pop_front().filter(|condition| !condition.sender.is_closed())
+        else {
+            continue;
+        };
+        match guard(cx, |_| (condition.holds)(handler)) {
+            Ok(false) => waiting.push_back(condition),
+            Ok(true) => condition.sender.send(()),
+            // Without a sender, the task also panics.
+            Err(_) => drop(condition),
+        }
+        settle(handler, cx);
+    }
+
+    waiting.append(&mut cx.continuations.conditions);
+    cx.continuations.conditions = waiting;
+}
+
+/// Makes the next turn due if the end of this turn has made a condition true.
+#[inline(never)]
+fn request_turn_for_conditions<H>(handler: &H, cx: &mut Context<'_, H>) {
+    let mut conditions =
+        cx.continuations.conditions.iter_mut().filter(|condition| !condition.sender.is_closed());
+    let is_any_true = || conditions.any(|condition| (condition.holds)(handler));
+    // The next turn repeats a panic, and reports it.
+    if catch_unwind(AssertUnwindSafe(is_any_true)).unwrap_or(true) {
+        cx.continuations.tasks.shared.commands.borrow_mut().push_back(Box::new(|_, _| {}));
+    }
 }
 
 /// Runs [`Handler::on_shutdown`].
@@ -233,13 +274,15 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
             break;
         }
 
+        // A task can change state that it shares with a condition.
+        cx.core.has_run_handler |= !cx.continuations.conditions.is_empty();
         cx.continuations.tasks.start_round();
         while let Some(end) = cx.continuations.tasks.poll() {
             cx.core.end_task(end, cx.out);
         }
 
         // Commands that these commands queue run in the next round.
-        let queued = cx.continuations.tasks.commands.borrow().len();
+        let queued = cx.continuations.tasks.shared.commands.borrow().len();
         for _ in 0..queued {
             let Some(command) = cx.continuations.tasks.next_command() else { break };
             // If the command panics, its sender is dropped, and the task that waits for its result also panics.

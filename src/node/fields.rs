@@ -97,8 +97,8 @@ impl NewBody {
 
     /// Appends the body to a line. Returns where the type is.
     #[inline]
-    pub(super) fn append_to(self, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
-        let kind = self.kind?;
+    pub(super) fn append_to(&self, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
+        let kind = self.kind.as_ref().map_err(RpcError::clone)?;
         let start = line.len();
         line.extend_from_slice(&self.members);
         Ok(start + kind.start..start + kind.end)

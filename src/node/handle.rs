@@ -12,13 +12,14 @@ use futures_util::FutureExt as _;
 
 use super::answer::Answer;
 use super::call::{CallId, write_forwarded};
-use super::context::{Command, Context};
+use super::cluster::Cluster;
+use super::context::{Command, Condition, Context};
 use super::fields::{NewBody, builder};
 use super::message::answered_twice;
 use super::oneshot::{Receiver, Sender, oneshot};
 use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
-use super::tasks::Commands;
+use super::tasks::{Cancellation, Shared};
 use super::timers::TimerId;
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
@@ -31,7 +32,7 @@ impl<H: 'static> Context<'_, H> {
     /// Handles a request with async code, which returns the response.
     ///
     /// The code can await only futures of its [`Handle`] and combinations of them. Other futures would not wake the node.
-    /// Other threads use [`Context::remote`].
+    /// For code that blocks, use [`Handle::blocking`].
     ///
     /// ```
     /// # use messenger::Answer;
@@ -65,7 +66,8 @@ impl<H: 'static> Context<'_, H> {
     }
 
     /// Starts async code without a request, such as a loop of heartbeats. If the code returns an error, the error is
-    /// logged. At the end of stdin, the node does not wait for the code.
+    /// logged. At the end of stdin, the node does not wait for the code. To cancel the code or wait for it, use
+    /// [`start_task`](Self::start_task).
     ///
     /// [`Handle::with`] gives access to the handler's state. The code cannot use `self` (error `E0521`), because it cannot
     /// hold a reference to the handler while it waits:
@@ -113,13 +115,15 @@ impl<H: 'static> Context<'_, H> {
     }
 
     fn handle(&self) -> Handle<H> {
-        Handle { commands: Rc::clone(&self.continuations.tasks.commands) }
+        let shared = Rc::clone(&self.continuations.tasks.shared);
+        shared.cluster.get_or_init(|| self.cluster().clone());
+        Handle { shared }
     }
 }
 
 /// The interface of the node to async code. Clones refer to the same node.
 pub struct Handle<H> {
-    commands: Commands<Command<H>>,
+    pub(super) shared: Rc<Shared<Command<H>>>,
 }
 
 impl<H> fmt::Debug for Handle<H> {
@@ -130,11 +134,17 @@ impl<H> fmt::Debug for Handle<H> {
 
 impl<H> Clone for Handle<H> {
     fn clone(&self) -> Self {
-        Self { commands: Rc::clone(&self.commands) }
+        Self { shared: Rc::clone(&self.shared) }
     }
 }
 
 impl<H: 'static> Handle<H> {
+    /// The ids of this node and its cluster.
+    #[allow(clippy::missing_panics_doc, reason = "each handle has them")]
+    pub fn cluster(&self) -> &Cluster {
+        self.shared.cluster.get().expect("it is set with the first handle")
+    }
+
     /// Calls a node or service: add fields, then `.await` the reply. The default [policy](WaitingCall::policy) is one
     /// attempt of 1 s.
     ///
@@ -197,10 +207,53 @@ impl<H: 'static> Handle<H> {
         receiver
     }
 
+    /// Waits until a condition on the handler's state is true.
+    ///
+    /// The node checks the condition at the end of each turn in which code of the handler has run, so a condition that is
+    /// true only within a turn can be missed. Each waiting condition costs one or two calls for each such turn.
+    ///
+    /// Tasks continue one at a time, the longest waiting first. So if each task calls [`with`](Self::with) next, to take a
+    /// lock for instance, the next condition sees that change.
+    ///
+    /// ```
+    /// # use messenger::{Answer, Context, Duration, Handler, Request, RpcError};
+    /// # struct Leader { committed: u64 }
+    /// # impl Handler for Leader {
+    /// # fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+    /// # let index = 7;
+    /// cx.wait(request, async move |node| {
+    ///     node.timeout(Duration::from_secs(1), node.until(move |this| this.committed >= index)).await?;
+    ///     Ok(Answer::new("write_ok"))
+    /// })
+    /// # }
+    /// # }
+    /// ```
+    pub async fn until(&self, holds: impl FnMut(&H) -> bool + 'static) {
+        let (sender, receiver) = oneshot();
+        self.queue(move |_, cx| {
+            cx.continuations.conditions.push_back(Condition { holds: Box::new(holds), sender });
+        });
+        receiver.await;
+    }
+
     #[inline]
     fn queue(&self, command: impl FnOnce(&mut H, &mut Context<'_, H>) + 'static) {
-        self.commands.borrow_mut().push_back(Box::new(command));
+        let mut command: Command<H> = Box::new(command);
+        if let Some(cancellation) = &*self.shared.current.borrow() {
+            command = unless_cancelled(Rc::clone(cancellation), command);
+        }
+        self.shared.commands.borrow_mut().push_back(command);
     }
+}
+
+/// An earlier command in the queue can cancel the task of this command.
+#[inline(never)]
+fn unless_cancelled<H: 'static>(cancellation: Rc<Cancellation>, command: Command<H>) -> Command<H> {
+    Box::new(move |handler, cx| {
+        if !cancellation.is_cancelled() {
+            command(handler, cx);
+        }
+    })
 }
 
 /// A call that is being built in async code. `.await` sends it. If the future is dropped, the call is cancelled.
@@ -291,11 +344,12 @@ impl<H, T, W: Work> Drop for Awaited<H, T, W> {
     fn drop(&mut self) {
         let Some(receiver) = self.receiver.take() else { return };
         receiver.forget_waker();
-        self.node.queue(move |_, cx| {
+        // This command also runs if its task is cancelled.
+        self.node.shared.commands.borrow_mut().push_back(Box::new(move |_, cx| {
             if let Some(work) = receiver.take_work() {
                 work.cancel(cx);
             }
-        });
+        }));
     }
 }
 
@@ -310,7 +364,7 @@ pub struct OwnedReply {
 }
 
 impl OwnedReply {
-    fn new(reply: &Reply<'_>) -> Self {
+    pub(super) fn new(reply: &Reply<'_>) -> Self {
         Self { body: reply.body.detach(), attempts: reply.attempts, waits: reply.waits }
     }
 

@@ -24,6 +24,6 @@ impl<C> Inbox<C> {
     }
 }
 
-pub(super) fn lock<C>(queue: &Queue<C>) -> MutexGuard<'_, VecDeque<C>> {
-    queue.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

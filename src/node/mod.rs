@@ -12,13 +12,16 @@
 //! | `message`, `fields` | building a message in the output, and its fields |
 //! | `writer` | the header and the `msg_id` of each message, and its entry in the trace |
 //! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
+//! | `quorum`, `votes` | a call to several nodes, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
+//! | `task`, `timeout`, `blocking` | the handle of a task, a time limit, and closures on other threads |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
 //! | `spare` | memory that later calls reuse |
 
 mod admission;
 mod answer;
 mod at_init;
+mod blocking;
 mod call;
 mod cluster;
 mod config;
@@ -36,26 +39,33 @@ mod message;
 mod oneshot;
 mod outcome;
 mod peers;
+mod quorum;
 mod remote;
 mod request;
 mod responses;
 mod retries;
 mod spare;
+mod task;
 mod tasks;
+mod timeout;
 mod timers;
 mod typed;
+mod votes;
 mod writer;
 
 use std::sync::Arc;
 
 pub use self::answer::Answer;
 pub use self::at_init::{AtInit, at_init};
+#[cfg(unix)]
+pub(crate) use self::blocking::Job;
 pub use self::call::{Call, CallId};
 pub use self::cluster::Cluster;
 pub use self::config::Config;
 pub use self::context::Context;
 use self::context::{Backlog, Continuations};
 use self::core::Core;
+pub(crate) use self::core::Date;
 pub use self::deferred::Deferred;
 use self::dispatch::{TakeLine, dispatch, recover, take_line};
 #[cfg(unix)]
@@ -67,9 +77,13 @@ pub use self::handler::{Handler, HandlerFn, handler_fn};
 pub use self::message::Message;
 pub use self::outcome::{CallError, CallOutcome, Reply};
 pub use self::peers::{Broadcast, Peers};
+pub use self::quorum::QuorumCall;
 pub use self::remote::{Remote, RemoteError};
 pub use self::request::Request;
+pub use self::task::Task;
+pub use self::timeout::TimedOut;
 pub use self::timers::TimerId;
+pub use self::votes::{NoQuorum, Votes};
 #[doc(hidden)]
 pub use self::{handler::Handler as Workload, outcome::CallOutcome as Outcome};
 use crate::store::{BadRecord, Records};
@@ -100,6 +114,17 @@ impl<H: Handler> Node<H> {
     pub fn set_clock(&mut self, start_unix_us: u64, read: impl Fn() -> Instant + 'static) {
         self.core.clock = Some(Box::new(read));
         self.core.writer.trace.set_start(start_unix_us);
+        self.set_date(Date::Since(start_unix_us));
+    }
+
+    pub(crate) const fn set_date(&mut self, date: Date) {
+        self.core.date = date;
+    }
+
+    /// Sets the time of the trace at [`Instant::START`].
+    #[cfg(feature = "workbench")]
+    pub(crate) const fn set_trace_start(&mut self, unix_us: u64) {
+        self.core.writer.trace.set_start(unix_us);
     }
 
     /// Sets the smallest `msg_id` of a call, unless [`Config::first_call_id`] sets it. Call this at each start, with a
@@ -209,6 +234,12 @@ impl<H: Handler> Node<H> {
         self.continuations.inbox.wake = Some(Arc::new(wake));
     }
 
+    /// Sets the function that runs the closures of [`Handle::blocking`] on other threads. Without it, they are simulated.
+    #[cfg(unix)]
+    pub(crate) fn set_spawn(&mut self, spawn: impl FnMut(Job) -> std::io::Result<()> + 'static) {
+        self.core.workers.spawn = Some(Box::new(spawn));
+    }
+
     /// Sets the arrival time of the next turn's input, if the input arrived before the turn. Service times start at this time.
     pub fn set_arrival(&mut self, arrived: Instant) {
         self.core.arrived = Some(arrived);
@@ -295,6 +326,11 @@ impl<H: Handler> Node<H> {
     /// Number of calls without a reply.
     pub fn pending_calls(&self) -> usize {
         self.backlog().calls
+    }
+
+    /// Whether the handler has created a [`Remote`], so that it can depend on other threads.
+    pub fn has_remote(&self) -> bool {
+        self.backlog().has_remote
     }
 
     /// The ids of the node and its cluster, or `None` before `init`.

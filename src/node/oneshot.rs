@@ -30,12 +30,38 @@ impl<T, W> Sender<T, W> {
         self.0.borrow_mut().value = Some(value);
     }
 
+    /// Whether the receiver was dropped. Only for a channel with one sender.
+    pub(super) fn is_closed(&self) -> bool {
+        Rc::strong_count(&self.0) == 1
+    }
+
+    /// Whether a task waits for the value. Only for a channel with one sender.
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.is_closed() && self.0.borrow().waker.is_some()
+    }
+
     pub(super) fn set_work(&self, work: W) {
         self.0.borrow_mut().work = Some(work);
     }
 }
 
 impl<T, W> Receiver<T, W> {
+    /// Whether all senders are gone.
+    pub(super) fn is_ready(&self) -> bool {
+        Rc::strong_count(&self.0) == 1
+    }
+
+    /// Waits for the value. Returns `None` if all senders are gone without sending one.
+    #[inline]
+    pub(super) fn poll_value(&self, cx: &Context<'_>) -> Poll<Option<T>> {
+        let mut state = self.0.borrow_mut();
+        if state.value.is_some() || self.is_ready() {
+            return Poll::Ready(state.value.take());
+        }
+        state.waker = Some(cx.waker().clone());
+        Poll::Pending
+    }
+
     pub(super) fn take_work(&self) -> Option<W> {
         self.0.borrow_mut().work.take()
     }
@@ -64,13 +90,6 @@ impl<T, W> Future for Receiver<T, W> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
-        let mut state = self.0.borrow_mut();
-        if let Some(value) = state.value.take() {
-            return Poll::Ready(value);
-        }
-
-        assert!(Rc::strong_count(&self.0) > 1, "the code that this task waited for panicked");
-        state.waker = Some(cx.waker().clone());
-        Poll::Pending
+        self.poll_value(cx).map(|value| value.expect("the code that this task waited for panicked"))
     }
 }

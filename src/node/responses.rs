@@ -127,5 +127,5 @@ fn parse_init(request: &Request<'_>) -> Result<Cluster, RpcError> {
         let names = value.as_array()?.map(|name| Some(name.as_str()?.into_owned()));
         names.collect::<Option<Vec<String>>>()
     })?;
-    Ok(Cluster::new(id.into_owned(), nodes))
+    Ok(Cluster::new(&id, nodes))
 }

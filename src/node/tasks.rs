@@ -1,9 +1,9 @@
 //! The tasks of a node: futures that it polls, and the commands that they queue.
 
-use std::cell::RefCell;
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::mem;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,6 +14,7 @@ use std::thread;
 use slab::Slab;
 
 use super::answer::Answer;
+use super::cluster::Cluster;
 use super::deferred::Deferred;
 use super::inbox::lock;
 use crate::wire::error::RpcError;
@@ -26,7 +27,7 @@ pub(super) struct Tasks<C> {
     woken: Arc<Woken>,
     /// The tasks that the current round polls.
     round: VecDeque<usize>,
-    pub(super) commands: Commands<C>,
+    pub(super) shared: Rc<Shared<C>>,
 }
 
 struct Task {
@@ -43,8 +44,54 @@ pub(super) struct TaskEnd {
     pub(super) result: thread::Result<Result<Answer, RpcError>>,
 }
 
-/// Commands of tasks, the oldest first.
-pub(super) type Commands<C> = Rc<RefCell<VecDeque<C>>>;
+/// The state that the tasks of a node can use while they are polled.
+pub(super) struct Shared<C> {
+    /// Commands of tasks, the oldest first.
+    pub(super) commands: RefCell<VecDeque<C>>,
+    /// Set before the first task starts.
+    pub(super) cluster: OnceCell<Cluster>,
+    /// The cancellation of the task whose code runs, if that task has one.
+    pub(super) current: RefCell<Option<Rc<Cancellation>>>,
+}
+
+impl<C> Shared<C> {
+    /// Runs code of a task that can be cancelled.
+    pub(super) fn as_task<T>(&self, cancellation: &Rc<Cancellation>, run: impl FnOnce() -> T) -> T {
+        let outer = self.current.replace(Some(Rc::clone(cancellation)));
+        let result = catch_unwind(AssertUnwindSafe(run));
+        self.current.replace(outer);
+        result.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+}
+
+/// Whether a task was cancelled.
+#[derive(Default)]
+pub(super) struct Cancellation {
+    is_cancelled: Cell<bool>,
+    waker: Cell<Option<Waker>>,
+}
+
+impl Cancellation {
+    pub(super) fn cancel(&self) {
+        self.is_cancelled.set(true);
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.is_cancelled.get()
+    }
+
+    /// Waits until the task is cancelled.
+    pub(super) fn poll(&self, cx: &Context<'_>) -> Poll<()> {
+        if self.is_cancelled() {
+            return Poll::Ready(());
+        }
+        self.waker.set(Some(cx.waker().clone()));
+        Poll::Pending
+    }
+}
 
 /// The tasks that can continue, in the order of their wake-ups. It has a lock, because wakers have to be `Sync`.
 #[derive(Default)]
@@ -83,7 +130,11 @@ impl<C> Tasks<C> {
             signals: Vec::new(),
             woken: Arc::default(),
             round: VecDeque::new(),
-            commands: Commands::default(),
+            shared: Rc::new(Shared {
+                commands: RefCell::default(),
+                cluster: OnceCell::new(),
+                current: RefCell::default(),
+            }),
         }
     }
 
@@ -106,7 +157,7 @@ impl<C> Tasks<C> {
 
     /// Whether a task can continue or there are commands.
     pub(super) fn is_ready(&self) -> bool {
-        self.woken.is_any.load(Ordering::Relaxed) || !self.commands.borrow().is_empty()
+        self.woken.is_any.load(Ordering::Relaxed) || !self.shared.commands.borrow().is_empty()
     }
 
     /// Starts a round with the tasks that are woken. Tasks that they wake belong to the next round.
@@ -143,7 +194,7 @@ impl<C> Tasks<C> {
     }
 
     pub(super) fn next_command(&self) -> Option<C> {
-        self.commands.borrow_mut().pop_front()
+        self.shared.commands.borrow_mut().pop_front()
     }
 }
 

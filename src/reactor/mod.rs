@@ -8,6 +8,7 @@ mod alarm;
 mod fd;
 mod heap;
 mod log;
+mod pool;
 mod spin;
 mod trace_file;
 
@@ -28,10 +29,11 @@ use self::fd::Descriptor;
 pub use self::log::log_to_stderr;
 use self::log::report;
 pub(crate) use self::log::{install_logger, log_panics};
+use self::pool::Pool;
 use self::spin::Spin;
 use self::trace_file::TraceFile;
 use crate::assertions::locate_panics;
-use crate::node::{Handler, Node};
+use crate::node::{Date, Handler, Node};
 use crate::store::{Folder, Store as _};
 use crate::time::{Duration, Instant};
 use crate::wire::lines::{LineBuffer, NextLine};
@@ -282,12 +284,15 @@ impl Reactor {
         let started = self.started;
         let since_epoch = self.started_unix.duration_since(UNIX_EPOCH).unwrap_or_default();
         node.set_clock(Duration::from(since_epoch).as_micros(), move || now(started));
+        node.set_date(Date::Read(SystemTime::now));
         // The number is random, because a clock can be set back. JavaScript reads it exactly, because it is below 2^53.
         node.set_first_call_id(RandomState::new().hash_one(since_epoch) >> 12);
 
         let waker = Waker::new(self.poll.registry(), OTHER_THREADS)?;
         // An error means that the poll has a wake-up already.
         node.set_wake(move || drop(waker.wake()));
+        let mut pool = Pool::new();
+        node.set_spawn(move |job| pool.spawn(job));
 
         self.lines.keep_memory();
         self.out.keep_memory();

@@ -86,7 +86,7 @@ fn the_response_after_a_panic_has_its_text() {
         match request.kind() {
             "timer" => drop(cx.after(Duration::ZERO, |_, _| panic!("in a timer, with {:?}", [client].len()))),
             "callback" => {
-                cx.call("n2", "read").then(|_, _, _| panic!("in a callback, with {:?}", [client].len()))?
+                cx.call("n2", "read").then(|_, _, _| panic!("in a callback, with {:?}", [client].len()))?;
             }
             _ => drop(client),
         }

@@ -1,0 +1,107 @@
+//! The handle of a background task.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::task::{self, Poll};
+
+use super::context::Context;
+use super::handle::Handle;
+use super::oneshot::{Receiver, oneshot};
+use super::tasks::Cancellation;
+use crate::wire::error::{ErrorCode, RpcError};
+
+/// The handle of a task: see [`Context::start_task`]. If it is dropped, the task continues.
+///
+/// `.await` returns the result of the task, or error 13 if the task was cancelled or has panicked.
+pub struct Task<T> {
+    cancellation: Rc<Cancellation>,
+    result: Receiver<Result<T, RpcError>, ()>,
+}
+
+impl<T> Task<T> {
+    /// Ends the task, and cancels its calls and timers. A closure that it has passed to [`Handle::with`] does not run.
+    ///
+    /// A request that the task has sent can still take effect. If the task has ended, its result stays.
+    pub fn cancel(&self) {
+        self.cancellation.cancel();
+    }
+
+    /// Whether the task has returned, has panicked or was cancelled.
+    pub fn is_finished(&self) -> bool {
+        self.cancellation.is_cancelled() || self.result.is_ready()
+    }
+}
+
+impl<T> Future for Task<T> {
+    type Output = Result<T, RpcError>;
+
+    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
+        self.result.poll_value(cx).map(|result| {
+            let text =
+                if self.cancellation.is_cancelled() { "the task was cancelled" } else { "the task panicked" };
+            result.unwrap_or_else(|| Err(RpcError::new(ErrorCode::CRASH, text)))
+        })
+    }
+}
+
+impl<T> fmt::Debug for Task<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Task").field("is_finished", &self.is_finished()).finish_non_exhaustive()
+    }
+}
+
+impl<H: 'static> Context<'_, H> {
+    /// Starts async code as [`spawn`](Self::spawn) does. Returns a handle that cancels the task or waits for its result.
+    ///
+    /// An error of the task is logged, unless other code waits for the handle at that time.
+    ///
+    /// ```
+    /// # use messenger::Duration;
+    /// # let _ = messenger::handler_fn(|request, cx| {
+    /// let heartbeats = cx.start_task::<(), _>(async |node| {
+    ///     loop {
+    ///         node.with(|_, cx| cx.broadcast("heartbeat").send()).await?;
+    ///         node.sleep(Duration::from_millis(200)).await;
+    ///     }
+    /// })?;
+    /// // When the leader steps down:
+    /// heartbeats.cancel();
+    /// # Ok(())
+    /// # });
+    /// ```
+    ///
+    /// # Errors
+    /// Code 11 if [`Config::max_waiting`](super::Config::max_waiting) tasks run.
+    pub fn start_task<T: 'static, F>(
+        &mut self,
+        task: impl FnOnce(Handle<H>) -> F,
+    ) -> Result<Task<T>, RpcError>
+    where
+        F: Future<Output = Result<T, RpcError>> + 'static,
+    {
+        let cancellation = Rc::<Cancellation>::default();
+        let (sender, result) = oneshot();
+        let handle = Task { cancellation: Rc::clone(&cancellation), result };
+
+        self.spawn(|node| {
+            let future = node.shared.as_task(&cancellation, || task(node.clone()));
+            async move {
+                let mut future = pin!(future);
+                let result = poll_fn(|cx| match cancellation.poll(cx) {
+                    Poll::Ready(()) => Poll::Ready(None),
+                    Poll::Pending => {
+                        node.shared.as_task(&cancellation, || future.as_mut().poll(cx)).map(Some)
+                    }
+                });
+
+                let Some(result) = result.await else { return Ok(()) };
+                let unseen_error = result.as_ref().err().filter(|_| !sender.is_awaited()).cloned();
+                sender.send(result);
+                unseen_error.map_or(Ok(()), Err)
+            }
+        })?;
+        Ok(handle)
+    }
+}
