@@ -76,8 +76,8 @@ impl Driver {
 
     pub(super) const fn can_inject(self, fault: Fault) -> bool {
         match fault {
-            Fault::DiskError | Fault::Clock | Fault::Stall => matches!(self, Self::Traced),
-            Fault::PowerLoss | Fault::StrictPowerLoss => !matches!(self, Self::RealTime),
+            Fault::DiskError | Fault::Stall => matches!(self, Self::Traced),
+            Fault::PowerLoss | Fault::StrictPowerLoss | Fault::Clock => !matches!(self, Self::RealTime),
             _ => true,
         }
     }

@@ -3,6 +3,7 @@
 #[path = "../support/one_node.rs"]
 mod one_node;
 
+mod clocks;
 mod endings;
 mod errors;
 mod node;
@@ -16,5 +17,6 @@ mod rpc;
 mod state;
 mod tasks;
 mod test_cluster;
+mod threads;
 mod typed;
 mod waiting;

@@ -322,7 +322,7 @@ fn mistakes_of_tests_and_nodes_have_clear_errors() {
         (error(|of| of.begin("loss 2")), "\"loss 2 at 0s\": expected a rate from 0 to 1, found \"2\""),
         (
             error(|of| of.begin("kill n1")),
-            "\"kill n1\": expected a fault of the network; use `kill` or `pause` for nodes",
+            "\"kill n1\": expected a fault of the network or of clocks; use `kill` or `pause` for nodes",
         ),
         (
             error(|of| of.begin("partition n1|n7")),

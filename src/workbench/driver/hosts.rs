@@ -3,14 +3,16 @@
 use std::any::Any;
 
 use super::LINE_MAX;
+use super::clock::Clock;
 use crate::assertions::Watch;
-use crate::node::{Handler, Node};
+use crate::node::{Date, Handler, Node};
 use crate::store::{BadRecord, Records};
 use crate::telemetry::capture::capture;
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::wire::out::OutBuffer;
 use crate::workbench::environment::disk::Disk;
+use crate::workbench::environment::fault::Action;
 use crate::workbench::environment::journal::EventLog;
 
 /// A node of any workload.
@@ -33,6 +35,21 @@ pub trait SimulatedNode: Any {
     /// See [`Node::set_first_call_id`].
     fn set_first_call_id(&mut self, first: u64) {
         let _ = first;
+    }
+    /// Offers the node a time of its own, which starts at 0 now and has the `clock` faults. `now` is the time of the test.
+    ///
+    /// Returns whether the node takes it. Otherwise, the other methods get and return the time of the test.
+    fn start_clock(&mut self, now: Instant) -> bool {
+        let _ = now;
+        false
+    }
+    /// Sets the date at the node's own time 0, as Unix time in microseconds. A `clock` fault changes it.
+    fn set_start_date(&mut self, unix_us: u64) {
+        let _ = unix_us;
+    }
+    /// See [`Node::has_remote`].
+    fn has_remote(&self) -> bool {
+        false
     }
 }
 
@@ -63,6 +80,19 @@ impl<W: Handler> SimulatedNode for Node<W> {
 
     fn set_first_call_id(&mut self, first: u64) {
         Self::set_first_call_id(self, first);
+    }
+
+    fn start_clock(&mut self, now: Instant) -> bool {
+        self.set_trace_start(now.as_micros());
+        true
+    }
+
+    fn set_start_date(&mut self, unix_us: u64) {
+        self.set_date(Date::Since(unix_us));
+    }
+
+    fn has_remote(&self) -> bool {
+        Self::has_remote(self)
     }
 }
 
@@ -100,6 +130,9 @@ struct Host {
     /// How often the node was started.
     starts: u64,
     is_paused: bool,
+    clock: Clock,
+    /// Whether the node uses `clock`, and not the time of the test.
+    uses_clock: bool,
     /// Lines that the node has read.
     lines: LineBuffer,
     /// Whether some of these lines are not handled.
@@ -125,6 +158,8 @@ impl Hosts {
             node: None,
             starts: 0,
             is_paused: false,
+            clock: Clock::new(),
+            uses_clock: false,
             lines: LineBuffer::new(LINE_MAX),
             has_lines: false,
             out: OutBuffer::new(),
@@ -157,11 +192,19 @@ impl Hosts {
     ///
     /// # Errors
     /// If the handler cannot read a record. The node runs nevertheless.
-    pub(crate) fn start(&mut self, index: usize, mut node: Box<dyn SimulatedNode>) -> Result<(), BadRecord> {
+    pub(crate) fn start(
+        &mut self,
+        index: usize,
+        now: Instant,
+        mut node: Box<dyn SimulatedNode>,
+    ) -> Result<(), BadRecord> {
         let host = &mut self.all[index];
         // Each start of a node uses other call ids, like a real process.
         node.set_first_call_id(host.starts << 32);
         host.starts += 1;
+        host.clock.restart(now);
+        host.uses_clock = node.start_clock(now);
+        node.set_start_date(host.clock.start_date());
         let recovered = host.disk.records().try_for_each(|record| node.recover(record));
 
         host.node = Some(node);
@@ -180,6 +223,21 @@ impl Hosts {
         host.due = NOT_DUE;
         host.disk.end_write(now);
         host.disk.crash();
+    }
+
+    /// Applies the `clock` faults among the active faults to a node, also if it is killed.
+    pub(crate) fn update_clock<'a>(
+        &mut self,
+        index: usize,
+        now: Instant,
+        active: impl Iterator<Item = &'a Action>,
+    ) {
+        let host = &mut self.all[index];
+        host.clock.activate(now, active.filter(|action| action.affected_nodes().contains(&index)));
+        if let Some(node) = &mut host.node {
+            node.set_start_date(host.clock.start_date());
+            host.due = DUE_NOW;
+        }
     }
 
     /// Pauses a node. Its clock continues.
@@ -252,21 +310,23 @@ impl Host {
             return false;
         };
 
+        let clock = if self.uses_clock { &self.clock } else { &const { Clock::new() } };
+        let own_now = clock.read(now);
         let mut is_busy = false;
         if !self.has_lines && !inbox.is_empty() {
             read(inbox, &mut self.lines);
             self.has_lines = true;
         }
         if self.has_lines {
-            self.has_lines = !node.handle_lines(now, &mut self.lines, &mut self.out);
+            self.has_lines = !node.handle_lines(own_now, &mut self.lines, &mut self.out);
             // A node that waits for its disk does not handle the lines and writes no output.
             is_busy = !self.has_lines || !self.out.is_empty();
         }
 
         let mut due = node.poll_timeout();
-        if due.is_some_and(|due| due <= now) {
+        if due.is_some_and(|due| due <= own_now) {
             is_busy = true;
-            node.handle_timeout(now, &mut self.out);
+            node.handle_timeout(own_now, &mut self.out);
             due = node.poll_timeout();
         }
 
@@ -281,7 +341,7 @@ impl Host {
             is_busy |= self.disk.poll_timeout().is_some_and(|due| due <= now);
         }
 
-        self.due = [due, self.disk.poll_timeout()];
+        self.due = [due.map(|due| clock.reaches(due)), self.disk.poll_timeout()];
         is_busy
     }
 }

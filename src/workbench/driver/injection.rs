@@ -63,8 +63,7 @@ impl Injector {
 
 /// Gives a running node the faults that are active.
 pub(super) fn update(node: &mut Node, number: usize, world: &World) {
-    let active = world.faults().iter().filter(|window| window.to.is_none()).map(|window| &window.action);
-    node.faults.activate(active.filter(|action| action.affected_nodes().contains(&number)));
+    node.faults.activate(world.active_faults().filter(|action| action.affected_nodes().contains(&number)));
     node.jump_clock();
 }
 

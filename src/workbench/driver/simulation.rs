@@ -16,12 +16,14 @@ use crate::workbench::environment::settings::{InvalidSetting, Settings};
 use crate::workbench::verdict::Results;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
+use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 
 /// Runs a test in virtual time and checks the results. `node` makes a node for each start: at the beginning, and after each
 /// kill.
 ///
 /// The same settings give the same test if the nodes take random numbers from [`Context::rng`](crate::Context::rng) and the
-/// time from [`Context::now`](crate::Context::now). A panic of a node makes the test invalid.
+/// time from [`Context::now`](crate::Context::now) or [`Context::date`](crate::Context::date). A panic of a node makes the test
+/// invalid. The test does not wait for other threads: use [`Handle::blocking`](crate::Handle::blocking) in place of them.
 ///
 /// ```
 /// use messenger::handler_fn;
@@ -71,7 +73,7 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
     let mut hosts = Hosts::new(nodes.end, turns_max, |node| Disk::new(seed ^ (node as u64) << 32));
 
     let mut now = Instant::START;
-    for node in nodes {
+    for node in nodes.clone() {
         start_node(world, &mut hosts, make_node, node, now);
     }
 
@@ -80,15 +82,19 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
         // Run the commands first, so a node that starts or resumes reads its input at this instant.
         for command in world.take_commands() {
             match command {
-                ProcessCommand::Kill(node) => hosts.kill(node, now),
+                ProcessCommand::Kill(node) => {
+                    note_remote(world, &hosts, node, now);
+                    hosts.kill(node, now);
+                }
                 ProcessCommand::Start(node) => {
                     start_node(world, &mut hosts, make_node, node, now);
                     pass_assertions(&watch, world, now, node);
                 }
                 ProcessCommand::Pause(node) => hosts.pause(node),
                 ProcessCommand::Resume(node) => hosts.resume(node),
+                ProcessCommand::Update(node) => hosts.update_clock(node, now, world.active_faults()),
                 // The disk of a simulated node loses its unsynced records at each kill.
-                ProcessCommand::LosePower(..) | ProcessCommand::Update(_) => {}
+                ProcessCommand::LosePower(..) => {}
             }
         }
 
@@ -107,14 +113,24 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
         world.handle_timeout(now);
     }
 
+    for node in nodes {
+        note_remote(world, &hosts, node, now);
+    }
     for (text, occurred) in watch.sometimes() {
         world.note_sometimes(text, occurred);
     }
 }
 
+/// Notes that a node can have waited for another thread until now.
+fn note_remote(world: &mut World, hosts: &Hosts, node: usize, now: Instant) {
+    if hosts.node(node).is_some_and(SimulatedNode::has_remote) {
+        world.waits_mut().real_time = Some(RealTimeWait { node, cause: RealTimeCause::Remote, until: now });
+    }
+}
+
 fn start_node(world: &mut World, hosts: &mut Hosts, make_node: &mut MakeNode<'_>, node: usize, now: Instant) {
     let seed = node_seed(world.settings().seed, node, now);
-    if let Err(error) = with_log(world, now, node, |_| hosts.start(node, make_node(node, seed))) {
+    if let Err(error) = with_log(world, now, node, |_| hosts.start(node, now, make_node(node, seed))) {
         world.fail(node, format!("it could not start again from its log: {error}"), None);
     }
 }

@@ -149,6 +149,9 @@ pub enum Loss {
     DataAndNames,
 }
 
+/// The first date of tests in virtual time, 2026-01-01 00:00:00 UTC, as the time since the Unix epoch.
+pub(crate) const FIRST_DATE: Duration = Duration::from_secs(1_767_225_600);
+
 /// The error of a clock.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
@@ -371,10 +374,15 @@ impl PlannedFault {
 
     /// The first node of the fault whose number is outside this range.
     pub fn node_outside(&self, nodes: &Range<usize>) -> Option<usize> {
+        self.named_nodes().find(|node| !nodes.contains(node))
+    }
+
+    /// The nodes that the text of the fault names.
+    pub(crate) fn named_nodes(&self) -> impl Iterator<Item = usize> {
         let cuts = self.action.links().and_then(Links::cuts).unwrap_or_default();
         let linked =
             cuts.iter().flat_map(Cut::sides).flat_map(|(senders, receivers)| senders.iter().chain(receivers));
-        self.action.affected_nodes().iter().chain(linked).copied().find(|node| !nodes.contains(node))
+        self.action.affected_nodes().iter().chain(linked).copied()
     }
 }
 

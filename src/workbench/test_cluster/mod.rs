@@ -82,7 +82,7 @@ use crate::workbench::cluster::Failure;
 use crate::workbench::driver::hosts::Hosts;
 use crate::workbench::driver::simulation::SimulatedNode;
 use crate::workbench::environment::disk::Disk;
-use crate::workbench::environment::fault::{Action, PlannedFault, Time};
+use crate::workbench::environment::fault::{Action, Fault, PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, Journal};
 use crate::workbench::environment::limits::Limits;
 use crate::workbench::environment::network::{Latency, Network};
@@ -103,6 +103,10 @@ pub struct TestCluster {
     is_polling: bool,
     /// Number of requests that [`CLIENT`] has sent.
     requests_sent: u64,
+    /// The time until a written record is durable.
+    write_time: Duration,
+    /// The active faults of clocks.
+    clock_faults: Vec<Action>,
 }
 
 impl TestCluster {
@@ -127,6 +131,8 @@ impl TestCluster {
             now: Instant::START,
             is_polling: false,
             requests_sent: 0,
+            write_time: Duration::ZERO,
+            clock_faults: Vec::new(),
         }
     }
 
@@ -156,14 +162,18 @@ impl TestCluster {
     /// Sets the time until a written record is durable. A node that is killed earlier may lose the record.
     #[must_use]
     pub fn with_write_time(mut self, time: Duration) -> Self {
+        self.write_time = time;
         for node in 0..self.environment.was_started.len() {
             self.hosts.disk_mut(node).set_write_time(time);
         }
         self
     }
 
-    /// Starts a node with the default [`Config`], and sends it `init`, to which it has to respond at once. A node
-    /// that was [killed](Self::kill) restarts with its durable records.
+    /// Starts a node with the default [`Config`], and sends it `init`, to which it has to respond at once. If it persists
+    /// a record first, the time advances until the record is [durable](Self::with_write_time).
+    ///
+    /// A node that was [killed](Self::kill) restarts with its durable records. At each start, its
+    /// [time](crate::Context::now) is 0.
     pub fn start<H: Handler>(&mut self, name: &str, handler: H) {
         self.start_with(name, handler, Config::default());
     }
@@ -188,14 +198,14 @@ impl TestCluster {
             "{name} is already running: kill it before you start it again"
         );
 
-        if let Err(error) = self.hosts.start(number, node) {
+        if let Err(error) = self.hosts.start(number, self.now, node) {
             panic!("{name} could not read its records: {error}");
         }
         self.environment.was_started[number] = true;
         self.environment.cluster.nodes[number].is_dead = false;
 
         let init = json!({"type": "init", "node_id": name, "node_ids": self.names});
-        let reply = self.ask_within(Duration::ZERO, name, init);
+        let reply = self.ask_within(self.write_time, name, init);
         assert!(reply["type"] == "init_ok", "{name}: expected init_ok, found {reply}");
     }
 
@@ -285,7 +295,21 @@ impl TestCluster {
                 return self.environment.untaken.remove(seen + offset).expect("it was found there").body;
             }
             seen = self.environment.untaken.len();
-            assert!(self.step(end), "{dest} did not respond within {} to {body}", Time(within));
+            assert!(
+                self.step(end),
+                "{dest} did not respond within {} to {body}{}",
+                Time(within),
+                self.thread_hint()
+            );
+        }
+    }
+
+    fn thread_hint(&self) -> &'static str {
+        let mut nodes = self.names.iter().filter_map(|name| self.hosts.node(node_number(name)));
+        if nodes.any(SimulatedNode::has_remote) {
+            "; a node has a `Remote`, and a test cluster does not wait for other threads: use `Handle::blocking`"
+        } else {
+            ""
         }
     }
 
@@ -344,17 +368,31 @@ impl TestCluster {
         true
     }
 
-    /// Begins a fault of the network between running nodes. The text has the syntax of `--fault`, without the times:
-    /// `partition n0|n1,n2`, `loss 0.2`, `slow n0->n1 200ms`, `duplicate 0.2`, `reorder 60ms`.
+    /// Begins a fault of the network between running nodes, or of clocks. The text has the syntax of `--fault`, without
+    /// the times: `partition n0|n1,n2`, `loss 0.2`, `slow n0->n1 200ms`, `duplicate 0.2`, `reorder 60ms`, `clock n1 +2s`.
     pub fn begin(&mut self, fault: &str) {
         let action = self.action(fault);
         self.environment.cluster.network.begin(&action);
+        if action.fault() == Fault::Clock {
+            self.clock_faults.push(action.clone());
+            self.update_clocks(&action);
+        }
     }
 
     /// Ends a fault that [`begin`](Self::begin) started with the same text.
     pub fn end(&mut self, fault: &str) {
         let action = self.action(fault);
         self.environment.cluster.network.end(&action);
+        if let Some(index) = self.clock_faults.iter().position(|active| *active == action) {
+            self.clock_faults.remove(index);
+            self.update_clocks(&action);
+        }
+    }
+
+    fn update_clocks(&mut self, changed: &Action) {
+        for &node in changed.affected_nodes() {
+            self.hosts.update_clock(node, self.now, self.clock_faults.iter());
+        }
     }
 
     /// The present time. A test starts at 0 s.
@@ -368,7 +406,8 @@ impl TestCluster {
         node.downcast_ref().unwrap_or_else(|| panic!("{}", wrong_handler_type::<H>(name)))
     }
 
-    /// A running node, to change it. Messages that its methods write to an `OutBuffer` are not sent.
+    /// A running node, to change it. Messages that its methods write to an `OutBuffer` are not sent. Its methods take the
+    /// node's own time, which starts with the node.
     pub fn node_mut<H: Handler>(&mut self, name: &str) -> &mut Node<H> {
         let number = self.running(name);
         let node: &mut dyn Any = &mut **self.hosts.node_mut(number).expect("it runs");
@@ -401,19 +440,20 @@ impl TestCluster {
         }
     }
 
-    /// Parses a fault of the network.
+    /// Parses a fault of the network or of clocks.
     fn action(&self, fault: &str) -> Action {
         let planned = match format!("{fault} at 0s").parse::<PlannedFault>() {
             Ok(planned) => planned,
             Err(error) => panic!("{error}"),
         };
 
-        if let Some(node) = planned.unknown_node(self.environment.was_started.len()) {
+        let is_member = |node: &usize| self.names.iter().any(|name| node_number(name) == *node);
+        if let Some(node) = planned.named_nodes().find(|node| !is_member(node)) {
             panic!("{fault:?}: expected nodes of {:?}, found n{node}", self.names);
         }
         assert!(
-            planned.action.links().is_some(),
-            "{fault:?}: expected a fault of the network; use `kill` or `pause` for nodes"
+            planned.action.links().is_some() || planned.action.fault() == Fault::Clock,
+            "{fault:?}: expected a fault of the network or of clocks; use `kill` or `pause` for nodes"
         );
         planned.action
     }

@@ -3,10 +3,8 @@
 use fastrand::Rng;
 use nix::libc;
 
-use super::memory::SECOND;
-
-/// 2026-01-01 00:00:00 UTC.
-const FIRST_DATE: u64 = 1_767_225_600 * SECOND;
+use super::memory::{MICROSECOND, SECOND};
+use crate::workbench::environment::fault::FIRST_DATE;
 
 /// The least time since the machine has started.
 const UPTIME_MIN: u64 = 1_000 * SECOND;
@@ -53,7 +51,10 @@ pub(super) struct Epochs {
 impl Epochs {
     pub(super) fn new(seed: u64) -> Self {
         let offset = Rng::with_seed(seed).u64(..SPREAD);
-        Self { realtime: FIRST_DATE + offset, monotonic: (UPTIME_MIN + offset).cast_signed() }
+        Self {
+            realtime: FIRST_DATE.as_micros() * MICROSECOND + offset,
+            monotonic: (UPTIME_MIN + offset).cast_signed(),
+        }
     }
 
     /// What the monotonic clock shows at a time of the test.

@@ -402,6 +402,7 @@ impl Results {
         results.verdict = results.overall_verdict();
         if results.verdict != Verdict::Valid {
             results.errors.extend(logged::describe(world, &results.names));
+            results.notes.extend(silence::remote_note(world).filter(|_| results.excuse.is_none()));
         }
         if results.verdict == Verdict::Invalid {
             results.losses = faults::losses(world);

@@ -23,11 +23,25 @@ pub(super) fn excuse(world: &World, since: Instant) -> Option<String> {
     let wait = match cause {
         RealTimeCause::Peer(call) => format!("{call}, a program outside the test"),
         RealTimeCause::Ended(call) => format!("{call}, and this wait ended in real time"),
+        RealTimeCause::Remote => return Some(remote_excuse(*node)),
     };
     Some(format!(
         "n{node} waited for {wait}. Virtual time passes during such a wait, so a correct node can miss timeouts: test it in \
          real time"
     ))
+}
+
+/// Returns a note if a simulated node can depend on another thread, which can also explain values that arrive too late.
+pub(super) fn remote_note(world: &World) -> Option<String> {
+    let wait = world.waits().real_time.as_ref()?;
+    matches!(wait.cause, RealTimeCause::Remote).then(|| remote_excuse(wait.node))
+}
+
+fn remote_excuse(node: usize) -> String {
+    format!(
+        "n{node} has a `Remote`, and a simulation does not wait for other threads, so a correct node can miss timeouts: use \
+         `Handle::blocking`, or test the program with --bin"
+    )
 }
 
 /// Returns the time since which a wait can be the cause of the failure of a [stuck node](stuck_node).

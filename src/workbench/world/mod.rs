@@ -20,6 +20,7 @@ use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::{Agreements, FailureKind};
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
+use crate::workbench::environment::fault::Action;
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, EventLog, Journal};
 use crate::workbench::environment::nemesis::{DiskEffect, ProcessCommand, Window};
@@ -294,6 +295,11 @@ impl World {
     /// Faults so far, the earliest first.
     pub fn faults(&self) -> &[Window] {
         &self.cluster.nemesis.windows
+    }
+
+    /// The faults that have begun and not ended.
+    pub(crate) fn active_faults(&self) -> impl Iterator<Item = &Action> {
+        self.faults().iter().filter(|window| window.to.is_none()).map(|window| &window.action)
     }
 
     /// The client number of each process.

@@ -1,4 +1,4 @@
-//! What the tracer has seen of the waits of nodes in virtual time.
+//! What the driver has seen of the waits of nodes in virtual time.
 
 use std::collections::BTreeMap;
 
@@ -30,4 +30,6 @@ pub(crate) enum RealTimeCause {
     Peer(String),
     /// The call succeeded after the test, although no virtual time had passed.
     Ended(String),
+    /// A simulated node has a [`Remote`](crate::Remote), so it can wait for another thread.
+    Remote,
 }
