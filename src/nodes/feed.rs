@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use crate::json::to_json::ToJson;
-use crate::node::{Context, Handler};
+use crate::node::{Context, Handler, Task};
 use crate::rpc::retry::Policy;
 use crate::time::Duration;
 
@@ -33,23 +33,21 @@ pub(super) trait Feed: Handler {
 struct Peer {
     id: Rc<str>,
     /// The last change that the node has acknowledged.
-    acknowledged: Cell<u64>,
-    /// Whether a message to the node is pending.
-    is_pending: Cell<bool>,
+    acknowledged: Rc<Cell<u64>>,
+    /// The task that sends the latest message to the node.
+    sending: Option<Task<()>>,
 }
 
 /// Starts to send changes. Call it in `on_init`.
 pub(super) fn start<H: Feed>(cx: &mut Context<'_, H>) {
-    let peers: Vec<Rc<Peer>> = cx
-        .peers()
-        .map(|id| Rc::new(Peer { id, acknowledged: Cell::new(0), is_pending: Cell::new(false) }))
-        .collect();
+    let mut peers: Vec<_> =
+        cx.peers().map(|id| Peer { id, acknowledged: Rc::default(), sending: None }).collect();
     if peers.is_empty() {
         return;
     }
 
     cx.every(INTERVAL, move |handler: &mut H, cx| {
-        for peer in &peers {
+        for peer in &mut peers {
             send_changes(handler, peer, cx);
         }
         let acknowledged_by_all = peers.iter().map(|peer| peer.acknowledged.get()).min();
@@ -58,20 +56,18 @@ pub(super) fn start<H: Feed>(cx: &mut Context<'_, H>) {
 }
 
 /// Sends the changes that a node has not acknowledged, unless a message to it is pending.
-fn send_changes<H: Feed>(handler: &H, peer: &Rc<Peer>, cx: &mut Context<'_, H>) {
-    if peer.is_pending.get() {
+fn send_changes<H: Feed>(handler: &H, peer: &mut Peer, cx: &mut Context<'_, H>) {
+    if peer.sending.as_ref().is_some_and(|task| !task.is_finished()) {
         return;
     }
     let Some((changes, last)) = handler.changes(peer.acknowledged.get()) else { return };
 
-    let receiver = Rc::clone(peer);
-    let task = cx.spawn(async move |node| {
-        let response = node.call(&receiver.id, H::KIND).field(H::KIND, changes).policy(RETRIES).await;
-        if response.is_ok() {
-            receiver.acknowledged.set(last);
+    let (id, acknowledged) = (Rc::clone(&peer.id), Rc::clone(&peer.acknowledged));
+    let task = cx.start_task(async move |node| {
+        if node.call(&id, H::KIND).field(H::KIND, changes).policy(RETRIES).await.is_ok() {
+            acknowledged.set(last);
         }
-        receiver.is_pending.set(false);
         Ok(())
     });
-    peer.is_pending.set(task.is_ok());
+    peer.sending = task.ok();
 }

@@ -29,8 +29,6 @@ pub struct SeqKvCounter {
     /// The waiting additions, each with its delta.
     adds: Vec<(Deferred, i64)>,
     reads: Vec<Deferred>,
-    /// Whether a task runs that handles the requests.
-    is_busy: bool,
     /// The name of this start of the node, and the number of its changes. Together, they form the mark of a change.
     start_name: String,
     changes: u64,
@@ -53,7 +51,6 @@ impl SeqKvCounter {
             timeout: service_timeout(answer_within),
             adds: Vec::new(),
             reads: Vec::new(),
-            is_busy: false,
             start_name: String::new(),
             changes: 0,
         }
@@ -70,6 +67,7 @@ impl Default for SeqKvCounter {
 impl Handler for SeqKvCounter {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.start_name = start_name(cx);
+        cx.spawn(Self::work).expect("no other task runs");
     }
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
@@ -87,39 +85,30 @@ impl Handler for SeqKvCounter {
             "read" => self.reads.push(cx.defer(request)),
             kind => return Err(RpcError::not_supported(kind)),
         }
-
-        if !self.is_busy {
-            cx.spawn(Self::work)?;
-            self.is_busy = true;
-        }
         Ok(())
     }
 }
 
 impl SeqKvCounter {
-    /// Handles requests until no request waits.
+    /// Handles the requests that wait, in batches.
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
-        let (own_id, nodes, timeout) = node
-            .with(|this: &mut Self, cx| (cx.id().to_owned(), cx.cluster().nodes().to_vec(), this.timeout))
-            .await;
-        let kv = Kv::<Seq, _>::new(&node).within(timeout);
+        let kv = Kv::<Seq, _>::new(&node).within(node.with(|this, _| this.timeout).await);
+        let cluster = node.cluster();
 
         loop {
+            node.until(|this| !this.adds.is_empty() || !this.reads.is_empty()).await;
             let Batch { adds, reads, mark } = node.with(Self::take_batch).await;
-            if adds.is_empty() && reads.is_empty() {
-                return Ok(());
-            }
 
             let delta: i128 = adds.iter().map(|&(_, delta)| i128::from(delta)).sum();
             let add = |(total, _): &Total| (total + delta, mark.clone());
-            let error = kv.update(key(&own_id), Total::default(), add).await.err().map(RpcError::from);
+            let error = kv.update(key(cluster.id()), Total::default(), add).await.err().map(RpcError::from);
             let add_error = error.clone();
             node.with(move |_, cx| respond_to_adds(adds, add_error.as_ref(), cx)).await;
 
             let sum = match error {
                 Some(error) => Err(error),
                 None if reads.is_empty() => Ok(0),
-                None => sum_of_totals(&kv, &nodes).await,
+                None => sum_of_totals(&kv, cluster.nodes()).await,
             };
             node.with(move |_, cx| respond_to_reads(reads, &sum, cx)).await;
         }
@@ -127,7 +116,6 @@ impl SeqKvCounter {
 
     /// Takes the waiting requests, and a mark for their change.
     fn take_batch(&mut self, _: &mut Context<'_, Self>) -> Batch {
-        self.is_busy = !(self.adds.is_empty() && self.reads.is_empty());
         self.changes += 1;
         Batch {
             adds: mem::take(&mut self.adds),

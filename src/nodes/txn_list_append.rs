@@ -56,7 +56,7 @@ pub struct TxnListAppend {
     /// Slots of other nodes that are not applied to `lists`.
     ahead: BTreeMap<u64, Appends>,
     waiting: Vec<Transaction>,
-    /// Whether a task runs that handles the transactions.
+    /// Whether the task handles a batch of transactions.
     is_busy: bool,
     /// The name of this start of the node, which marks its slots.
     start_name: String,
@@ -116,6 +116,7 @@ impl Default for TxnListAppend {
 impl Handler for TxnListAppend {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         self.start_name = start_name(cx);
+        cx.spawn(Self::work).expect("no other task runs");
     }
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
@@ -140,10 +141,6 @@ impl TxnListAppend {
         }
 
         self.waiting.push(Transaction { client: cx.defer(request), ops });
-        if !self.is_busy {
-            cx.spawn(Self::work)?;
-            self.is_busy = true;
-        }
         Ok(())
     }
 
@@ -161,13 +158,11 @@ impl TxnListAppend {
         Ok(())
     }
 
-    /// Handles transactions until no transaction waits.
+    /// Handles the transactions that wait, in batches.
     async fn work(node: Handle<Self>) -> Result<(), RpcError> {
         loop {
+            node.until(|this| !this.waiting.is_empty()).await;
             let batch = node.with(|this, _| this.take_batch()).await;
-            if batch.is_empty() {
-                return Ok(());
-            }
 
             let writes = batch.iter().flat_map(|transaction| &transaction.ops).filter(|op| !is_read(op));
             let appends = writes.map(|(_, key, element)| (key.clone(), element.clone())).collect();
@@ -178,12 +173,13 @@ impl TxnListAppend {
 
     fn take_batch(&mut self) -> Vec<Transaction> {
         let count = self.waiting.len().min(BATCH_MAX);
-        self.is_busy = count > 0;
+        self.is_busy = true;
         self.waiting.drain(..count).collect()
     }
 
     /// Applies a batch whose appends are in the next slot, and responds to its clients.
     fn commit(&mut self, batch: Vec<Transaction>, appends: &Appends, cx: &mut Context<'_, Self>) {
+        self.is_busy = false;
         if !appends.is_empty() {
             let slot = cx.broadcast("slot").field("place", self.next).field("appends", appends);
             slot.send().expect("its fields are valid");

@@ -17,11 +17,11 @@ pub(super) fn batch_echo<H: 'static>(request: &Request<'_>, cx: &mut Context<'_,
         return Err(RpcError::temporarily_unavailable("too many calls are pending"));
     }
 
-    let own_id = cx.id().to_owned();
     cx.wait(request, async move |node| {
+        let own_id = node.cluster().id();
         let echoes = values.iter().map(async |value| {
             let reply =
-                node.call(&own_id, "echo").field("echo", value).policy(Policy::once(ECHO_TIMEOUT)).await?;
+                node.call(own_id, "echo").field("echo", value).policy(Policy::once(ECHO_TIMEOUT)).await?;
             Ok(reply.body().field::<String>("echo")?)
         });
         match try_join_all(echoes).await {
