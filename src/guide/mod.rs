@@ -16,8 +16,10 @@
 //! | [grade] | suites, CI, untrusted programs |
 //! | [batches] | a class in one table, a search on many machines |
 //! | [library] | handlers, types, calls, timers, persistence, options |
+//! | [replication] | quorums, conditions, time limits, handles of tasks; Paxos |
 //! | [simulate] | tests of your own node in virtual time |
 //! | [virtual_time] | programs in any language in virtual time: requirements, limits |
+//! | [upgrades] | what each version keeps, and the steps for the exceptions |
 //! | [architecture] | modules, the path of a message and of an operation, how to add parts |
 //! | [performance] | method, figures, limits, decisions |
 
@@ -48,8 +50,10 @@ pages! {
     grade: "grade.md",
     batches: "batches.md",
     library: "library.md",
+    replication: "replication.md",
     simulate: "simulate.md",
     virtual_time: "virtual-time.md",
+    upgrades: "upgrades.md",
     architecture: "architecture.md",
     performance: "performance.md",
 }
