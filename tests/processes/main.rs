@@ -38,6 +38,7 @@ mod own_nodes;
 mod own_workbench;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod power_loss;
+mod protocols;
 mod reactor;
 mod readme;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
