@@ -4,40 +4,17 @@ use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex};
 use std::task::{self, Poll, Waker};
-use std::{io, thread};
-
-use fastrand::Rng;
+use std::thread;
 
 use super::context::Context;
 use super::handle::Handle;
 use super::inbox::lock;
+use super::workers::Workers;
 use crate::time::Duration;
 use crate::wire::error::RpcError;
 
 /// Minimum and maximum time of a closure in a node without threads, in microseconds.
 const SIMULATED_US: RangeInclusive<u64> = 100..=10_000;
-
-/// Code for another thread.
-pub(crate) type Job = Box<dyn FnOnce() + Send>;
-
-/// Runs a job on another thread, or fails if there is no thread.
-pub(super) type Spawn = Box<dyn FnMut(Job) -> io::Result<()>>;
-
-/// Runs the closures of a node.
-pub(super) struct Workers {
-    /// `None` in a simulation.
-    pub(super) spawn: Option<Spawn>,
-    /// Each closure has a clone until it ends, so the count of references is their number plus one.
-    in_progress: Arc<()>,
-    /// Draws simulated times. It is apart from the handler's generator, which draws the same numbers as in a process.
-    rng: Rng,
-}
-
-impl Workers {
-    pub(super) fn new(seed: u64) -> Self {
-        Self { spawn: None, in_progress: Arc::default(), rng: Rng::with_seed(!seed) }
-    }
-}
 
 /// The result of a closure, and the task that waits for it.
 type Slot<T> = Mutex<(Option<thread::Result<T>>, Option<Waker>)>;
@@ -46,10 +23,11 @@ impl<H: 'static> Handle<H> {
     /// Runs a closure on another thread, and returns its result. The node handles other messages meanwhile.
     ///
     /// A node has up to 16 threads for closures; further closures wait in order. If the future is dropped, a closure that has
-    /// started runs to its end. A panic of the closure continues in the task.
+    /// started runs on, until it ends or the process exits. A panic of the closure continues in the task.
     ///
     /// A simulation has no threads, so that it repeats exactly: the closure runs at once, and its result arrives 0.1 to 10 ms
-    /// of virtual time later. So a closure must not wait for the node or for another closure.
+    /// of virtual time later. So a closure must not wait for the node or for another closure. The same holds for any
+    /// [`Node`](super::Node) that the [reactor](crate::reactor) does not run.
     ///
     /// ```
     /// # use messenger::{Answer, ErrorCode, OrCode as _};

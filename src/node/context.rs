@@ -60,7 +60,7 @@ pub struct Backlog {
     pub(super) has_foreground: bool,
     /// Number of pending calls.
     pub(super) calls: usize,
-    /// Whether the handler has created a [`Remote`](super::Remote).
+    /// Whether a [`Remote`](super::Remote) exists or was used.
     pub(super) has_remote: bool,
 }
 
@@ -92,7 +92,9 @@ pub(super) type Command<H> = Box<dyn FnOnce(&mut H, &mut Context<'_, H>)>;
 
 /// See [`Handle::until`](super::Handle::until).
 pub(super) struct Condition<H> {
-    pub(super) holds: Box<dyn FnMut(&H) -> bool>,
+    pub(super) holds: Box<dyn Fn(&H) -> bool>,
+    /// The result of the last check.
+    pub(super) was_true: bool,
     pub(super) sender: Sender<(), ()>,
 }
 
@@ -106,7 +108,7 @@ impl<H> Continuations<H> {
             timers: Timers::new(),
             tasks: Tasks::new(),
             conditions: VecDeque::new(),
-            inbox: Inbox { queue: None, wake: None },
+            inbox: Inbox { queue: None, wake: None, was_used: false },
         }
     }
 
@@ -116,7 +118,7 @@ impl<H> Continuations<H> {
             is_ready: self.tasks.is_ready() || self.inbox.len() > 0,
             has_foreground: self.calls.has_foreground() || self.timers.has_foreground(),
             calls: self.calls.len(),
-            has_remote: self.inbox.queue.is_some(),
+            has_remote: self.inbox.has_remote(),
         }
     }
 
@@ -314,7 +316,7 @@ impl<H> Context<'_, H> {
         self.cluster().id()
     }
 
-    /// This node's id. Like [`peers`](Self::peers), it does not borrow the node, so it can be a field of a message.
+    /// This node's id. Like [`peers`](Self::peers), the result does not borrow the node.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {

@@ -5,13 +5,13 @@ use std::time::SystemTime;
 
 use fastrand::Rng;
 
-use super::blocking::Workers;
 use super::cluster::{Cluster, SERVICES};
 use super::config::Config;
 use super::deferred::OpenRequests;
 use super::durability::TurnLog;
 use super::spare::{CAPACITY_KEPT, Spare};
 use super::timers::TimerEvent;
+use super::workers::Workers;
 use super::writer::MessageWriter;
 use crate::boundary::Boundary;
 use crate::rpc::breaker::Breaker;

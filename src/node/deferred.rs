@@ -15,7 +15,8 @@ const CAPACITY_KEPT: usize = 4096;
 
 /// A request whose response is deferred: see [`Context::defer`](crate::Context::defer).
 ///
-/// Its client gets error 13 if it is dropped without a response, for instance by a panic, or if the node ends first.
+/// If it is dropped without a response, for instance by a panic, or if the node ends first, its client gets error 13.
+/// A client that has [timed out](crate::Config::answer_within) gets no response.
 #[must_use = "a deferred request needs a response"]
 pub struct Deferred {
     /// The key in the table. `None` if the request has no `msg_id` or was answered.

@@ -183,12 +183,13 @@ fn run_remote_commands<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
 /// Runs [`Handler::on_turn_end`]. Tasks that it wakes run in the next turn, because that turn ends with another call.
 fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let start = cx.core.watch_output(cx.out);
-    if !cx.continuations.conditions.is_empty() {
+    if !cx.continuations.conditions.is_empty() && check_conditions(handler, cx) {
         continue_waiting_tasks(handler, cx);
     }
     let _ = guard(cx, |cx| handler.on_turn_end(cx));
-    if !cx.continuations.conditions.is_empty() {
-        request_turn_for_conditions(handler, cx);
+    if !cx.continuations.conditions.is_empty() && check_conditions(handler, cx) {
+        // Any command makes the next turn due.
+        cx.continuations.tasks.shared.commands.borrow_mut().push_back(Box::new(|_, _| {}));
     }
     if cx.core.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
@@ -196,16 +197,32 @@ fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     cx.core.pass_output(start, cx.out);
 }
 
-/// Checks each condition once. If it is true, runs its task before the next check.
+/// Marks the conditions that are true, and removes those whose futures were dropped. Returns whether any is true.
+#[inline(never)]
+fn check_conditions<H>(handler: &H, cx: &mut Context<'_, H>) -> bool {
+    let mut is_any_true = false;
+    cx.continuations.conditions.retain_mut(|condition| {
+        if condition.sender.is_closed() {
+            return false;
+        }
+        // The second check repeats a panic, and reports it.
+        condition.was_true = catch_unwind(AssertUnwindSafe(|| (condition.holds)(handler))).unwrap_or(true);
+        is_any_true |= condition.was_true;
+        true
+    });
+    is_any_true
+}
+
+/// Runs the task of each marked condition, unless an earlier task has made the condition false.
+///
+/// A condition that these tasks make true waits for the next turn. Otherwise it could overtake an older one.
 #[inline(never)]
 fn continue_waiting_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let mut waiting = mem::take(&mut cx.continuations.conditions);
     for _ in 0..waiting.len() {
-        let Some(mut condition) = waiting.pop_front().filter(|condition| !condition.sender.is_closed())
-        else {
-            continue;
-        };
-        match guard(cx, |_| (condition.holds)(handler)) {
+        let Some(condition) = waiting.pop_front() else { break };
+        let is_due = condition.was_true && !condition.sender.is_closed();
+        match guard(cx, |_| is_due && (condition.holds)(handler)) {
             Ok(false) => waiting.push_back(condition),
             Ok(true) => condition.sender.send(()),
             // Without a sender, the task also panics.
@@ -216,18 +233,6 @@ fn continue_waiting_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) 
 
     waiting.append(&mut cx.continuations.conditions);
     cx.continuations.conditions = waiting;
-}
-
-/// Makes the next turn due if the end of this turn has made a condition true.
-#[inline(never)]
-fn request_turn_for_conditions<H>(handler: &H, cx: &mut Context<'_, H>) {
-    let mut conditions =
-        cx.continuations.conditions.iter_mut().filter(|condition| !condition.sender.is_closed());
-    let is_any_true = || conditions.any(|condition| (condition.holds)(handler));
-    // The next turn repeats a panic, and reports it.
-    if catch_unwind(AssertUnwindSafe(is_any_true)).unwrap_or(true) {
-        cx.continuations.tasks.shared.commands.borrow_mut().push_back(Box::new(|_, _| {}));
-    }
 }
 
 /// Runs [`Handler::on_shutdown`].

@@ -7,6 +7,7 @@ use log::{error, warn};
 use super::core::Core;
 use super::deferred::DropCause;
 use super::message::Message;
+use super::oneshot::SenderPanicked;
 use super::request::Request;
 use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
@@ -75,11 +76,12 @@ impl Core {
     /// Counts a panic, and fails the node's test if there is one. Returns the text of the panic.
     #[cold]
     pub(super) fn count_panic(&mut self, panic: &(dyn Any + Send)) -> String {
-        let text = panic_text(panic);
         self.writer.counters.panics += 1;
-        record_panic(&text);
-        self.last_panic.clone_from(&text);
-        text
+        if !panic.is::<SenderPanicked>() {
+            self.last_panic = panic_text(panic);
+            record_panic(&self.last_panic);
+        }
+        self.last_panic.clone()
     }
 
     /// Sends the client the text of a handler's panic.

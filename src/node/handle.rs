@@ -210,9 +210,9 @@ impl<H: 'static> Handle<H> {
     /// Waits until a condition on the handler's state is true.
     ///
     /// The node checks the condition at the end of each turn in which code of the handler has run, so a condition that is
-    /// true only within a turn can be missed. Each waiting condition costs one or two calls for each such turn.
+    /// true only within a turn can be missed. Each waiting condition costs two calls in each such turn.
     ///
-    /// Tasks continue one at a time, the longest waiting first. So if each task calls [`with`](Self::with) next, to take a
+    /// Tasks whose conditions are true continue one at a time, the longest waiting first. So if each task calls [`with`](Self::with) next, to take a
     /// lock for instance, the next condition sees that change.
     ///
     /// ```
@@ -228,10 +228,14 @@ impl<H: 'static> Handle<H> {
     /// # }
     /// # }
     /// ```
-    pub async fn until(&self, holds: impl FnMut(&H) -> bool + 'static) {
+    pub async fn until(&self, holds: impl Fn(&H) -> bool + 'static) {
         let (sender, receiver) = oneshot();
         self.queue(move |_, cx| {
-            cx.continuations.conditions.push_back(Condition { holds: Box::new(holds), sender });
+            cx.continuations.conditions.push_back(Condition {
+                holds: Box::new(holds),
+                was_true: false,
+                sender,
+            });
         });
         receiver.await;
     }

@@ -12,6 +12,8 @@ pub(super) struct Inbox<C> {
     pub(super) queue: Option<Arc<Queue<C>>>,
     /// Wakes the node's thread from any other thread.
     pub(super) wake: Option<Arc<dyn Fn() + Send + Sync>>,
+    /// Whether the node has taken a command.
+    pub(super) was_used: bool,
 }
 
 impl<C> Inbox<C> {
@@ -19,7 +21,13 @@ impl<C> Inbox<C> {
         self.queue.as_ref().map_or(0, |queue| lock(queue).len())
     }
 
-    pub(super) fn take(&self) -> Option<C> {
+    /// Whether a [`Remote`](super::Remote) exists, or has queued a command.
+    pub(super) fn has_remote(&self) -> bool {
+        self.was_used || self.queue.as_ref().is_some_and(|queue| Arc::weak_count(queue) > 0) || self.len() > 0
+    }
+
+    pub(super) fn take(&mut self) -> Option<C> {
+        self.was_used = true;
         lock(self.queue.as_ref()?).pop_front()
     }
 }

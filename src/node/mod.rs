@@ -8,13 +8,13 @@
 //! | `handler`, `context`, `request` | the interface of a handler |
 //! | `at_init` | a handler that is created when the node has its id |
 //! | `dispatch`, `admission` | from an input to the code that handles it |
-//! | `failures` | bad lines and failed handlers |
+//! | `failures`, `boxed_error` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
 //! | `writer` | the header and the `msg_id` of each message, and its entry in the trace |
 //! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `quorum`, `votes` | a call to several nodes, and its result |
 //! | `handle`, `tasks`, `oneshot` | async code |
-//! | `task`, `timeout`, `blocking` | the handle of a task, a time limit, and closures on other threads |
+//! | `task`, `timeout`, `blocking`, `workers` | the handle of a task, a time limit, and closures on other threads |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
 //! | `spare` | memory that later calls reuse |
 
@@ -22,6 +22,7 @@ mod admission;
 mod answer;
 mod at_init;
 mod blocking;
+mod boxed_error;
 mod call;
 mod cluster;
 mod config;
@@ -51,14 +52,13 @@ mod timeout;
 mod timers;
 mod typed;
 mod votes;
+mod workers;
 mod writer;
 
 use std::sync::Arc;
 
 pub use self::answer::Answer;
 pub use self::at_init::{AtInit, at_init};
-#[cfg(unix)]
-pub(crate) use self::blocking::Job;
 pub use self::call::{Call, CallId};
 pub use self::cluster::Cluster;
 pub use self::config::Config;
@@ -84,6 +84,8 @@ pub use self::task::Task;
 pub use self::timeout::TimedOut;
 pub use self::timers::TimerId;
 pub use self::votes::{NoQuorum, Votes};
+#[cfg(unix)]
+pub(crate) use self::workers::Job;
 #[doc(hidden)]
 pub use self::{handler::Handler as Workload, outcome::CallOutcome as Outcome};
 use crate::store::{BadRecord, Records};
@@ -110,7 +112,7 @@ impl<H: Handler> Node<H> {
     }
 
     /// Sets the clock for measurements within a turn, and the Unix time at [`Instant::START`] in microseconds. Without a
-    /// clock a turn takes no time.
+    /// clock a turn takes no time. [`Context::date`] advances from that Unix time.
     pub fn set_clock(&mut self, start_unix_us: u64, read: impl Fn() -> Instant + 'static) {
         self.core.clock = Some(Box::new(read));
         self.core.writer.trace.set_start(start_unix_us);
@@ -287,15 +289,23 @@ impl<H: Handler> Node<H> {
 
     /// Calls [`Handler::on_shutdown`], unless it was already called or there was no `init`. Returns whether it was called.
     ///
-    /// Requests that are still deferred after that get error 13.
+    /// Requests that are still deferred after that get error 13, unless their clients have [timed out](Config::answer_within).
     pub fn shut_down(&mut self, now: Instant, out: &mut OutBuffer) -> bool {
+        let was_called = self.shut_down_handler(now, out);
+        if was_called {
+            self.turn(now, out, |_, _, cx| cx.core.answer_open(cx.out));
+        }
+        was_called
+    }
+
+    /// Like [`shut_down`](Self::shut_down), but deferred requests get no response.
+    pub(crate) fn shut_down_handler(&mut self, now: Instant, out: &mut OutBuffer) -> bool {
         if self.core.cluster.is_none() || self.core.is_shut_down {
             return false;
         }
 
         self.core.is_shut_down = true;
         self.turn(now, out, |_, handler, cx| dispatch(handler, Input::Shutdown, cx));
-        self.turn(now, out, |_, _, cx| cx.core.answer_open(cx.out));
         true
     }
 
@@ -328,7 +338,7 @@ impl<H: Handler> Node<H> {
         self.backlog().calls
     }
 
-    /// Whether the handler has created a [`Remote`], so that it can depend on other threads.
+    /// Whether a [`Remote`] of the node exists or was used, so that the node can depend on other threads.
     pub fn has_remote(&self) -> bool {
         self.backlog().has_remote
     }

@@ -1,6 +1,7 @@
 //! A channel for one value, on one thread.
 
 use std::cell::RefCell;
+use std::panic::resume_unwind;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
@@ -25,6 +26,9 @@ pub(super) struct Sender<T, W>(Shared<T, W>);
 
 pub(super) struct Receiver<T, W>(Shared<T, W>);
 
+/// The panic of a receiver without a value. It continues the panic that has dropped the sender.
+pub(super) struct SenderPanicked;
+
 impl<T, W> Sender<T, W> {
     pub(super) fn send(self, value: T) {
         self.0.borrow_mut().value = Some(value);
@@ -35,7 +39,7 @@ impl<T, W> Sender<T, W> {
         Rc::strong_count(&self.0) == 1
     }
 
-    /// Whether a task waits for the value. Only for a channel with one sender.
+    /// Whether a task has waited for the value. Only for a channel with one sender.
     pub(super) fn is_awaited(&self) -> bool {
         !self.is_closed() && self.0.borrow().waker.is_some()
     }
@@ -90,6 +94,6 @@ impl<T, W> Future for Receiver<T, W> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
-        self.poll_value(cx).map(|value| value.expect("the code that this task waited for panicked"))
+        self.poll_value(cx).map(|value| value.unwrap_or_else(|| resume_unwind(Box::new(SenderPanicked))))
     }
 }

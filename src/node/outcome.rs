@@ -1,6 +1,5 @@
 //! The result of a call.
 
-use std::error::Error;
 use std::fmt;
 
 use crate::time::Duration;
@@ -56,7 +55,7 @@ impl fmt::Display for CallError {
     }
 }
 
-impl Error for CallError {}
+impl std::error::Error for CallError {}
 
 impl From<SchemaError> for CallError {
     fn from(error: SchemaError) -> Self {
@@ -92,29 +91,6 @@ impl From<CallError> for RpcError {
             CallError::Remote { error, .. } | CallError::Unsent(error) => error,
             _ => Self::new(error.code(), error.to_string()),
         }
-    }
-}
-
-/// Code 13, with the texts of the error and of its causes. A boxed [`RpcError`], [`CallError`] or [`SchemaError`] has the
-/// same result as without a box.
-impl From<Box<dyn Error>> for RpcError {
-    fn from(error: Box<dyn Error>) -> Self {
-        if let Some(error) = error.downcast_ref::<Self>() {
-            error.clone()
-        } else if let Some(error) = error.downcast_ref::<CallError>() {
-            error.clone().into()
-        } else if let Some(error) = error.downcast_ref::<SchemaError>() {
-            error.clone().into()
-        } else {
-            Self::with_causes(ErrorCode::CRASH, &*error)
-        }
-    }
-}
-
-/// As for `Box<dyn Error>`.
-impl From<Box<dyn Error + Send + Sync>> for RpcError {
-    fn from(error: Box<dyn Error + Send + Sync>) -> Self {
-        Self::from(error as Box<dyn Error>)
     }
 }
 

@@ -1,9 +1,10 @@
 //! A call to several nodes that needs only some responses.
 
 use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::{fmt, mem};
+use std::{fmt, mem, thread};
 
 use serde_core::Serialize;
 
@@ -20,7 +21,7 @@ use crate::time::Duration;
 /// A quorum call that is being built: see [`Handle::quorum`] and [`Context::quorum`]. `S` is the handle or the context.
 ///
 /// The call sends one body to each receiver. It ends when enough of them have given an accepted response, or when that is
-/// impossible. Then it stops to retry and ignores further responses, but the other receivers can still handle the request.
+/// impossible. Then it stops retrying and ignores further responses, but the other receivers can still handle the request.
 #[must_use = "a quorum call is sent by `then` or `.await`"]
 pub struct QuorumCall<S> {
     sender: S,
@@ -42,7 +43,7 @@ type Accepts = Box<dyn FnMut(&Reply<'_>) -> bool>;
 type Callback<H> = Box<dyn FnOnce(&mut H, Result<Votes, NoQuorum>, &mut Context<'_, H>)>;
 
 impl<H: 'static> Handle<H> {
-    /// Calls all nodes, this one included, and waits for a majority: add fields, then `.await` the [`Votes`].
+    /// Calls all nodes, this one included, and waits for a majority. Add fields, then `.await` the [`Votes`].
     ///
     /// ```
     /// # use messenger::Answer;
@@ -66,7 +67,7 @@ impl<H: 'static> Handle<H> {
 }
 
 impl<H> Context<'_, H> {
-    /// Starts a call to all nodes, this one included, that needs a majority: add fields, then send it with
+    /// Starts a call to all nodes, this one included, that needs a majority. Add fields, then send it with
     /// [`then`](QuorumCall::then).
     pub fn quorum(&mut self, kind: &str) -> QuorumCall<Context<'_, H>> {
         QuorumCall::new(self.reborrow(), NewBody::new(kind, Vec::new()))
@@ -88,7 +89,15 @@ impl<S> QuorumCall<S> {
 
     /// Sets the receivers. A repeated name counts once. The default is all nodes.
     ///
-    /// The call still [needs](Self::needs) a majority of the whole cluster.
+    /// The call still [needs](Self::needs) a majority of the whole cluster. A node that has voted for itself needs one less:
+    ///
+    /// ```
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let cluster = node.cluster();
+    /// let votes = node.quorum("vote").to(cluster.peers()).needs(cluster.majority() - 1).await?;
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
     pub fn to(mut self, nodes: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let mut receivers = Vec::<Rc<str>>::new();
         for node in nodes {
@@ -210,8 +219,9 @@ impl<H: 'static> Context<'_, H> {
         for node in receivers.into_iter().filter(|_| is_possible) {
             let (shared, name) = (Rc::clone(&shared), Rc::clone(&node));
             let callback = self.continuations.store(move |handler, outcome, cx| {
-                shared.borrow_mut().count(name, outcome);
+                let counted = shared.borrow_mut().count(name, outcome);
                 end_if_decided(&shared, handler, cx);
+                counted.unwrap_or_else(|panic| resume_unwind(panic));
             });
 
             let call = self.call(&node, "").whole_body(|line| body.append_to(line)).policy(policy);
@@ -236,17 +246,22 @@ impl<H: 'static> Context<'_, H> {
 }
 
 impl<H> Tally<H> {
-    fn count(&mut self, node: Rc<str>, outcome: CallOutcome<'_>) {
+    /// Moves a node out of `pending`. If `accepts` panics, rejects the response and returns the panic.
+    fn count(&mut self, node: Rc<str>, outcome: CallOutcome<'_>) -> thread::Result<()> {
         let Self { votes, accepts, .. } = self;
-        let is_accepted =
-            outcome.as_ref().is_ok_and(|reply| accepts.as_mut().is_none_or(|accepts| accepts(reply)));
+        let check =
+            || outcome.as_ref().is_ok_and(|reply| accepts.as_mut().is_none_or(|accepts| accepts(reply)));
+        let is_accepted = catch_unwind(AssertUnwindSafe(check));
 
         votes.pending.retain(|pending| !Rc::ptr_eq(pending, &node));
         match outcome {
-            Ok(reply) if is_accepted => votes.accepted.push((node, OwnedReply::new(&reply))),
+            Ok(reply) if matches!(is_accepted, Ok(true)) => {
+                votes.accepted.push((node, OwnedReply::new(&reply)));
+            }
             Ok(reply) => votes.rejected.push((node, OwnedReply::new(&reply))),
             Err(error) => votes.failed.push((node, error)),
         }
+        is_accepted.map(drop)
     }
 
     const fn is_decided(&self) -> bool {

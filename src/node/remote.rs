@@ -91,7 +91,7 @@ impl<H> Context<'_, H> {
     /// # }
     /// ```
     pub fn remote(&mut self) -> Remote<H> {
-        let Inbox { queue, wake } = &mut self.continuations.inbox;
+        let Inbox { queue, wake, .. } = &mut self.continuations.inbox;
         let queue = Arc::downgrade(queue.get_or_insert_default());
         Remote { queue, limit: self.core.config.max_remote, wake: wake.clone() }
     }

@@ -25,7 +25,9 @@ impl<T> Task<T> {
     ///
     /// A request that the task has sent can still take effect. If the task has ended, its result stays.
     pub fn cancel(&self) {
-        self.cancellation.cancel();
+        if !self.result.is_ready() {
+            self.cancellation.cancel();
+        }
     }
 
     /// Whether the task has returned, has panicked or was cancelled.
@@ -55,7 +57,7 @@ impl<T> fmt::Debug for Task<T> {
 impl<H: 'static> Context<'_, H> {
     /// Starts async code as [`spawn`](Self::spawn) does. Returns a handle that cancels the task or waits for its result.
     ///
-    /// An error of the task is logged, unless other code waits for the handle at that time.
+    /// An error of the task is logged, unless other code has awaited the handle by then.
     ///
     /// ```
     /// # use messenger::Duration;

@@ -57,9 +57,9 @@ pub(super) struct Shared<C> {
 impl<C> Shared<C> {
     /// Runs code of a task that can be cancelled.
     pub(super) fn as_task<T>(&self, cancellation: &Rc<Cancellation>, run: impl FnOnce() -> T) -> T {
-        let outer = self.current.replace(Some(Rc::clone(cancellation)));
+        self.current.replace(Some(Rc::clone(cancellation)));
         let result = catch_unwind(AssertUnwindSafe(run));
-        self.current.replace(outer);
+        self.current.take();
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 }

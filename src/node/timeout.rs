@@ -40,7 +40,7 @@ impl<H: 'static> Handle<H> {
     /// ```
     ///
     /// # Errors
-    /// If the limit passes first. What the future has done until then stays done.
+    /// If the limit passes first. What the future has done stays done, and a [`Task`](super::Task) continues.
     pub async fn timeout<F: IntoFuture>(
         &self,
         limit: impl Into<Duration>,

@@ -57,6 +57,9 @@ pub struct Options {
     pub max_line: usize,
     /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
     /// the output is written.
+    ///
+    /// At the end, requests that are still deferred get error 13, unless their clients have
+    /// [timed out](crate::Config::answer_within). With zero they get no response, as the cases of the course expect.
     pub drain_timeout: Duration,
     /// Interval between logs of the metrics while messages arrive. [`Duration::MAX`] disables these logs. The metrics are
     /// also logged at the end and on SIGUSR1.
@@ -97,9 +100,7 @@ pub fn data_folder() -> Option<PathBuf> {
 /// Runs a node until stdin ends, stdout is closed, or a signal arrives.
 ///
 /// After the end of stdin, the node waits for pending calls and deferred responses, up to [`Options::drain_timeout`]. Then
-/// it responds to the other requests with error 13, and writes the rest of its output, without a time limit.
-///
-/// SIGTERM, SIGINT and SIGHUP end the node when its output is
+/// it writes the rest of its output, without a time limit. SIGTERM, SIGINT and SIGHUP end the node when its output is
 /// written, after [`Options::drain_timeout`], or at once if a second signal arrives. SIGHUP stays ignored under `nohup`.
 /// Without `/proc`, as on macOS, SIGHUP ends the process at once. At the end, the metrics are logged.
 ///
@@ -271,11 +272,20 @@ impl Reactor {
             should_spin = had_one_line && self.spin.is_due(waited, self.now - last_poll);
 
             while self.is_done(node, now) {
-                if !node.shut_down(self.now, &mut self.out) {
+                if !self.shut_down(node) {
                     return Ok(());
                 }
                 self.end_turn(node, now)?;
             }
+        }
+    }
+
+    /// Ends the node. Returns `false` if it has ended already.
+    fn shut_down<H: Handler>(&mut self, node: &mut Node<H>) -> bool {
+        if self.drain_timeout == Duration::ZERO {
+            node.shut_down_handler(self.now, &mut self.out)
+        } else {
+            node.shut_down(self.now, &mut self.out)
         }
     }
 

@@ -99,7 +99,7 @@ impl RpcError {
         Self { code, text: text.into() }
     }
 
-    /// An error with this code, and the texts of another error and of its [sources](Error::source).
+    /// An error with this code, and the texts of another error and of its [causes](Error::source).
     ///
     /// `?` does this for a `Box<dyn Error>`, with code 13.
     pub fn with_causes(code: ErrorCode, error: &dyn Error) -> Self {

@@ -40,6 +40,7 @@ fn a_restart_sets_the_time_to_0_and_keeps_the_date() {
     cluster.restart(clock());
     assert_eq!(times(&mut cluster), json!([0, 501]));
     cluster.ask("n1", json!({"type": "sleep"}));
+    assert_eq!(cluster.time_of("n1").as_micros(), 3_000_000);
     assert_eq!((times(&mut cluster), cluster.now().as_micros()), (json!([3000, 3501]), 3_501_000));
 }
 

@@ -82,6 +82,10 @@ fn the_response_after_a_panic_has_its_text() {
             return cx.wait(request, async |_| panic!("in a task"));
         }
 
+        if request.kind() == "with" {
+            return cx.wait(request, async |node| node.with(|_, _| panic!("in a command")).await);
+        }
+
         let client = cx.defer(request);
         match request.kind() {
             "timer" => drop(cx.after(Duration::ZERO, |_, _| panic!("in a timer, with {:?}", [client].len()))),
@@ -96,6 +100,7 @@ fn the_response_after_a_panic_has_its_text() {
     let mut cluster = n1(panicking, Config::default());
     for (kind, text) in [
         ("task", "the task of the request panicked: in a task"),
+        ("with", "the task of the request panicked: in a command"),
         ("timer", "the code that had the request panicked: in a timer, with 1"),
         ("callback", "the code that had the request panicked: in a callback, with 1"),
         ("drop", "the handler dropped the request without a response"),

@@ -28,7 +28,7 @@ fn nested() -> Context {
 const NESTED: &str = "reading the limit: opening the file: no such file";
 
 #[test]
-fn or_code_keeps_the_causes() {
+fn or_code_keeps_the_causes_that_an_error_prints() {
     assert_eq!(
         Err::<(), _>(nested()).or_code(ErrorCode::ABORT),
         Err(RpcError::new(ErrorCode::ABORT, NESTED))

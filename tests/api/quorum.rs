@@ -21,7 +21,7 @@ struct Rules {
 
 impl Rules {
     fn apply<S>(self, call: QuorumCall<S>) -> QuorumCall<S> {
-        let mut call = call.field("term", 7).accept(|reply| reply.body.field("granted") == Ok(true));
+        let mut call = call.field("term", 7).accept(|reply| reply.body.field("granted").unwrap());
         if let Some(nodes) = self.to {
             call = call.to(nodes);
         }
@@ -125,6 +125,15 @@ fn the_call_ends_as_soon_as_a_majority_is_impossible() {
         election.respond("n3", 11);
         election.respond("n4", false);
         assert_eq!(election.result(0), json!([0, ["n1"], ["n2", "n4"], ["n3"], ["n5"]]));
+    });
+}
+
+#[test]
+fn a_response_for_which_the_check_panics_is_rejected() {
+    in_both_ways(&json!({"to": ["n2"], "needs": 1}), |mut election| {
+        election.cluster.reply(&election.requests[0], json!({"type": "vote_ok"}));
+        assert_eq!(election.result(0), json!([0, [], ["n2"], [], []]));
+        assert_eq!(election.cluster.node::<HandlerFn>("n1").counters().panics, 1);
     });
 }
 

@@ -49,6 +49,13 @@ impl Handler for State {
                 node.with(|this, _| this.is_locked = true).await;
                 Ok(Answer::new("done"))
             })?,
+            "hold" => cx.wait(request, async move |node| {
+                node.until(|this| !this.is_locked).await;
+                node.with(|this, _| this.is_locked = true).await;
+                node.until(move |this| this.level >= level).await;
+                node.with(|this, _| this.is_locked = false).await;
+                Ok(Answer::new("done"))
+            })?,
             kind => return Err(RpcError::not_supported(kind)),
         }
         Ok(())
@@ -145,6 +152,16 @@ fn waiting_tasks_take_a_lock_one_at_a_time_and_in_order() {
     }
 }
 
+/// The holder waits behind request 3, and before request 4.
+#[test]
+fn a_lock_that_a_waiting_task_releases_goes_to_the_oldest_task() {
+    let mut cluster = start();
+    for (id, kind) in [(1, "lock"), (2, "hold"), (3, "lock"), (9, "unlock"), (4, "lock")] {
+        send(&mut cluster, id, kind, 1);
+    }
+    assert_eq!(send(&mut cluster, 9, "set", 1), [2, 3]);
+}
+
 #[test]
 fn a_panic_in_a_condition_ends_its_task() {
     for change in ["set", "set_at_turn_end"] {
@@ -169,6 +186,7 @@ fn a_handle_returns_the_result_of_its_task() {
     for (start, code, text) in [(1, 13, "the task panicked"), (2, 22, "on purpose")] {
         send(&mut cluster, 2, "start", start);
         assert!(state(&cluster).task.as_ref().unwrap().is_finished());
+        send(&mut cluster, 3, "cancel", 0);
         let response = cluster.ask("n1", json!({"type": "join"}));
         assert_eq!((&response["code"], &response["text"]), (&json!(code), &json!(text)));
     }

@@ -2,6 +2,7 @@
 
 use messenger::node::Config;
 use messenger::workbench::workload::echo::Echo;
+use messenger::workbench::workload::g_set::GSet;
 use messenger::workbench::{Settings, Verdict, simulate};
 use messenger::{Answer, Duration, HandlerFn, handler_fn};
 use serde_json::json;
@@ -63,11 +64,11 @@ fn closures_count_for_the_limit_until_they_end() {
     assert_eq!(cluster.ask("n1", json!({"type": "work"}))["type"], "left");
 }
 
-/// Stands for a node whose thread has not finished. Without `has_remote`, the node is simply unresponsive.
+/// Stands for a node whose thread has not finished. Without `has_remote`, it drops each `Remote` unused.
 fn waiting_node(has_remote: bool) -> HandlerFn {
     let mut kept = Vec::new();
     handler_fn(move |request, cx| {
-        kept.push((cx.defer(request), has_remote.then(|| cx.remote())));
+        kept.push((cx.defer(request), Some(cx.remote()).filter(|_| has_remote)));
         Ok(())
     })
 }
@@ -85,10 +86,29 @@ fn missing_responses_of_a_node_with_a_thread_are_no_failure() {
 }
 
 #[test]
+fn values_that_a_thread_has_not_sent_yet_are_not_lost() {
+    let verdict = |has_remote: bool| {
+        let node = || {
+            let (mut values, mut remote) = (Vec::new(), None);
+            handler_fn(move |request, cx| {
+                remote.replace(has_remote.then(|| cx.remote()));
+                if request.kind() == "read" {
+                    return cx.reply(request, "read_ok").field("value", &values).send();
+                }
+                values.push(request.integer("element")?);
+                cx.reply(request, "add_ok").send()
+            })
+        };
+        simulate(&GSet, Settings { nodes: 2, workers: 2, ..Settings::default() }, node).unwrap().verdict
+    };
+    assert_eq!([true, false].map(verdict), [Verdict::Unknown, Verdict::Invalid]);
+}
+
+#[test]
 fn a_thread_does_not_excuse_a_wrong_response() {
     let wrong = || {
         handler_fn(|request, cx| {
-            drop(cx.remote());
+            cx.remote().run(|_, _| ()).unwrap();
             cx.reply(request, "echo_ok").field("echo", "other").send()
         })
     };

@@ -2,14 +2,14 @@
 //!
 //! No observation depends on exact times or random numbers, so a simulation and a process have to log the same lines.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use messenger::kv::{Kv, Lin};
 use messenger::store::{BadRecord, parse_record};
-use messenger::{Context, Duration, Handle, Handler, Policy, Request, RpcError};
+use messenger::{Answer, Context, Duration, Handle, Handler, Policy, Request, RpcError};
 
 const MOMENT: Duration = Duration::from_millis(50);
 
@@ -36,6 +36,7 @@ impl Handler for Probe {
         observe("cancel", [cx.cancel(cancelled), cx.cancel(cancelled)]);
         cx.every(MOMENT * 2, |this, _| this.events.push("every"));
         cx.remote().run(|this, _| this.events.push("remote")).expect("the queue is empty");
+        start_calls(cx).expect("the messages are valid");
         cx.spawn(observe_task).expect("no other task runs");
     }
 
@@ -43,6 +44,22 @@ impl Handler for Probe {
         match request.kind() {
             "echo" => cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send(),
             "ping" => cx.reply(request, "ping_ok").send(),
+            "later" => {
+                let client = cx.defer(request);
+                cx.after(MOMENT / 5, |_, cx| cx.answer(client, "later_ok").send().expect("it is valid"));
+                Ok(())
+            }
+            "forward" => {
+                let client = cx.defer(request);
+                Ok(cx.forward("n0", request.required("inner")?)?.then(|_, _, cx| {
+                    cx.answer_error(client, &RpcError::precondition_failed("forwarded"));
+                })?)
+            }
+            "wait" => cx.wait(request, async |_| Ok(Answer::new("wait_ok"))),
+            "note" => {
+                observe("note", (cx.id(), request.src()));
+                Ok(())
+            }
             "dropped" => {
                 drop(cx.defer(request));
                 Ok(())
@@ -53,7 +70,7 @@ impl Handler for Probe {
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
-        self.starts = parse_record(record)?;
+        self.starts.extend(parse_record::<Vec<(SystemTime, u64)>>(record)?);
         Ok(())
     }
 }
@@ -81,9 +98,24 @@ impl Probe {
         observe("responses", cx.summary().answered);
         observe("chaos", cx.chaos().stats());
 
-        self.starts.push((date, number));
-        cx.snapshot_with(&self.starts)
+        cx.snapshot_with(&self.starts)?;
+        cx.persist_with(&[(date, number)])
     }
+}
+
+/// Each call starts when the previous one has ended, so that the lines have one order.
+fn start_calls(cx: &mut Context<'_, Probe>) -> Result<(), RpcError> {
+    let cancelled = cx.call("n1", "ping").start(|_, _, _| observe("cancelled call", ()))?;
+    observe("cancel_call", cx.cancel_call(cancelled));
+    cx.call("n1", "ping").forget()?;
+    cx.call("n1", "later").then(|_, outcome, cx| {
+        observe("then", outcome.map(|reply| reply.body.kind.to_string()));
+        cx.quorum("wait").then(|_, votes, cx| {
+            observe("quorum with a callback", votes.map(|votes| votes.accepted.len()).ok());
+            cx.broadcast("note").send().expect("it is valid");
+        });
+    })?;
+    Ok(())
 }
 
 async fn observe_task(node: Handle<Probe>) -> Result<(), RpcError> {
@@ -93,6 +125,9 @@ async fn observe_task(node: Handle<Probe>) -> Result<(), RpcError> {
     for (peer, kind) in [("n1", "ping"), ("n0", "ping"), ("n1", "dropped"), ("n1", "other"), ("n9", "ping")] {
         observe("call", node.call(peer, kind).await.map(|reply| reply.attempts));
     }
+    node.with(|_, cx| cx.message("n0", "note").send()).await?;
+    let inner = BTreeMap::from([("type", "ping")]);
+    observe("forward", node.call("n1", "forward").field("inner", inner).await.err());
     observe("retries", node.call("n1", "ignored").policy(Policy::repeat(2, MOMENT)).await.err());
     observe("timeout", node.timeout(MOMENT, node.call("n1", "ignored")).await.err());
     let votes = node.quorum("ping").await?;

@@ -15,9 +15,12 @@ fn explore(mut command: Command, name: &str, flags: &str) -> (Option<i32>, Strin
 
 fn assert_only_the_planted_bug_fails(name: &str, workload: &str, anomaly: &str) {
     let flags = format!("-w {workload} --nemesis all");
-    let (status, summary) =
-        explore(example(name), name, &format!("{flags} --seeds {}", sample(0..1000).count()));
-    assert!(status == Some(0) && summary.contains("no seed failed"), "{summary}");
+    let seeds = sample(0..1000).count();
+    let (status, summary) = explore(example(name), name, &format!("{flags} --seeds {seeds}"));
+    assert_eq!(status, Some(0), "{summary}");
+    // The other seeds are unknown: two-phase commit completes no write while a node is unreachable.
+    let valid = summary.split_once("no seed failed: ").unwrap().1.split(' ').next().unwrap();
+    assert!(valid.parse::<usize>().unwrap() > seeds / 2, "{summary}");
 
     let mut planted = example(name);
     planted.env("PLANTED", "");
@@ -36,7 +39,7 @@ fn two_phase_commit_fails_only_with_its_planted_bug() {
 }
 
 #[test]
-fn a_lease_on_the_date_fails_only_with_wrong_clocks() {
+fn a_lease_on_the_date_fails_with_wrong_clocks() {
     let flags = "-w unique-ids --latency 5 --seeds 100 --nemesis";
     let (status, summary) = explore(example("lease"), "lease", &format!("{flags} none"));
     assert_eq!(status, Some(0), "{summary}");

@@ -179,6 +179,12 @@ impl Hosts {
         self.all[index].node.as_mut()
     }
 
+    /// Converts a time of the test to the time of a node.
+    pub(crate) fn own_time(&self, index: usize, now: Instant) -> Instant {
+        let host = &self.all[index];
+        if host.uses_clock { host.clock.read(now) } else { now }
+    }
+
     pub(crate) fn disk(&self, index: usize) -> &Disk {
         &self.all[index].disk
     }

@@ -400,6 +400,11 @@ impl TestCluster {
         self.now
     }
 
+    /// The present [time](crate::Context::now) of a running node. It is 0 at each start, and can drift.
+    pub fn time_of(&self, name: &str) -> Instant {
+        self.hosts.own_time(self.running(name), self.now)
+    }
+
     /// A running node. `cluster.node::<MyNode>("n1").handler()` returns its handler.
     pub fn node<H: Handler>(&self, name: &str) -> &Node<H> {
         let node: &dyn Any = self.hosts.node(self.running(name)).expect("it runs");
@@ -407,7 +412,7 @@ impl TestCluster {
     }
 
     /// A running node, to change it. Messages that its methods write to an `OutBuffer` are not sent. Its methods take the
-    /// node's own time, which starts with the node.
+    /// node's [own time](Self::time_of).
     pub fn node_mut<H: Handler>(&mut self, name: &str) -> &mut Node<H> {
         let number = self.running(name);
         let node: &mut dyn Any = &mut **self.hosts.node_mut(number).expect("it runs");

@@ -399,10 +399,10 @@ impl Results {
 
         results.excuse_failure(world);
         results.excuse_silence(world);
+        results.excuse_delays(world);
         results.verdict = results.overall_verdict();
         if results.verdict != Verdict::Valid {
             results.errors.extend(logged::describe(world, &results.names));
-            results.notes.extend(silence::remote_note(world).filter(|_| results.excuse.is_none()));
         }
         if results.verdict == Verdict::Invalid {
             results.losses = faults::losses(world);
@@ -448,6 +448,17 @@ impl Results {
             self.verdict = self.verdict.max(Verdict::Unknown);
         }
         self.excuse = excuse;
+    }
+
+    /// Blames no node for late values or a late recovery if a simulated node can have waited for another thread.
+    fn excuse_delays(&mut self, world: &World) {
+        let Some(excuse) = silence::thread_excuse(world) else { return };
+        let lacks_values = self.finding.verdict() == Verdict::Invalid && self.finding.is_mere_lack();
+        if lacks_values || !self.stuck.is_empty() {
+            self.stuck.clear();
+            self.verdict = if lacks_values { Verdict::Unknown } else { self.verdict.max(Verdict::Unknown) };
+            self.excuse = Some(excuse);
+        }
     }
 
     /// Combines the verdict on the history with the other checks.

@@ -31,15 +31,15 @@ pub(super) fn excuse(world: &World, since: Instant) -> Option<String> {
     ))
 }
 
-/// Returns a note if a simulated node can depend on another thread, which can also explain values that arrive too late.
-pub(super) fn remote_note(world: &World) -> Option<String> {
+/// Returns the excuse for a simulated node that can depend on another thread, if there is such a node.
+pub(super) fn thread_excuse(world: &World) -> Option<String> {
     let wait = world.waits().real_time.as_ref()?;
     matches!(wait.cause, RealTimeCause::Remote).then(|| remote_excuse(wait.node))
 }
 
 fn remote_excuse(node: usize) -> String {
     format!(
-        "n{node} has a `Remote`, and a simulation does not wait for other threads, so a correct node can miss timeouts: use \
+        "n{node} has a `Remote`, and a simulation does not wait for other threads, so a correct node can be too late: use \
          `Handle::blocking`, or test the program with --bin"
     )
 }

@@ -1,5 +1,5 @@
 //! `unique-ids` from a counter that only the holder of a lease changes. The lease ends at a date, so the node is wrong if
-//! the clocks differ.
+//! the clocks differ, or if the holder pauses before its write.
 
 use std::process::ExitCode;
 use std::time::UNIX_EPOCH;
