@@ -8,11 +8,14 @@
 //! 1986), whose root is the earliest timer of the slot. So a slot is a list of heaps, and most heaps have one entry. A
 //! million timers in one slot cost as much as in a heap, and timers of later turns are not visited.
 
+mod tree;
+
+use std::mem;
 use std::num::NonZeroU64;
-use std::{iter, mem};
 
 use slab::Slab;
 
+use self::tree::BoundTree;
 use crate::time::Instant;
 
 /// A tick is 2^10 µs, about a millisecond. A power of two needs a shift instead of a division.
@@ -45,8 +48,7 @@ pub struct Wheel<T> {
     slots: Box<[Slot; SLOTS]>,
     /// One bit per slot, set if the slot is not empty.
     occupied: [u64; WORDS],
-    /// For the slots of each word of `occupied`, a time that is not above their bounds.
-    groups: [Instant; WORDS],
+    tree: BoundTree,
     /// A lower bound of all deadlines. It is not above the bound of any slot.
     earliest: Bound,
     /// The sequence number of the next entry.
@@ -101,7 +103,7 @@ impl<T> Wheel<T> {
             entries: Slab::new(),
             slots: vec![empty; SLOTS].try_into().expect("the vector has `SLOTS` elements"),
             occupied: [0; WORDS],
-            groups: [Instant::END; WORDS],
+            tree: BoundTree::new(),
             earliest: Bound::NONE,
             sequence: NonZeroU64::MIN,
             removed: 0,
@@ -129,7 +131,7 @@ impl<T> Wheel<T> {
         self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous: NIL, value });
 
         self.slots[slot].earliest.insert(deadline);
-        self.groups[slot / WORD] = self.groups[slot / WORD].min(deadline);
+        self.tree.insert(slot, deadline);
         self.earliest.insert(deadline);
         TimerKey { index, sequence }
     }
@@ -172,8 +174,8 @@ impl<T> Wheel<T> {
 
     /// The earliest deadline, or `None` if no timer is pending.
     ///
-    /// The deadline is stored until the earliest timer is removed. Then this method searches the next slots: usually one or
-    /// two, otherwise the 64 groups of slots and the slots of the earliest groups.
+    /// The deadline is stored until the earliest timer is removed. Then this method usually visits one slot, and otherwise
+    /// a tree of four levels.
     #[inline]
     pub fn next_deadline(&mut self) -> Option<Instant> {
         if self.is_empty() {
@@ -196,37 +198,24 @@ impl<T> Wheel<T> {
         }
     }
 
-    /// Returns the earliest bound of all slots. Usually this is the next bound in the group of `earliest`.
+    /// Returns the earliest bound of all slots. It is that of the next occupied slot, unless that bound is in a later turn.
     fn search(&mut self) -> Bound {
-        let start = tick(self.earliest.deadline);
-        let is_in_turn = |bound: &Bound| tick(bound.deadline) - start < SLOTS as u64;
-        let next = self.bounds_from(slot_of(self.earliest.deadline)).find(is_in_turn);
-        next.unwrap_or_else(|| self.search_groups())
-    }
-
-    /// Returns the earliest bound of all slots, and visits few slots, however many have timers of later turns.
-    fn search_groups(&mut self) -> Bound {
-        loop {
-            let occupied_words = (0..WORDS).filter(|&word| self.occupied[word] != 0);
-            let word = occupied_words.min_by_key(|&word| self.groups[word]).expect("the wheel is not empty");
-            let bound = self.bounds_from(word * WORD).min_by_key(|bound| bound.deadline);
-            let bound = bound.expect("the word has an occupied slot");
-
-            // After a removal, the time of a group is too early. Another group can be the earliest one then.
-            if mem::replace(&mut self.groups[word], bound.deadline) == bound.deadline {
-                return bound;
-            }
+        let next = self.slots[self.next_occupied(slot_of(self.earliest.deadline))].earliest;
+        if tick(next.deadline) - tick(self.earliest.deadline) < SLOTS as u64 {
+            return next;
         }
+        self.slots[self.tree.earliest(|slot| self.slots[slot].earliest.deadline)].earliest
     }
 
-    /// The bounds of the occupied slots from `first` to the end of its group.
-    fn bounds_from(&self, first: usize) -> impl Iterator<Item = Bound> {
-        let mut occupied = self.occupied[first / WORD] >> (first % WORD);
-        iter::from_fn(move || {
-            let offset = NonZeroU64::new(occupied)?.trailing_zeros() as usize;
-            occupied &= occupied - 1;
-            Some(self.slots[first + offset].earliest)
-        })
+    /// Returns the first occupied slot in the turn that starts at `first`. The wheel must not be empty.
+    fn next_occupied(&self, first: usize) -> usize {
+        let mut word = first / WORD;
+        let mut occupied = self.occupied[word] & (u64::MAX << (first % WORD));
+        while occupied == 0 {
+            word = (word + 1) % WORDS;
+            occupied = self.occupied[word];
+        }
+        word * WORD + occupied.trailing_zeros() as usize
     }
 
     /// Melds the heaps of a non-empty slot into one heap, and returns its root.

@@ -244,7 +244,6 @@ fn a_wheel_behaves_like_a_sorted_map() {
 
         for (slot, list) in wheel.slots.iter().enumerate() {
             assert_eq!(is_occupied(&wheel, slot), list.first != NIL, "seed {seed}");
-            assert!(wheel.groups[slot / WORD] <= list.earliest.deadline, "seed {seed}");
         }
     }
 }
