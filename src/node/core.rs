@@ -7,7 +7,6 @@ use fastrand::Rng;
 
 use super::cluster::{Cluster, SERVICES};
 use super::config::Config;
-use super::deferred::OpenRequests;
 use super::durability::TurnLog;
 use super::spare::{CAPACITY_KEPT, Spare};
 use super::timers::TimerEvent;
@@ -42,7 +41,6 @@ pub(super) struct Core {
     pub(super) peers: Vec<Peer>,
     /// The timers of the handler and the timeouts of calls.
     pub(super) wheel: Wheel<TimerEvent>,
-    pub(super) open: OpenRequests,
     pub(super) workers: Workers,
     /// The text of the latest panic, for the requests that it dropped.
     pub(super) last_panic: String,
@@ -84,7 +82,6 @@ impl Core {
             date: Date::Since(0),
             peers: Vec::new(),
             wheel: Wheel::new(),
-            open: OpenRequests::default(),
             workers: Workers::new(config.seed),
             last_panic: String::new(),
             is_shut_down: false,

@@ -191,7 +191,7 @@ fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         // Any command makes the next turn due.
         cx.continuations.tasks.shared.commands.borrow_mut().push_back(Box::new(|_, _| {}));
     }
-    if cx.core.open.has_abandoned() {
+    if cx.core.writer.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
     }
     cx.core.pass_output(start, cx.out);
@@ -264,7 +264,7 @@ fn guard<H, T>(cx: &mut Context<'_, H>, run: impl FnOnce(&mut Context<'_, H>) ->
 /// Runs the tasks that can continue, and answers abandoned requests with an error.
 #[inline]
 pub(super) fn settle<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
-    if cx.continuations.tasks.is_ready() || cx.core.open.has_abandoned() {
+    if cx.continuations.tasks.is_ready() || cx.core.writer.open.has_abandoned() {
         settle_tasks(handler, cx);
     }
 }
@@ -295,7 +295,7 @@ fn settle_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
         }
     }
 
-    if cx.core.open.has_abandoned() {
+    if cx.core.writer.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);
     }
 }

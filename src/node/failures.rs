@@ -103,7 +103,7 @@ impl Core {
 
         if request.is_answered() {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
-            match self.open.take_abandoned(request.src(), msg_id.as_str()) {
+            match self.writer.open.take_abandoned(request.src(), msg_id.as_str()) {
                 Some(deferred) => self.answer_error(deferred, error, out),
                 None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
             }
@@ -140,7 +140,7 @@ impl Core {
 
     /// Responds with an error to deferred requests that were dropped without a response.
     pub(super) fn answer_abandoned(&mut self, out: &mut OutBuffer) {
-        while let Some((deferred, cause)) = self.open.pop_abandoned() {
+        while let Some((deferred, cause)) = self.writer.open.pop_abandoned() {
             let text = match cause {
                 DropCause::Handler => "the handler dropped the request without a response".to_owned(),
                 DropCause::Panic => format!("the code that had the request panicked: {}", self.last_panic),
@@ -153,7 +153,7 @@ impl Core {
     pub(super) fn answer_open(&mut self, out: &mut OutBuffer) {
         let start = self.watch_output(out);
         let error = RpcError::new(ErrorCode::CRASH, "the node ended before the request was completed");
-        for deferred in self.open.take_all() {
+        for deferred in self.writer.open.take_all() {
             self.answer_error(deferred, &error, out);
         }
         self.pass_output(start, out);

@@ -125,7 +125,7 @@ impl<'m> Message<'m> {
                         self.writer.end(self.out, address.msg_id.bytes());
                     }
                 });
-                request.close();
+                self.writer.open.close(request);
             }
         }
         Ok(())

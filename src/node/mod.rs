@@ -16,7 +16,7 @@
 //! | `handle`, `tasks`, `oneshot` | async code |
 //! | `task`, `timeout`, `blocking`, `workers` | the handle of a task, a time limit, and closures on other threads |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
-//! | `spare` | memory that later calls reuse |
+//! | `spare` | memory that later calls and responses reuse |
 
 mod admission;
 mod answer;
@@ -276,7 +276,7 @@ impl<H: Handler> Node<H> {
     /// Calls that are [forgotten](Call::forget) and tasks that are [spawned](Context::spawn) do not count.
     pub fn is_idle(&self) -> bool {
         let core = &self.core;
-        if core.open.is_in_use() || self.backlog().has_foreground {
+        if core.writer.open.is_in_use() || self.backlog().has_foreground {
             return false;
         }
         core.boundary.chaos.poll_timeout().is_none() && !core.log.is_busy()

@@ -12,7 +12,6 @@ use super::request::{ReplyState, Request};
 use super::tasks::TaskEnd;
 use super::writer::Draft;
 use crate::json::text::excerpt;
-use crate::telemetry::label::Label;
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
 
@@ -46,14 +45,15 @@ impl Core {
         let msg_id = request.msg_id.filter(|_| !request.is_answered());
         request.reply_state.set(ReplyState::Deferred);
 
-        let address = msg_id.map(|msg_id| ReturnAddress {
-            dest: Label::new(request.src()),
-            msg_id: Label::new(msg_id.as_str()),
-            kind: self.writer.metrics.kind(request.kind()),
-            arrived: self.arrived(),
-            until: self.now + self.config.answer_within,
-        });
-        self.open.insert(address)
+        let Some(msg_id) = msg_id else { return self.writer.open.insert_without_address() };
+        let arrived = self.arrived();
+        self.writer.open.insert(|address| {
+            address.dest.set(request.src());
+            address.msg_id.set(msg_id.as_str());
+            address.kind = self.writer.metrics.kind(request.kind());
+            address.arrived = arrived;
+            address.until = self.now + self.config.answer_within;
+        })
     }
 
     /// See [`Context::answer`](super::Context::answer).

@@ -6,7 +6,7 @@ use std::ops::Range;
 use foldhash::fast::FixedState;
 
 use super::config::Config;
-use super::deferred::Deferred;
+use super::deferred::{Deferred, OpenRequests};
 use super::fields::type_name;
 use super::request::{ReplyState, Request};
 use crate::json::append::append_first;
@@ -40,6 +40,7 @@ pub(super) struct MessageWriter {
     numbering: Numbering,
     /// The state of the unfinished [`Message`](super::Message). It is stored here, because each method of a message moves the message.
     pub(super) draft: Draft,
+    pub(super) open: OpenRequests,
 }
 
 /// Number of headers in the cache.
@@ -73,6 +74,7 @@ impl MessageWriter {
             first_call_id: config.first_call_id.unwrap_or(0),
             numbering: Numbering::new(0),
             draft: Draft::Plain,
+            open: OpenRequests::new(),
         }
     }
 
