@@ -7,9 +7,11 @@ use std::task::{self, Poll, Waker};
 use std::thread;
 
 use super::context::Context;
+use super::failures::panic_text;
 use super::handle::Handle;
 use super::inbox::lock;
 use super::workers::Workers;
+use crate::assertions::record_panic;
 use crate::time::Duration;
 use crate::wire::error::RpcError;
 
@@ -49,6 +51,10 @@ impl<H: 'static> Handle<H> {
         let run = move || {
             let is_wanted = weak_slot.strong_count() > 0;
             let result = is_wanted.then(|| catch_unwind(AssertUnwindSafe(work)));
+            // The panic fails a test even if the future is dropped before it gets the result.
+            if let Some(Err(panic)) = &result {
+                record_panic(&panic_text(&**panic));
+            }
             move || {
                 if let Some(slot) = weak_slot.upgrade() {
                     fill(&slot, result);

@@ -189,7 +189,7 @@ fn end_turn<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let _ = guard(cx, |cx| handler.on_turn_end(cx));
     if !cx.continuations.conditions.is_empty() && check_conditions(handler, cx) {
         // Any command makes the next turn due.
-        cx.continuations.tasks.shared.commands.borrow_mut().push_back(Box::new(|_, _| {}));
+        cx.continuations.tasks.shared.push(Box::new(|_, _| {}));
     }
     if cx.core.writer.open.has_abandoned() {
         cx.core.answer_abandoned(cx.out);

@@ -246,7 +246,7 @@ impl<H: 'static> Handle<H> {
         if let Some(cancellation) = &*self.shared.current.borrow() {
             command = unless_cancelled(Rc::clone(cancellation), command);
         }
-        self.shared.commands.borrow_mut().push_back(command);
+        self.shared.push(command);
     }
 }
 
@@ -349,7 +349,7 @@ impl<H, T, W: Work> Drop for Awaited<H, T, W> {
         let Some(receiver) = self.receiver.take() else { return };
         receiver.forget_waker();
         // This command also runs if its task is cancelled.
-        self.node.shared.commands.borrow_mut().push_back(Box::new(move |_, cx| {
+        self.node.shared.push(Box::new(move |_, cx| {
             if let Some(work) = receiver.take_work() {
                 work.cancel(cx);
             }

@@ -16,7 +16,6 @@ use super::outcome::{CallOutcome, Reply};
 use super::typed::write_whole_body;
 use super::votes::{NoQuorum, Votes};
 use crate::rpc::retry::Policy;
-use crate::time::Duration;
 
 /// A quorum call that is being built: see [`Handle::quorum`] and [`Context::quorum`]. `S` is the handle or the context.
 ///
@@ -133,7 +132,7 @@ impl<S> QuorumCall<S> {
 }
 
 impl<H: 'static> QuorumCall<Context<'_, H>> {
-    /// Sends the requests. `callback` gets the result once, in a later turn, also if no request could be sent.
+    /// Sends the requests. `callback` gets the result once, after the calling code has returned, also if no request could be sent.
     pub fn then(
         mut self,
         callback: impl FnOnce(&mut H, Result<Votes, NoQuorum>, &mut Context<'_, H>) + 'static,
@@ -237,9 +236,10 @@ impl<H: 'static> Context<'_, H> {
 
         if tally.is_decided() {
             let shared = Rc::clone(&shared);
-            self.start_once(Duration::ZERO, is_foreground, move |handler, cx| {
-                end_if_decided(&shared, handler, cx);
-            });
+            self.continuations
+                .tasks
+                .shared
+                .push(Box::new(move |handler, cx| end_if_decided(&shared, handler, cx)));
         }
         Rc::clone(&tally.calls)
     }

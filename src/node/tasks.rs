@@ -55,6 +55,11 @@ pub(super) struct Shared<C> {
 }
 
 impl<C> Shared<C> {
+    #[inline]
+    pub(super) fn push(&self, command: C) {
+        self.commands.borrow_mut().push_back(command);
+    }
+
     /// Runs code of a task that can be cancelled.
     pub(super) fn as_task<T>(&self, cancellation: &Rc<Cancellation>, run: impl FnOnce() -> T) -> T {
         self.current.replace(Some(Rc::clone(cancellation)));

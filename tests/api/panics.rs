@@ -83,6 +83,18 @@ fn a_panic_in_a_command_of_a_task() {
 }
 
 #[test]
+fn a_panic_in_a_blocking_closure_whose_result_is_not_used() {
+    assert_fails(|cx| {
+        let task = cx.spawn(async |node| {
+            node.sleep(SECOND).await;
+            let _ = node.timeout(Duration::ZERO, node.blocking(|| two_leaders())).await;
+            Ok(())
+        });
+        task.unwrap();
+    });
+}
+
+#[test]
 fn a_panic_that_the_handler_catches_is_no_failure() {
     let catching = || Starting(|_| assert!(std::panic::catch_unwind(|| two_leaders()).is_err()));
     assert_eq!(simulate(&Echo, Settings::default(), catching).unwrap().verdict, Verdict::Valid);

@@ -187,7 +187,7 @@ fn a_refusal_after_a_lost_attempt_is_not_definite() {
 }
 
 #[test]
-fn a_result_that_needs_no_response_arrives_in_a_later_turn() {
+fn a_result_that_needs_no_response_arrives_at_once() {
     for (rules, requests, expected) in [
         (json!({"to": [], "needs": 0}), 0, json!([null, [], [], [], []])),
         (json!({"to": ["n2"], "needs": 0}), 1, json!([null, [], [], [], ["n2"]])),
@@ -195,16 +195,16 @@ fn a_result_that_needs_no_response_arrives_in_a_later_turn() {
         (json!({"to": ["n9"], "needs": 1}), 0, json!([1, [], [], ["n9"], []])),
     ] {
         in_both_ways(&rules, |mut election| {
+            assert_eq!(election.requests.pop().unwrap().body["result"], expected, "{rules}");
             assert_eq!(election.requests.len(), requests, "{rules}");
-            assert_eq!(election.result(1), expected, "{rules}");
         });
     }
 }
 
 #[test]
 fn calls_beyond_the_limit_count_as_failed() {
-    let mut election = Election::start("then", &json!({}), Config { max_pending: 2, ..Config::default() });
-    assert_eq!(election.result(1), json!([0, [], [], ["n3", "n4", "n5"], ["n1", "n2"]]));
+    let election = Election::start("then", &json!({}), Config { max_pending: 2, ..Config::default() });
+    assert_eq!(election.requests[2].body["result"], json!([0, [], [], ["n3", "n4", "n5"], ["n1", "n2"]]));
 }
 
 #[test]
