@@ -53,7 +53,8 @@ pub struct NodeArgs {
     /// Maximum length of a line, in bytes or with KiB, MiB, GiB; longer lines are skipped
     #[arg(long, value_name = "SIZE", default_value = "64MiB", value_parser = size)]
     pub max_line: usize,
-    /// Maximum time to wait for pending calls after stdin ends, and for the reader of stdout after SIGTERM
+    /// Maximum time to wait for pending calls after stdin ends, and for the reader of stdout after SIGTERM; with 0, open
+    /// requests get no error
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     pub drain_timeout: Duration,
     /// Maximum number of pending calls to other nodes

@@ -27,6 +27,7 @@ pub struct Deferred {
 #[derive(Debug)]
 pub(super) struct OpenRequests {
     /// All slots that exist, because the node has to respond at its end, also if the handler still has a request.
+    /// The slab keeps 16 bytes for each request of its peak.
     slots: Slots,
     spare: Spare<Rc<Slot>>,
     abandoned: Abandoned,

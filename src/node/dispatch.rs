@@ -205,27 +205,36 @@ fn check_conditions<H>(handler: &H, cx: &mut Context<'_, H>) -> bool {
         if condition.sender.is_closed() {
             return false;
         }
-        // The second check repeats a panic, and reports it.
-        condition.was_true = catch_unwind(AssertUnwindSafe(|| (condition.holds)(handler))).unwrap_or(true);
+        match catch_unwind(AssertUnwindSafe(|| (condition.holds)(handler))) {
+            Ok(is_true) => condition.was_true = is_true,
+            Err(panic) => {
+                // Without a sender, the task also panics.
+                cx.core.count_panic(&*panic);
+                return false;
+            }
+        }
         is_any_true |= condition.was_true;
         true
     });
     is_any_true
 }
 
-/// Runs the task of each marked condition, unless an earlier task has made the condition false.
+/// Runs the tasks of the marked conditions, until one of these tasks has made the next condition false.
 ///
-/// A condition that these tasks make true waits for the next turn. Otherwise it could overtake an older one.
+/// All other conditions wait for the next turn. Otherwise they could overtake an older one.
 #[inline(never)]
 fn continue_waiting_tasks<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     let mut waiting = mem::take(&mut cx.continuations.conditions);
+    let mut is_blocked = false;
     for _ in 0..waiting.len() {
         let Some(condition) = waiting.pop_front() else { break };
-        let is_due = condition.was_true && !condition.sender.is_closed();
+        let is_due = condition.was_true && !is_blocked && !condition.sender.is_closed();
         match guard(cx, |_| is_due && (condition.holds)(handler)) {
-            Ok(false) => waiting.push_back(condition),
+            Ok(false) => {
+                is_blocked |= is_due;
+                waiting.push_back(condition);
+            }
             Ok(true) => condition.sender.send(()),
-            // Without a sender, the task also panics.
             Err(_) => drop(condition),
         }
         settle(handler, cx);

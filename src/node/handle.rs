@@ -210,10 +210,10 @@ impl<H: 'static> Handle<H> {
     /// Waits until a condition on the handler's state is true.
     ///
     /// The node checks the condition at the end of each turn in which code of the handler has run, so a condition that is
-    /// true only within a turn can be missed. Each waiting condition costs two calls in each such turn.
+    /// true only within a turn can be missed. Each waiting condition is called up to three times in such a turn.
     ///
-    /// Tasks whose conditions are true continue one at a time, the longest waiting first. So if each task calls [`with`](Self::with) next, to take a
-    /// lock for instance, the next condition sees that change.
+    /// Tasks whose conditions are true continue one at a time, the longest waiting first. So if each task calls
+    /// [`with`](Self::with) next, to take a lock for instance, the next condition sees that change.
     ///
     /// ```
     /// # use messenger::{Answer, Context, Duration, Handler, Request, RpcError};

@@ -1,7 +1,7 @@
 //! A call to several nodes that needs only some responses.
 
 use std::cell::RefCell;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::{fmt, mem, thread};
@@ -119,6 +119,8 @@ impl<S> QuorumCall<S> {
     }
 
     /// Counts only responses for which `accepts` returns `true`. An error never counts. By default, all others do.
+    ///
+    /// If `accepts` panics, the response is rejected.
     pub fn accept(mut self, accepts: impl FnMut(&Reply<'_>) -> bool + 'static) -> Self {
         self.rules.accepts = Some(Box::new(accepts));
         self
@@ -219,8 +221,10 @@ impl<H: 'static> Context<'_, H> {
             let (shared, name) = (Rc::clone(&shared), Rc::clone(&node));
             let callback = self.continuations.store(move |handler, outcome, cx| {
                 let counted = shared.borrow_mut().count(name, outcome);
+                if let Err(panic) = counted {
+                    cx.core.count_panic(&*panic);
+                }
                 end_if_decided(&shared, handler, cx);
-                counted.unwrap_or_else(|panic| resume_unwind(panic));
             });
 
             let call = self.call(&node, "").whole_body(|line| body.append_to(line)).policy(policy);

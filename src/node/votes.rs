@@ -7,7 +7,7 @@ use super::handle::OwnedReply;
 use super::outcome::CallError;
 use crate::wire::error::{ErrorCode, RpcError};
 
-/// The responses to a [quorum call](super::QuorumCall) until its end. Each list has the order of arrival.
+/// The responses to a [quorum call](super::QuorumCall) until its end. Responses are in the order of their arrival.
 ///
 /// Each receiver is in one list, unless the call had too few receivers and sent nothing.
 #[derive(Clone, Debug, Default)]

@@ -59,7 +59,7 @@ pub struct Options {
     /// the output is written.
     ///
     /// At the end, requests that are still deferred get error 13, unless their clients have
-    /// [timed out](crate::Config::answer_within). With zero they get no response, as the cases of the course expect.
+    /// [timed out](crate::Config::answer_within). With zero they get no response.
     pub drain_timeout: Duration,
     /// Interval between logs of the metrics while messages arrive. [`Duration::MAX`] disables these logs. The metrics are
     /// also logged at the end and on SIGUSR1.

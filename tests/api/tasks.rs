@@ -168,7 +168,7 @@ fn a_panic_in_a_condition_ends_its_task() {
         let mut cluster = start();
         send(&mut cluster, 1, "reach", 1);
         let sent = cluster.deliver("c1", &json!({"type": change, "level": -1}));
-        assert_eq!(sent[0].1["code"], 13);
+        assert_eq!(sent[0].1["text"], "the task of the request panicked: a negative level");
         assert!(!has_deadline(&mut cluster));
     }
 }

@@ -3,7 +3,7 @@
 use messenger::node::Config;
 use messenger::workbench::workload::echo::Echo;
 use messenger::workbench::workload::g_set::GSet;
-use messenger::workbench::{Settings, Verdict, simulate};
+use messenger::workbench::{Fault, Settings, Verdict, simulate};
 use messenger::{Answer, Duration, HandlerFn, handler_fn};
 use serde_json::json;
 
@@ -87,7 +87,7 @@ fn missing_responses_of_a_node_with_a_thread_are_no_failure() {
 
 #[test]
 fn values_that_a_thread_has_not_sent_yet_are_not_lost() {
-    let verdict = |has_remote: bool| {
+    let verdict = |(has_remote, faults): (bool, Vec<Fault>)| {
         let node = || {
             let (mut values, mut remote) = (Vec::new(), None);
             handler_fn(move |request, cx| {
@@ -99,9 +99,12 @@ fn values_that_a_thread_has_not_sent_yet_are_not_lost() {
                 cx.reply(request, "add_ok").send()
             })
         };
-        simulate(&GSet, Settings { nodes: 2, workers: 2, ..Settings::default() }, node).unwrap().verdict
+        simulate(&GSet, Settings { nodes: 2, workers: 2, faults, ..Settings::default() }, node)
+            .unwrap()
+            .verdict
     };
-    assert_eq!([true, false].map(verdict), [Verdict::Unknown, Verdict::Invalid]);
+    let tests = [(true, vec![]), (false, vec![]), (true, vec![Fault::Kill])];
+    assert_eq!(tests.map(verdict), [Verdict::Unknown, Verdict::Invalid, Verdict::Invalid]);
 }
 
 #[test]

@@ -6,21 +6,16 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Time;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::text::format::counted;
-use crate::workbench::verdict::Results;
-use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
 const LONG_RECOVERY: Duration = Duration::from_secs(120);
-
-/// The anomalies of counters and logs that can disappear if the final reads are later.
-const TRANSIENT_ANOMALIES: [&str; 2] = ["wrong-value", "unseen"];
 
 /// Repeats a test whose final reads lack values, with a long recovery. Returns the new test if it is not invalid.
 ///
 /// Returns `None` in real time, where a second run can pass by chance.
 pub(super) fn run_with_long_recovery(tested: &Tested<'_>, failed: &Run) -> Option<Run> {
     let Run { world, results, .. } = failed;
-    if !tested.is_virtual || world.settings().recovery >= LONG_RECOVERY || !lacks_values(world, results) {
+    if !tested.is_virtual || world.settings().recovery >= LONG_RECOVERY || !results.lacks_values(world) {
         return None;
     }
 
@@ -34,20 +29,6 @@ pub(super) fn run_with_long_recovery(tested: &Tested<'_>, failed: &Run) -> Optio
     let is_slow = long.results.verdict != Verdict::Invalid
         && run(world.settings().recovery).results.verdict == Verdict::Invalid;
     is_slow.then_some(long)
-}
-
-fn lacks_values(world: &World, results: &Results) -> bool {
-    let finding = &results.finding;
-    if world.workload().final_phase().is_none()
-        || results.failure.is_some()
-        || finding.verdict() != Verdict::Invalid
-    {
-        return false;
-    }
-
-    let anomalies = finding.anomalies();
-    let is_transient = |anomaly: &String| TRANSIENT_ANOMALIES.contains(&anomaly.as_str());
-    finding.is_mere_lack() || (!anomalies.is_empty() && anomalies.iter().all(is_transient))
 }
 
 /// The seeds that passed only with the long recovery.

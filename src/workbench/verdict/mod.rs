@@ -453,12 +453,34 @@ impl Results {
     /// Blames no node for late values or a late recovery if a simulated node can have waited for another thread.
     fn excuse_delays(&mut self, world: &World) {
         let Some(excuse) = silence::thread_excuse(world) else { return };
-        let lacks_values = self.finding.verdict() == Verdict::Invalid && self.finding.is_mere_lack();
+        // A node can also lack values because it has not persisted them.
+        let has_kills = world.faults().iter().any(|window| window.fault.kills());
+        let lacks_values = self.lacks_values(world) && !has_kills;
         if lacks_values || !self.stuck.is_empty() {
             self.stuck.clear();
             self.verdict = if lacks_values { Verdict::Unknown } else { self.verdict.max(Verdict::Unknown) };
             self.excuse = Some(excuse);
+        } else if self.lacks_values(world) {
+            self.excuse = Some(excuse);
         }
+    }
+
+    /// Whether the checker has found only anomalies that can disappear if the final reads are later.
+    pub(crate) fn lacks_values(&self, world: &World) -> bool {
+        /// The anomalies of counters and logs.
+        const TRANSIENT_ANOMALIES: [&str; 2] = ["wrong-value", "unseen"];
+
+        let finding = &self.finding;
+        if world.workload().final_phase().is_none()
+            || self.failure.is_some()
+            || finding.verdict() != Verdict::Invalid
+        {
+            return false;
+        }
+
+        let anomalies = finding.anomalies();
+        let is_transient = |anomaly: &String| TRANSIENT_ANOMALIES.contains(&anomaly.as_str());
+        finding.is_mere_lack() || (!anomalies.is_empty() && anomalies.iter().all(is_transient))
     }
 
     /// Combines the verdict on the history with the other checks.
