@@ -39,8 +39,10 @@ impl Default for State {
 
 impl State {
     /// The settings with which the calls have the numbers that [`input`](crate::input) responds to.
+    ///
+    /// No response is late, because valgrind on a busy machine can take longer than the timeout of a client.
     pub fn config() -> Config {
-        Config { first_call_id: Some(0), ..Config::default() }
+        Config { first_call_id: Some(0), answer_within: TIMEOUT, ..Config::default() }
     }
 
     /// Returns the response to a request that needs no call.
