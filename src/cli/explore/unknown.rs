@@ -8,7 +8,7 @@ use super::references::References;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
-use crate::workbench::verdict::Results;
+use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
 /// Maximum reasons that get a report. Seeds with further reasons are only counted.
@@ -142,11 +142,14 @@ pub(super) fn conclude(seeds: usize, unknown: usize, harmless: usize) -> (Verdic
 
 /// Whether a test is unknown only because a kind of operation never succeeded, although the nodes served requests at its end.
 fn lacks_only_successes(world: &World, results: &Results) -> bool {
-    !results.stats.without_success.is_empty()
-        && results.failure.is_none()
-        && results.unread.is_empty()
-        && results.unapplied.is_none()
-        && world.slow_nodes().is_empty()
+    let concerns_results = |reason: &Reason| {
+        matches!(
+            reason,
+            Reason::NotObserved(_) | Reason::NothingChecked | Reason::Undecided | Reason::RealTime
+        )
+    };
+    results.reasons.iter().any(|reason| matches!(reason, Reason::NotObserved(_)))
+        && results.reasons.iter().all(concerns_results)
         && world
             .history()
             .iter()

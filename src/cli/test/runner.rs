@@ -84,7 +84,7 @@ impl Runner<'_> {
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let guard = self.exit_on_signal(&folder)?;
         let recorded = report::write_recordings(&world, &folder);
-        let results = check(&world, planned_operations);
+        let results = Results::of_command(&world, planned_operations);
         let command = command_line(std::env::args_os(), world.settings().seed);
         let report = Report {
             cut_short: ending.cut_short.as_deref(),
@@ -221,28 +221,6 @@ impl Runner<'_> {
             std::process::exit(NO_VERDICT.into());
         })
     }
-}
-
-/// Checks a test. `planned_operations` is the number of operations of its plan, if it is a regression test.
-fn check(world: &World, planned_operations: Option<usize>) -> Results {
-    let mut results = Results::of(world);
-    if let Some(operations) = planned_operations {
-        results.accept_short_plan(world, operations);
-    }
-    if is_idle(world, &results) {
-        results.verdict = Verdict::Valid;
-    }
-    results
-}
-
-/// Whether a test with `--rate 0` had only final reads, which all succeeded. Such a test is valid, as in Maelstrom.
-fn is_idle(world: &World, results: &Results) -> bool {
-    let stats = &results.stats.all;
-    world.settings().rate == Some(0.0)
-        && results.verdict == Verdict::Unknown
-        && results.unapplied.is_none()
-        && stats.ok == stats.total()
-        && world.history().iter().all(|operation| operation.is_final)
 }
 
 /// Whether a node has exited, or has failed before its response to `init`.

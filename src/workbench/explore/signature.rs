@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{FailureKind, ProtocolErrorKind, ResponsePart};
-use crate::workbench::verdict::Results;
+use crate::workbench::verdict::{Reason, Results};
 
 /// The most important reason why a test is invalid, without the nodes, clients, times and values that shrinking changes.
 #[derive(Debug, PartialEq, Eq)]
@@ -33,36 +33,33 @@ pub(super) enum Signature<'a> {
 }
 
 impl<'a> Signature<'a> {
-    /// Returns `None` if the test is not invalid. The reasons have the order of [`Results::explain`].
+    /// Returns `None` if the test is not invalid.
     pub(super) fn new(results: &'a Results) -> Option<Self> {
         if results.verdict != Verdict::Invalid {
             return None;
         }
+        results.reasons.iter().find_map(|reason| Self::from_reason(reason, results))
+    }
 
-        if let Some(failure) = results.failure.as_ref().or(results.breaches.first()) {
-            return Some(Self::Failure(&failure.kind));
-        }
-        if !results.silent.is_empty() {
-            return Some(Self::Unresponsive);
-        }
-        if !results.stuck.is_empty() {
-            return Some(Self::Stuck);
-        }
-        if let Some(f) = results.unsupported.first() {
-            return Some(Self::Unsupported(f));
-        }
-        if let Some((_, f)) = results.unread.first() {
-            return Some(Self::Unread(f));
-        }
-        if results.finding.verdict() == Verdict::Invalid {
-            return Some(Self::from_finding(results));
-        }
-
-        let mut without_success = results.stats.without_success.iter();
-        match without_success.find(|(_, verdict)| **verdict == Verdict::Invalid) {
-            Some((f, _)) => Some(Self::NoSuccess(f)),
-            None => Some(Self::Unavailable),
-        }
+    /// Returns `None` for a reason that is a limit of the test or of its checker.
+    fn from_reason(reason: &'a Reason, results: &'a Results) -> Option<Self> {
+        Some(match reason {
+            Reason::Ended(_) => Self::Failure(&results.failure.as_ref()?.kind),
+            Reason::ProtocolError => Self::Failure(&results.breaches.first()?.kind),
+            Reason::Unresponsive => Self::Unresponsive,
+            Reason::NoRecovery => Self::Stuck,
+            Reason::Unsupported(kind) => Self::Unsupported(kind),
+            Reason::Unread(kind) => Self::Unread(kind),
+            Reason::Anomaly => Self::from_finding(results),
+            Reason::NoSuccess(kind) => Self::NoSuccess(kind),
+            Reason::Unavailable => Self::Unavailable,
+            Reason::Undecided
+            | Reason::NothingChecked
+            | Reason::NotObserved(_)
+            | Reason::RealTime
+            | Reason::BusyMachine
+            | Reason::PowerLossNotApplied => return None,
+        })
     }
 
     fn from_finding(results: &Results) -> Self {

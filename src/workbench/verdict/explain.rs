@@ -1,6 +1,6 @@
 //! The results of a test as sentences.
 
-use super::{Results, SilentNode};
+use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::{Verdict, kafka};
 use crate::workbench::text::format::{Seconds, counted};
@@ -11,9 +11,15 @@ impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
         let mut sentences = Vec::new();
-        self.explain_failure(&mut sentences);
-        self.explain_protocol_errors(&mut sentences);
-        self.explain_debugger(&mut sentences);
+        let is_unknown = self.verdict == Verdict::Unknown && self.failure.is_none();
+        if is_unknown {
+            // Without wrong results, a limit of the test is the reason for the verdict.
+            sentences.extend(self.excuse.iter().chain(&self.unapplied).cloned());
+        }
+        for reason in &self.reasons {
+            self.explain_nodes(reason, &mut sentences);
+        }
+
         if self.failure.is_some() {
             self.explain_swapped(&mut sentences);
             sentences.extend(self.describe_causes());
@@ -23,25 +29,38 @@ impl Results {
             return sentences;
         }
 
-        // The excuse is the reason for the verdict, unless there are wrong results.
-        let is_excused = self.verdict == Verdict::Unknown;
-        sentences.extend(self.excuse.clone().filter(|_| is_excused));
-        sentences.extend(self.unapplied.clone().filter(|_| is_excused));
-        self.explain_unresponsive(&mut sentences);
-        sentences.extend_from_slice(&self.stuck);
-        self.explain_unsupported(&mut sentences);
-        self.explain_unread(&mut sentences);
         self.explain_finding(&mut sentences);
         sentences.extend_from_slice(&self.losses);
         self.explain_stats(&mut sentences);
 
-        sentences.extend(self.excuse.clone().filter(|_| !is_excused));
+        sentences.extend(self.excuse.clone().filter(|_| !is_unknown));
         sentences.extend(self.notes.iter().cloned());
         self.explain_limit(&mut sentences);
         self.explain_unexpected_messages(&mut sentences);
         self.explain_polling(&mut sentences);
         self.explain_unused_nodes(&mut sentences);
         sentences
+    }
+
+    /// Adds the sentences of a reason that concerns single nodes. The checker and the counts explain their own results.
+    fn explain_nodes(&self, reason: &Reason, sentences: &mut Vec<String>) {
+        match reason {
+            Reason::Ended(_) => self.explain_failure(sentences),
+            Reason::ProtocolError => self.explain_protocol_errors(sentences),
+            Reason::Unresponsive => self.explain_unresponsive(sentences),
+            Reason::NoRecovery => sentences.extend_from_slice(&self.stuck),
+            Reason::Unsupported(_) => self.explain_unsupported(sentences),
+            Reason::Unread(_) => self.explain_unread(sentences),
+            Reason::Anomaly
+            | Reason::Undecided
+            | Reason::NothingChecked
+            | Reason::NoSuccess(_)
+            | Reason::NotObserved(_)
+            | Reason::Unavailable
+            | Reason::RealTime
+            | Reason::BusyMachine
+            | Reason::PowerLossNotApplied => {}
+        }
     }
 
     /// Whether Maelstrom has the workload, and its checks found nothing.
@@ -72,6 +91,9 @@ impl Results {
         if let Some(line) = line {
             sentences.push(format!("the line: {line}"));
         }
+        if self.breaches.is_empty() {
+            self.explain_debugger(sentences);
+        }
     }
 
     fn explain_protocol_errors(&self, sentences: &mut Vec<String>) {
@@ -87,6 +109,7 @@ impl Results {
                 sentences.push(format!("Maelstrom does not report this: {instead}"));
             }
         }
+        self.explain_debugger(sentences);
     }
 
     fn explain_debugger(&self, sentences: &mut Vec<String>) {

@@ -4,9 +4,11 @@ mod errors;
 mod evidence;
 mod explain;
 mod faults;
+mod judge;
 mod logged;
 mod order;
-mod short_plan;
+mod purpose;
+mod reason;
 pub(crate) mod silence;
 #[doc(hidden)]
 pub mod why;
@@ -14,6 +16,8 @@ pub mod why;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::reason::Purpose;
+pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
 use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
@@ -79,12 +83,14 @@ pub struct Results {
     pub cut_short: Option<(String, Instant)>,
     /// Nodes that polled without waiting in virtual time, and when each node was first seen to do this.
     pub polling: BTreeMap<usize, Instant>,
+    /// Why the test is not valid, the most important reason first. A valid test can have reasons that its purpose accepts.
+    pub(crate) reasons: Vec<Reason>,
     /// Nodes that served no request after the faults, as sentences.
-    pub(crate) stuck: Vec<String>,
+    stuck: Vec<String>,
     /// What files lost in the power losses of an invalid test, as sentences.
     losses: Vec<String>,
     /// A power loss that could not be applied, as a sentence.
-    pub(crate) unapplied: Option<String>,
+    unapplied: Option<String>,
     /// The error messages by code and text, as sentences.
     pub(crate) errors: Vec<String>,
     pub(crate) names: Arc<Names>,
@@ -151,8 +157,13 @@ impl Judgement {
         Self::from_finding(finding, history, workload, settings, faults, names)
     }
 
-    /// Checks a test that has ended.
-    fn of_test(world: &World, names: Arc<Names>) -> Self {
+    /// Checks a test that has ended, or a recorded history.
+    fn of_world(world: &World) -> Self {
+        let names = Arc::new(Names::of_clients(world.clients().clone()));
+        if world.is_recorded() {
+            return Self::with_names(world.history(), world.workload(), world.settings(), None, names);
+        }
+
         let (history, settings, faults) = (world.history(), world.settings(), world.faults());
         let test = CompletedTest {
             history,
@@ -337,29 +348,28 @@ fn affects(window: &Window, operation: Interval, recovery: Duration) -> bool {
 impl Results {
     /// Checks a completed test.
     pub fn of(world: &World) -> Self {
-        let names = Arc::new(Names::of_clients(world.clients().clone()));
-        let judgement = if world.is_recorded() {
-            Judgement::with_names(world.history(), world.workload(), world.settings(), None, names)
-        } else {
-            Judgement::of_test(world, names)
-        };
-        Self::from_judgement(world, judgement)
+        Self::new(world, Judgement::of_world(world), Purpose::Find)
     }
 
-    /// The results of a test or a recorded history. `judgement` is the result of checking its history.
+    /// Checks a test of `messenger test`, which can be idle or a regression test.
+    ///
+    /// `planned_operations` is the number of operations of its plan, if it repeats a test that had a verdict.
+    pub(crate) fn of_command(world: &World, planned_operations: Option<usize>) -> Self {
+        let judgement = Judgement::of_world(world);
+        let purpose = purpose::of_command(world, planned_operations, judgement.verdict);
+        Self::new(world, judgement, purpose)
+    }
+
+    /// The results of a recorded history. `judgement` is the result of checking it.
     pub(crate) fn from_judgement(world: &World, judgement: Judgement) -> Self {
+        Self::new(world, judgement, Purpose::Find)
+    }
+
+    fn new(world: &World, judgement: Judgement, purpose: Purpose) -> Self {
         let history = world.history();
         let settings = world.settings();
-        let Judgement { mut verdict, finding, mut stats, mut notes, names, workload, .. } = judgement;
-
+        let Judgement { verdict, finding, stats, mut notes, names, workload, .. } = judgement;
         notes.extend(world.left_out());
-        // A correct node that lacks processor time can miss every timeout.
-        if !world.starved_nodes().is_empty() {
-            stats.verdict = stats.verdict.min(Verdict::Unknown);
-        }
-        if !world.slow_nodes().is_empty() {
-            verdict = verdict.max(Verdict::Unknown);
-        }
 
         let mut results = Self {
             verdict,
@@ -386,6 +396,7 @@ impl Results {
             was_paused: world.faults().iter().any(|window| window.fault == Fault::Pause),
             cut_short: world.cut_short().map(|(limit, at)| (limit.to_owned(), at)),
             polling: world.polling().clone(),
+            reasons: Vec::new(),
             stuck: faults::stuck_nodes(world),
             losses: Vec::new(),
             unapplied: faults::unapplied_power_loss(world),
@@ -396,73 +407,8 @@ impl Results {
             threads: world.waits().threads.clone(),
             excuse: None,
         };
-
-        results.excuse_failure(world);
-        results.excuse_silence(world);
-        results.excuse_delays(world);
-        results.verdict = results.overall_verdict();
-        if results.verdict != Verdict::Valid {
-            results.errors.extend(logged::describe(world, &results.names));
-        }
-        if results.verdict == Verdict::Invalid {
-            results.losses = faults::losses(world);
-            results.why = results.find_causes(world);
-        } else {
-            results.notes.extend(faults::missing_recovery(world));
-            results.notes.extend(faults::empty_data_folders(world));
-        }
+        results.judge(world, verdict, purpose);
         results
-    }
-
-    /// Adds the waits of a stuck node to its failure. The failure is unknown if virtual time can be its cause.
-    fn excuse_failure(&mut self, world: &World) {
-        let (Some(node), Some(failure)) = (silence::stuck_node(world), &mut self.failure) else { return };
-        if let Some(excuse) = silence::excuse(world, silence::stuck_since(world)) {
-            failure.verdict = Verdict::Unknown;
-            failure.reason = format!("{}, but {excuse}", failure.reason);
-        } else if let Some(threads) = self.threads.get(&node) {
-            failure.reason = format!("{}; {threads}", failure.reason);
-        }
-    }
-
-    /// Makes the verdict at least unknown, and blames no node for missing responses, if virtual time can be their cause.
-    fn excuse_silence(&mut self, world: &World) {
-        let mut excuse = None;
-        self.silent.retain(|silent| {
-            let found = silence::excuse(world, silent.since);
-            found.map(|found| excuse = Some(found)).is_none()
-        });
-
-        let lacks_successes = self.stats.verdict != Verdict::Valid || !self.unread.is_empty();
-        if lacks_successes
-            && self.silent.is_empty()
-            && self.unsupported.is_empty()
-            && let Some(first) = world.history().iter().find(|invocation| invocation.answer().is_none())
-            && let Some(found) = silence::excuse(world, first.interval.invoked)
-        {
-            self.stats.verdict = self.stats.verdict.min(Verdict::Unknown);
-            excuse = Some(found);
-        }
-
-        if excuse.is_some() {
-            self.verdict = self.verdict.max(Verdict::Unknown);
-        }
-        self.excuse = excuse;
-    }
-
-    /// Blames no node for late values or a late recovery if a simulated node can have waited for another thread.
-    fn excuse_delays(&mut self, world: &World) {
-        let Some(excuse) = silence::thread_excuse(world) else { return };
-        // A node can also lack values because it has not persisted them.
-        let has_kills = world.faults().iter().any(|window| window.fault.kills());
-        let lacks_values = self.lacks_values(world) && !has_kills;
-        if lacks_values || !self.stuck.is_empty() {
-            self.stuck.clear();
-            self.verdict = if lacks_values { Verdict::Unknown } else { self.verdict.max(Verdict::Unknown) };
-            self.excuse = Some(excuse);
-        } else if self.lacks_values(world) {
-            self.excuse = Some(excuse);
-        }
     }
 
     /// Whether the checker has found only anomalies that can disappear if the final reads are later.
@@ -481,25 +427,6 @@ impl Results {
         let anomalies = finding.anomalies();
         let is_transient = |anomaly: &String| TRANSIENT_ANOMALIES.contains(&anomaly.as_str());
         finding.is_mere_lack() || (!anomalies.is_empty() && anomalies.iter().all(is_transient))
-    }
-
-    /// Combines the verdict on the history with the other checks.
-    fn overall_verdict(&self) -> Verdict {
-        if !self.silent.is_empty() || !self.stuck.is_empty() || !self.breaches.is_empty() {
-            return Verdict::Invalid;
-        }
-        if let Some(failure) = &self.failure {
-            return failure.verdict;
-        }
-
-        let mut verdict = self.verdict;
-        if self.is_test {
-            verdict = verdict.max(self.stats.verdict);
-        }
-        if !self.unread.is_empty() || self.unapplied.is_some() {
-            verdict = verdict.max(Verdict::Unknown);
-        }
-        verdict
     }
 
     fn find_causes(&self, world: &World) -> Vec<Why> {

@@ -1,0 +1,148 @@
+//! Finds the reasons for the verdict among the results of a test.
+
+use super::reason::{self, Purpose, Reason};
+use super::{Results, faults, logged, silence};
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::counted;
+use crate::workbench::workload::UnknownCause;
+use crate::workbench::world::World;
+
+impl Results {
+    /// Sets the reasons, the verdict, and the explanations that only some verdicts have.
+    ///
+    /// `checked` is the verdict on the history alone.
+    pub(super) fn judge(&mut self, world: &World, checked: Verdict, purpose: Purpose) {
+        self.excuse_failure(world);
+        self.excuse_silence(world);
+        let are_values_late = self.excuse_delays(world);
+
+        self.reasons = self.reasons_of_nodes();
+        if self.failure.is_none() {
+            self.reasons.extend(self.reason_of_checker(checked).filter(|_| !are_values_late));
+            self.reasons.extend(self.reasons_of_counts());
+            self.reasons.extend(self.reasons_of_machine(world));
+        }
+        self.verdict = reason::verdict(&self.reasons, purpose);
+
+        if purpose == Purpose::Regression && self.verdict < reason::verdict(&self.reasons, Purpose::Find) {
+            self.note_short_plan(world);
+        }
+        if self.verdict != Verdict::Valid {
+            self.errors.extend(logged::describe(world, &self.names));
+        }
+        if self.verdict == Verdict::Invalid {
+            self.losses = faults::losses(world);
+            self.why = self.find_causes(world);
+        } else {
+            self.notes.extend(faults::missing_recovery(world));
+            self.notes.extend(faults::empty_data_folders(world));
+        }
+    }
+
+    fn reasons_of_nodes(&self) -> Vec<Reason> {
+        let mut reasons = Vec::from_iter(self.failure.as_ref().map(|failure| Reason::Ended(failure.verdict)));
+        reasons.extend(self.breaches.first().map(|_| Reason::ProtocolError));
+        reasons.extend(self.silent.first().map(|_| Reason::Unresponsive));
+        reasons.extend(self.stuck.first().map(|_| Reason::NoRecovery));
+        if self.failure.is_none() {
+            reasons.extend(self.unsupported.first().map(|kind| Reason::Unsupported(kind)));
+            reasons.extend(self.unread.first().map(|(_, kind)| Reason::Unread(kind)));
+        }
+        reasons
+    }
+
+    fn reason_of_checker(&self, checked: Verdict) -> Option<Reason> {
+        match checked {
+            Verdict::Valid => None,
+            Verdict::Invalid => Some(Reason::Anomaly),
+            Verdict::Unknown => Some(match self.finding.unknown_cause() {
+                UnknownCause::NothingToCheck => Reason::NothingChecked,
+                UnknownCause::Undecided => Reason::Undecided,
+            }),
+        }
+    }
+
+    /// A recorded history needs no successes, because its faults are unknown.
+    fn reasons_of_counts(&self) -> Vec<Reason> {
+        if !self.is_test {
+            return Vec::new();
+        }
+
+        // An excuse lowers the verdict of all counts, and not that of a kind.
+        let is_to_blame = self.stats.verdict == Verdict::Invalid;
+        let kinds = self.stats.without_success.iter().map(|(kind, verdict)| match verdict {
+            Verdict::Invalid if is_to_blame => Reason::NoSuccess(kind.clone()),
+            _ => Reason::NotObserved(kind.clone()),
+        });
+        kinds.chain((is_to_blame && !self.stats.is_available).then_some(Reason::Unavailable)).collect()
+    }
+
+    fn reasons_of_machine(&self, world: &World) -> impl Iterator<Item = Reason> + use<> {
+        let has_missed_timeouts = !self.stats.is_available && !world.starved_nodes().is_empty();
+        let reasons = [
+            (self.excuse.is_some(), Reason::RealTime),
+            (!world.slow_nodes().is_empty() || has_missed_timeouts, Reason::BusyMachine),
+            (self.unapplied.is_some(), Reason::PowerLossNotApplied),
+        ];
+        reasons.into_iter().filter_map(|(applies, reason)| applies.then_some(reason))
+    }
+
+    /// Turns what a short plan has not shown into notes.
+    fn note_short_plan(&mut self, world: &World) {
+        self.stats.verdict = Verdict::Valid;
+        let unobserved = std::mem::take(&mut self.stats.without_success).into_keys();
+        self.notes.extend(unobserved.map(|kind| format!("never observed: a successful {kind}")));
+
+        let operations =
+            world.history().iter().filter(|invocation| !invocation.is_final && !invocation.is_probe);
+        self.notes.push(format!(
+            "no result is wrong, but a plan with {} tests little: search again with `explore`",
+            counted(operations.count(), "operation")
+        ));
+    }
+
+    /// Adds the waits of a stuck node to its failure. The failure is unknown if virtual time can be its cause.
+    fn excuse_failure(&mut self, world: &World) {
+        let (Some(node), Some(failure)) = (silence::stuck_node(world), &mut self.failure) else { return };
+        if let Some(excuse) = silence::excuse(world, silence::stuck_since(world)) {
+            failure.verdict = Verdict::Unknown;
+            failure.reason = format!("{}, but {excuse}", failure.reason);
+        } else if let Some(threads) = self.threads.get(&node) {
+            failure.reason = format!("{}; {threads}", failure.reason);
+        }
+    }
+
+    /// Blames no node for missing responses if virtual time or a busy machine can be their cause.
+    fn excuse_silence(&mut self, world: &World) {
+        let mut excuse = None;
+        self.silent.retain(|silent| {
+            let found = silence::excuse(world, silent.since);
+            found.map(|found| excuse = Some(found)).is_none()
+        });
+
+        let lacks_successes = self.stats.verdict != Verdict::Valid || !self.unread.is_empty();
+        let may_be_excused = lacks_successes && self.silent.is_empty() && self.unsupported.is_empty();
+        let first_failed = world.history().iter().find(|invocation| invocation.answer().is_none());
+        let for_counts = first_failed
+            .filter(|_| may_be_excused)
+            .and_then(|first| silence::excuse(world, first.interval.invoked));
+
+        if for_counts.is_some() || !world.starved_nodes().is_empty() {
+            self.stats.verdict = self.stats.verdict.min(Verdict::Unknown);
+        }
+        self.excuse = for_counts.or(excuse);
+    }
+
+    /// Blames no node for a late recovery if a simulated node can have waited for another thread. Returns whether that
+    /// thread also explains the anomalies.
+    fn excuse_delays(&mut self, world: &World) -> bool {
+        let Some(excuse) = silence::thread_excuse(world) else { return false };
+        let lacks_values = self.lacks_values(world);
+        if lacks_values || !self.stuck.is_empty() {
+            self.stuck.clear();
+            self.excuse = Some(excuse);
+        }
+        // A node can also lack values because it has not persisted them.
+        lacks_values && !world.faults().iter().any(|window| window.fault.kills())
+    }
+}

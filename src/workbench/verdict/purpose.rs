@@ -1,0 +1,49 @@
+//! Finds the purpose of a test of `messenger test`.
+
+use super::reason::Purpose;
+use crate::wire::error::ErrorCode;
+use crate::workbench::checker::Verdict;
+use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::world::World;
+
+/// Maximum operations of a short plan.
+const OPERATIONS_MAX: usize = 20;
+
+/// `planned_operations` is the number of operations of the test's plan, if it repeats one. `checked` is the checker's verdict.
+pub(super) fn of_command(world: &World, planned_operations: Option<usize>, checked: Verdict) -> Purpose {
+    if planned_operations.is_some_and(|operations| is_regression_test(world, operations, checked)) {
+        Purpose::Regression
+    } else if is_idle(world) {
+        Purpose::Idle
+    } else {
+        Purpose::Find
+    }
+}
+
+fn is_regression_test(world: &World, operations: usize, checked: Verdict) -> bool {
+    // A reduction that reached its time limit leaves a longer plan. It has enough results for its checker.
+    let is_partly_reduced = world.settings().search.requires_progress && checked == Verdict::Valid;
+    let is_short = operations <= OPERATIONS_MAX || is_partly_reduced;
+    let is_served = operations == 0 || world.history().iter().any(has_result);
+    is_short && is_served && world.cut_short().is_none() && world.starved_nodes().is_empty()
+}
+
+/// Whether a test with `--rate 0` had only final reads, which all succeeded.
+fn is_idle(world: &World) -> bool {
+    let has_succeeded = |invocation: &Invocation| {
+        invocation.answer().is_some()
+            || invocation.is_probe
+            || !world.workload().counts(invocation.operation.f)
+    };
+    world.settings().rate == Some(0.0)
+        && world.history().iter().all(|invocation| invocation.is_final && has_succeeded(invocation))
+}
+
+/// Whether an operation succeeded, or failed because of the value of its key.
+fn has_result(invocation: &Invocation) -> bool {
+    invocation.answer().is_some()
+        || matches!(
+            invocation.error,
+            Some(ErrorKind::Code(ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED))
+        )
+}

@@ -1,0 +1,133 @@
+//! The reasons for the verdict of a test. The verdict, the order of the sentences and the signature follow from them.
+
+use crate::workbench::checker::Verdict;
+
+/// A reason why a test is not valid. The fields of [`Results`](super::Results) have its details.
+///
+/// The variants are in the order of their importance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    /// A node has ended the test early. The history is incomplete, so no reason of a checker follows.
+    Ended(Verdict),
+    ProtocolError,
+    /// A node stopped responding.
+    Unresponsive,
+    /// A node served no request after the faults.
+    NoRecovery,
+    /// Each operation of this kind failed with error 10. It is the cause of a [`NoSuccess`](Self::NoSuccess).
+    Unsupported(&'static str),
+    /// No final operation of this kind succeeded on a node.
+    Unread(&'static str),
+    /// The checker has found wrong results.
+    Anomaly,
+    /// The checker could not decide: for example, a search reached its limit.
+    Undecided,
+    /// The history has no results that could be wrong.
+    NothingChecked,
+    /// No operation of this kind succeeded, and no fault or election explains that.
+    NoSuccess(String),
+    /// No operation of this kind succeeded, as can happen to a correct node.
+    NotObserved(String),
+    /// Fewer operations succeeded than the availability requires.
+    Unavailable,
+    /// A node depends on real time, which can be the cause of missing responses or values.
+    RealTime,
+    /// A node lacked CPU time.
+    BusyMachine,
+    PowerLossNotApplied,
+}
+
+impl Reason {
+    /// The best verdict of a test with this reason.
+    const fn verdict(&self) -> Verdict {
+        match self {
+            Self::Ended(verdict) => *verdict,
+            Self::ProtocolError
+            | Self::Unresponsive
+            | Self::NoRecovery
+            | Self::Anomaly
+            | Self::NoSuccess(_)
+            | Self::Unavailable => Verdict::Invalid,
+            Self::Unread(_)
+            | Self::Undecided
+            | Self::NothingChecked
+            | Self::NotObserved(_)
+            | Self::RealTime
+            | Self::BusyMachine
+            | Self::PowerLossNotApplied => Verdict::Unknown,
+            Self::Unsupported(_) => Verdict::Valid,
+        }
+    }
+}
+
+/// What a test is run for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// To find wrong results. Such a test is valid only if it could have found some.
+    Find,
+    /// To start and watch the nodes, with `--rate 0`. It is valid without operations, as in Maelstrom.
+    Idle,
+    /// To repeat a short plan, such as a reduced one. It is valid if no result is wrong.
+    Regression,
+}
+
+impl Purpose {
+    /// Whether a test with this purpose is valid in spite of a reason.
+    const fn accepts(self, reason: &Reason) -> bool {
+        match self {
+            Self::Find => false,
+            Self::Idle => matches!(reason, Reason::NothingChecked),
+            Self::Regression => matches!(reason, Reason::NothingChecked | Reason::NotObserved(_)),
+        }
+    }
+}
+
+/// Computes the verdict of a test.
+pub(super) fn verdict(reasons: &[Reason], purpose: Purpose) -> Verdict {
+    let remaining = reasons.iter().filter(|reason| !purpose.accepts(reason));
+    remaining.map(Reason::verdict).max().unwrap_or(Verdict::Valid)
+}
+
+#[cfg(test)]
+mod tests {
+    use Verdict::{Invalid, Unknown, Valid};
+
+    use super::*;
+
+    const PURPOSES: [Purpose; 3] = [Purpose::Find, Purpose::Idle, Purpose::Regression];
+
+    #[test]
+    fn each_reason_has_a_verdict_for_each_purpose() {
+        let table = [
+            (Reason::Ended(Invalid), [Invalid, Invalid, Invalid]),
+            (Reason::Ended(Unknown), [Unknown, Unknown, Unknown]),
+            (Reason::ProtocolError, [Invalid, Invalid, Invalid]),
+            (Reason::Unresponsive, [Invalid, Invalid, Invalid]),
+            (Reason::NoRecovery, [Invalid, Invalid, Invalid]),
+            (Reason::Unsupported("cas"), [Valid, Valid, Valid]),
+            (Reason::Unread("read"), [Unknown, Unknown, Unknown]),
+            (Reason::Anomaly, [Invalid, Invalid, Invalid]),
+            (Reason::Undecided, [Unknown, Unknown, Unknown]),
+            (Reason::NothingChecked, [Unknown, Valid, Valid]),
+            (Reason::NoSuccess("cas".into()), [Invalid, Invalid, Invalid]),
+            (Reason::NotObserved("cas".into()), [Unknown, Unknown, Valid]),
+            (Reason::Unavailable, [Invalid, Invalid, Invalid]),
+            (Reason::RealTime, [Unknown, Unknown, Unknown]),
+            (Reason::BusyMachine, [Unknown, Unknown, Unknown]),
+            (Reason::PowerLossNotApplied, [Unknown, Unknown, Unknown]),
+        ];
+        for (reason, expected) in table {
+            let verdicts = PURPOSES.map(|purpose| verdict(std::slice::from_ref(&reason), purpose));
+            assert_eq!(verdicts, expected, "{reason:?}");
+        }
+    }
+
+    #[test]
+    fn an_accepted_reason_does_not_hide_another_one() {
+        for purpose in PURPOSES {
+            assert_eq!(verdict(&[], purpose), Valid);
+            assert_eq!(verdict(&[Reason::NothingChecked, Reason::RealTime], purpose), Unknown);
+            assert_eq!(verdict(&[Reason::Anomaly, Reason::RealTime], purpose), Invalid);
+        }
+    }
+}
