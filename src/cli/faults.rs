@@ -3,7 +3,7 @@
 use std::io;
 
 use super::terminal::invalid;
-use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::fault::{Fault, Kind, Needs};
 use crate::workbench::environment::settings::Settings;
 
 /// A value of `--nemesis`.
@@ -14,38 +14,29 @@ pub(super) enum Nemesis {
     None,
 }
 
-/// The values with their help.
-pub(super) const NEMESES: [(Nemesis, &str); 15] = [
-    (Nemesis::Kind(Fault::Partition), "Drop all messages between some nodes"),
-    (Nemesis::Kind(Fault::Loss), "Drop some messages between nodes"),
-    (Nemesis::Kind(Fault::Duplicate), "Deliver some messages between nodes twice"),
-    (Nemesis::Kind(Fault::Slow), "Delay messages between nodes"),
-    (Nemesis::Kind(Fault::Reorder), "Let messages between nodes overtake each other"),
-    (Nemesis::Kind(Fault::Service), "Drop or delay some responses of services"),
-    (Nemesis::Kind(Fault::Pause), "Stop nodes, and let them continue"),
-    (
-        Nemesis::Kind(Fault::Kill),
-        "Kill nodes, and start them again with their data folders ($MESSENGER_DATA)",
-    ),
-    (Nemesis::Kind(Fault::PowerLoss), "Kill nodes, and lose or tear data that was not synced (virtual time)"),
-    (Nemesis::Kind(Fault::StrictPowerLoss), "Also undo names whose folder was not synced (virtual time)"),
-    (Nemesis::Kind(Fault::DiskError), "Fail some writes and syncs in the data folder (virtual time)"),
-    (Nemesis::Kind(Fault::Clock), "Let clocks jump or drift (virtual time)"),
-    (Nemesis::Kind(Fault::Stall), "Hold threads at some system calls (virtual time)"),
-    (Nemesis::All, "Every kind that the test can inject"),
-    (Nemesis::None, "No random faults"),
-];
-
-/// The faults of messages between nodes.
-pub(super) const NETWORK_FAULTS: [Fault; 5] =
-    [Fault::Partition, Fault::Loss, Fault::Duplicate, Fault::Slow, Fault::Reorder];
-
-/// Whether a fault acts on the files in a data folder.
-pub(super) const fn needs_files(fault: Fault) -> bool {
-    matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss | Fault::DiskError)
-}
-
 impl Nemesis {
+    /// All values, by group.
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        let mut faults = Fault::EVERY.to_vec();
+        faults.sort_by_key(|fault| (fault.kind().group.needs(), fault.kind().group));
+        faults.into_iter().map(Self::Kind).chain([Self::All, Self::None])
+    }
+
+    pub(super) fn help(self) -> String {
+        match self {
+            Self::Kind(fault) => {
+                let Kind { help, group, .. } = fault.kind();
+                if group.needs() == Needs::Nothing {
+                    help.to_owned()
+                } else {
+                    format!("{help} (virtual time)")
+                }
+            }
+            Self::All => "Every kind that the test can inject".to_owned(),
+            Self::None => "No random faults".to_owned(),
+        }
+    }
+
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Kind(fault) => fault.name(),
@@ -75,10 +66,10 @@ impl Driver {
     }
 
     pub(super) const fn can_inject(self, fault: Fault) -> bool {
-        match fault {
-            Fault::DiskError | Fault::Stall => matches!(self, Self::Traced),
-            Fault::PowerLoss | Fault::StrictPowerLoss | Fault::Clock => !matches!(self, Self::RealTime),
-            _ => true,
+        match fault.kind().group.needs() {
+            Needs::Nothing => true,
+            Needs::VirtualTime => !matches!(self, Self::RealTime),
+            Needs::Tracer => matches!(self, Self::Traced),
         }
     }
 

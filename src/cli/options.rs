@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command, Id};
 
-use super::faults::{Driver, NEMESES, Nemesis};
+use super::faults::{Driver, Nemesis};
 use super::input::read_text;
 use super::terminal::invalid;
 use crate::args::{millis, seconds};
@@ -230,7 +230,11 @@ fn distributions() -> OneOf<Distribution> {
 }
 
 fn nemeses() -> OneOf<Nemesis> {
-    OneOf(NEMESES.map(|(nemesis, about)| (PossibleValue::new(nemesis.name()).help(about), nemesis)).into())
+    OneOf(
+        Nemesis::all()
+            .map(|nemesis| (PossibleValue::new(nemesis.name()).help(nemesis.help()), nemesis))
+            .collect(),
+    )
 }
 
 /// Parses `--bin`.

@@ -4,12 +4,12 @@ use std::io;
 
 use super::args::ExploreArgs;
 use super::data_folder::DataFolder;
-use crate::cli::faults::{Driver, NETWORK_FAULTS, needs_files};
+use crate::cli::faults::Driver;
 use crate::cli::nodes::check_fault_nodes;
 use crate::cli::options::Concurrency;
 use crate::cli::terminal::invalid;
 use crate::time::Duration;
-use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::{Drawn, Swarm};
@@ -76,12 +76,12 @@ impl Seeds {
         let has_defaults = args.plan.is_none() && args.load.nemesis.is_none() && args.load.fault.is_empty();
         // A correct node misses the required availability if it is stopped.
         let stops_nodes = has_defaults && args.workload.availability.is_none();
-        if stops_nodes || fixed.has_fault(needs_files) {
+        if stops_nodes || fixed.has_fault(Fault::needs_files) {
             self.data_folder = DataFolder::check(args, self.driver, fixed)?;
         }
 
         if has_defaults {
-            fixed.faults.extend(NETWORK_FAULTS);
+            fixed.faults.extend(Group::Network.faults());
         }
         if stops_nodes {
             fixed.faults.push(Fault::Pause);

@@ -80,7 +80,6 @@ pub(super) fn scope(world: &World) -> Scope {
 
     let counts_writes = settings.planned_faults.iter().any(|planned| planned.action.is_armed())
         || (settings.search.kills_between_writes && settings.faults.contains(&Fault::Kill));
-    let changes_files = settings
-        .has_fault(|fault| matches!(fault, Fault::PowerLoss | Fault::StrictPowerLoss | Fault::DiskError));
+    let changes_files = settings.has_fault(Fault::needs_files);
     Scope { writes, has_disk_faults: counts_writes || changes_files }
 }

@@ -69,26 +69,104 @@ impl Fault {
 
     /// Whether the fault ends the process of a node.
     pub(crate) const fn kills(self) -> bool {
-        matches!(self, Self::Kill | Self::PowerLoss | Self::StrictPowerLoss)
+        matches!(self.kind().group, Group::Kills | Group::PowerLosses)
     }
 
     /// The fault's name on the command line and in reports.
     pub const fn name(self) -> &'static str {
+        self.kind().name
+    }
+
+    /// Describes the kind.
+    pub(crate) const fn kind(self) -> Kind {
+        use Group::{Clocks, Disks, Kills, Network, Pauses, PowerLosses, Services, Threads};
+
+        let (name, group, help) = match self {
+            Self::Partition => ("partition", Network, "Drop all messages between some nodes"),
+            Self::Loss => ("loss", Network, "Drop some messages between nodes"),
+            Self::Duplicate => ("duplicate", Network, "Deliver some messages between nodes twice"),
+            Self::Slow => ("slow", Network, "Delay messages between nodes"),
+            Self::Reorder => ("reorder", Network, "Let messages between nodes overtake each other"),
+            Self::Service => ("service", Services, "Drop or delay some responses of services"),
+            Self::Pause => ("pause", Pauses, "Stop nodes, and let them continue"),
+            Self::Kill => {
+                ("kill", Kills, "Kill nodes, and start them again with their data folders ($MESSENGER_DATA)")
+            }
+            Self::PowerLoss => {
+                ("power-loss", PowerLosses, "Kill nodes, and lose or tear data that was not synced")
+            }
+            Self::StrictPowerLoss => {
+                ("strict-power-loss", PowerLosses, "Also undo names whose folder was not synced")
+            }
+            Self::DiskError => ("disk-error", Disks, "Fail some writes and syncs in the data folder"),
+            Self::Clock => ("clock", Clocks, "Let clocks jump or drift"),
+            Self::Stall => ("stall", Threads, "Hold threads at some system calls"),
+        };
+        Kind { name, group, help }
+    }
+
+    /// Whether the fault acts on the files in a data folder.
+    pub(crate) const fn needs_files(self) -> bool {
+        matches!(self.kind().group, Group::PowerLosses | Group::Disks)
+    }
+}
+
+/// The description of a [`Fault`].
+#[derive(Clone, Copy)]
+pub(crate) struct Kind {
+    pub(crate) name: &'static str,
+    pub(crate) group: Group,
+    /// The text for `--help`.
+    pub(crate) help: &'static str,
+}
+
+/// Kinds of faults that act on the same part of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Group {
+    Network,
+    Pauses,
+    Threads,
+    Kills,
+    PowerLosses,
+    Disks,
+    Clocks,
+    Services,
+}
+
+/// What a test needs to inject a fault.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Needs {
+    Nothing,
+    VirtualTime,
+    /// A program in virtual time, whose system calls the tracer changes.
+    Tracer,
+}
+
+impl Group {
+    pub(crate) const fn needs(self) -> Needs {
         match self {
-            Self::Partition => "partition",
-            Self::Kill => "kill",
-            Self::Pause => "pause",
-            Self::Loss => "loss",
-            Self::Duplicate => "duplicate",
-            Self::Slow => "slow",
-            Self::Reorder => "reorder",
-            Self::PowerLoss => "power-loss",
-            Self::StrictPowerLoss => "strict-power-loss",
-            Self::DiskError => "disk-error",
-            Self::Clock => "clock",
-            Self::Stall => "stall",
-            Self::Service => "service",
+            Self::Network | Self::Pauses | Self::Kills | Self::Services => Needs::Nothing,
+            Self::PowerLosses | Self::Clocks => Needs::VirtualTime,
+            Self::Threads | Self::Disks => Needs::Tracer,
         }
+    }
+
+    pub(crate) const fn title(self) -> &'static str {
+        match self {
+            Self::Network => "network faults",
+            Self::Pauses => "pauses",
+            Self::Threads => "stalled threads",
+            Self::Kills => "kills and restarts",
+            Self::PowerLosses => "power losses with unsynced data",
+            Self::Disks => "disk errors",
+            Self::Clocks => "clocks that jump or drift",
+            Self::Services => "late or lost responses of services",
+        }
+    }
+
+    /// The kinds of this group.
+    pub(crate) fn faults(self) -> impl Iterator<Item = Fault> {
+        Fault::EVERY.iter().copied().filter(move |fault| fault.kind().group == self)
     }
 }
 
