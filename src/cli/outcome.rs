@@ -15,7 +15,7 @@ use crate::workbench::checker::stats::Counts;
 use crate::workbench::report::junit::{self, Case};
 use crate::workbench::report::{Report, runs};
 use crate::workbench::text::format::{brief, with_path};
-use crate::workbench::verdict::Results;
+use crate::workbench::verdict::{Results, effects};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
@@ -148,6 +148,9 @@ fn statistics(world: &World, results: &Results) -> Vec<String> {
             }
             count => format!("faults: {count}"),
         });
+    }
+    if !world.faults().is_empty() {
+        lines.extend(effects::by_kind(world).map(|kind| format!("  {kind}")));
     }
     lines
 }

@@ -1,6 +1,6 @@
 //! The sums of the results of all seeds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration as RealDuration;
 
@@ -16,6 +16,10 @@ pub(super) struct Counts {
     pub(super) unknown: UnknownSeeds,
     /// The number of injected faults of each kind.
     pub(super) faults: BTreeMap<&'static str, usize>,
+    /// The kinds of faults that had an effect in any seed.
+    pub(super) effective: BTreeSet<&'static str>,
+    /// Whether nodes connected to each other by sockets in any seed.
+    pub(super) has_connected_nodes: bool,
     pub(super) messages: u64,
     simulated: RealDuration,
     /// The counts for each text of `sometimes!`.
@@ -56,6 +60,9 @@ impl Counts {
         self.messages += tried.messages;
         self.simulated += RealDuration::from(tried.simulated);
 
+        self.has_connected_nodes |= tried.has_connected_nodes;
+        self.effective
+            .extend(tried.effects.into_iter().filter(|&(_, effect)| effect > 0).map(|(fault, _)| fault));
         for (fault, count) in tried.faults {
             *self.faults.entry(fault).or_default() += count;
         }

@@ -1,22 +1,32 @@
 //! Lists the faults that a search has tried, and those that it has not.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use super::counts::Counts;
 use super::data_folder::DataFolder;
 use super::seeds::Seeds;
 use crate::cli::faults::Driver;
-use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::verdict::effects::SOCKETS_NOTE;
 
-/// Returns the last lines of a search that found nothing. `injected` has the names of the faults that occurred.
-pub(super) fn lines(seeds: &Seeds, injected: &BTreeMap<&'static str, usize>) -> Vec<String> {
-    let (tried, untried): (Vec<_>, Vec<_>) =
-        Fault::EVERY.iter().partition(|fault| injected.contains_key(fault.name()));
+/// Returns the last lines of a search that found nothing.
+pub(super) fn lines(seeds: &Seeds, counts: &Counts) -> Vec<String> {
+    let (injected, untried): (Vec<Fault>, Vec<_>) =
+        Fault::EVERY.iter().partition(|fault| counts.faults.contains_key(fault.name()));
+    let (tried, ineffective): (Vec<Fault>, Vec<_>) =
+        injected.iter().partition(|fault| counts.effective.contains(fault.name()));
     let (missed, disabled): (Vec<_>, Vec<_>) =
         untried.into_iter().partition(|&kind| seeds.fixed().has_fault(|fault| fault == kind));
 
     let names = if tried.is_empty() { "no faults".to_owned() } else { join(&tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
-    if seeds.data_folder == DataFolder::Empty && tried.iter().copied().any(Fault::needs_files) {
+    for fault in ineffective {
+        lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0)));
+    }
+    if counts.has_connected_nodes && injected.iter().any(|fault| fault.kind().group == Group::Network) {
+        lines.push(format!("  {SOCKETS_NOTE}"));
+    }
+    if seeds.data_folder == DataFolder::Empty && injected.iter().copied().any(Fault::needs_files) {
         let line = "  power and disk faults had nothing to act on: the data folder (MESSENGER_DATA) stayed empty in a \
                     test without faults";
         lines.push(line.to_owned());

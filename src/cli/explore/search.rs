@@ -89,7 +89,7 @@ impl<'a> Search<'a> {
         }
         if found.is_empty() {
             lines.push(counts.unknown.conclude(counts.seeds).1);
-            lines.extend(coverage::lines(&self.seeds, &counts.faults));
+            lines.extend(coverage::lines(&self.seeds, counts));
         }
         print_text(args, &Text::from_iter(lines))?;
 
@@ -225,6 +225,7 @@ fn json(tried: &Tried, difference: Option<&str>, report: Option<&str>) -> serde_
         "operations": tried.operations,
         "messages": tried.messages,
         "faults": tried.faults,
+        "effects": tried.effects,
         "sometimes": tried.sometimes,
     })
 }

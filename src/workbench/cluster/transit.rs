@@ -19,9 +19,13 @@ use crate::workbench::environment::services::Service;
 impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
-        let Delivery { copies, fate: decisions } = self.network.send(sender, dest);
+        let delivery = self.network.send(sender, dest);
+        if self.network.is_disturbed() {
+            self.nemesis.note_delivery(sender, dest, &delivery);
+        }
+        let Delivery { copies, fate: decisions } = delivery;
         if copies.is_empty() {
-            self.journal.dropped_at(self.now, id, Dropped::Loss, self.fault_between(sender, dest));
+            self.drop_on_link(id, Dropped::Loss, sender, dest);
         }
 
         for (copy, &delay) in (1..).zip(&copies) {
@@ -35,22 +39,23 @@ impl<E> Cluster<E> {
         }
     }
 
-    /// The newest active partition or loss of a link, as an index into the faults.
-    fn fault_between(&self, sender: Address, receiver: Address) -> Option<usize> {
-        if let Address::Service(_) = sender {
-            let drops =
-                |window: &Window| window.to.is_none() && matches!(window.action, Action::Service(_, None));
-            return self.nemesis.windows.iter().rposition(drops);
-        }
-
-        let sender = sender.node()?;
-        let receiver = receiver.node()?;
-        self.nemesis.windows.iter().rposition(|window| match &window.action {
-            Action::Partition(links) | Action::Loss(_, links) => {
-                window.to.is_none() && links.contain(sender, receiver)
+    /// Records that a partition or a loss has dropped a message. The newest active fault of that kind gets the effect.
+    fn drop_on_link(&mut self, id: u64, cause: Dropped, sender: Address, receiver: Address) {
+        let link = sender.node().zip(receiver.node());
+        let drops = |window: &Window| match (&window.action, cause) {
+            (Action::Partition(links), Dropped::Partition) | (Action::Loss(_, links), Dropped::Loss) => {
+                link.is_some_and(|(sender, receiver)| links.contain(sender, receiver))
             }
+            (Action::Service(_, None), _) => matches!(sender, Address::Service(_)),
             _ => false,
-        })
+        };
+
+        let windows = &mut self.nemesis.windows;
+        let fault = windows.iter().rposition(|window| window.to.is_none() && drops(window));
+        if let Some(fault) = fault {
+            windows[fault].effect += 1;
+        }
+        self.journal.dropped_at(self.now, id, cause, fault);
     }
 
     /// The last kill of a node, as an index into the faults.
@@ -66,12 +71,7 @@ impl<E> Cluster<E> {
             let is_blocked =
                 matches!(sender, Address::Node(sender) if self.network.is_blocked(sender, receiver));
             if is_blocked {
-                return self.journal.dropped_at(
-                    self.now,
-                    id,
-                    Dropped::Partition,
-                    self.fault_between(sender, dest),
-                );
+                return self.drop_on_link(id, Dropped::Partition, sender, dest);
             }
             if self.nodes[receiver].is_dead {
                 return self.journal.dropped_at(

@@ -223,12 +223,14 @@ impl Hosts {
     }
 
     /// Kills a node and crashes its disk. First, the disk ends a write that became durable while the node was paused.
-    pub(crate) fn kill(&mut self, index: usize, now: Instant) {
+    ///
+    /// Returns whether the disk has lost data.
+    pub(crate) fn kill(&mut self, index: usize, now: Instant) -> bool {
         let host = &mut self.all[index];
         host.node = None;
         host.due = NOT_DUE;
         host.disk.end_write(now);
-        host.disk.crash();
+        host.disk.crash()
     }
 
     /// Applies the `clock` faults among the active faults to a node, also if it is killed.

@@ -1,7 +1,7 @@
 //! The load of a node's processes. It distinguishes an idle node from a node that lacks processor time.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Time of the processes of a node, in nanoseconds.
@@ -23,11 +23,7 @@ impl Load {
 /// Returns the loads of these process groups, in the same order. Without `/proc`, all loads are 0.
 pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
     let mut loads = vec![Load::default(); groups.len()];
-    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let path = process.path();
-        let Some(process_group) = group(&path) else { continue };
-        let Some(index) = groups.iter().position(|&group| group == process_group) else { continue };
-
+    for (index, path) in members(groups) {
         for thread in fs::read_dir(path.join("task")).into_iter().flatten().flatten() {
             let text = fs::read_to_string(thread.path().join("schedstat")).unwrap_or_default();
             let mut times = text.split(' ').map(|time| time.parse().unwrap_or(0));
@@ -36,6 +32,15 @@ pub(super) fn of_groups(groups: &[u32]) -> Vec<Load> {
         }
     }
     loads
+}
+
+/// The processes of these groups: the index of its group and the folder in `/proc` of each one.
+pub(super) fn members(groups: &[u32]) -> impl Iterator<Item = (usize, PathBuf)> {
+    fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|process| {
+        let path = process.path();
+        let process_group = group(&path)?;
+        Some((groups.iter().position(|&group| group == process_group)?, path))
+    })
 }
 
 /// The group of a process: the third field after its name, which is in parentheses.

@@ -22,11 +22,17 @@ use super::stderr::Stderr;
 use crate::reactor::ending_signals;
 use crate::time::Instant;
 use crate::wire::lines::LineBuffer;
+use crate::workbench::environment::fault::Group;
 use crate::workbench::environment::nemesis::ProcessCommand;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+use crate::workbench::tracer::are_connected;
 use crate::workbench::world::World;
 
 /// Interval of the checks for processes that have exited and for missing responses to `init`.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
+
+/// Interval between two looks at the sockets of the nodes. A shorter connection can be missed.
+const SOCKETS_EVERY: Duration = Duration::from_secs(1);
 
 /// How long a node can take to write its stderr after a failure.
 const STDERR_DELAY: Duration = Duration::from_millis(50);
@@ -151,6 +157,7 @@ impl<'a> Processes<'a> {
         let started = Clock::now();
         let now = || Instant::START + started.elapsed().into();
         let mut checked = Instant::START;
+        let mut sockets_checked = Instant::START;
 
         while !world.is_over() {
             for command in world.take_commands() {
@@ -170,6 +177,11 @@ impl<'a> Processes<'a> {
             if arrived - checked > CHECK_EVERY.into() {
                 checked = arrived;
                 self.check(world)?;
+            }
+
+            if arrived - sockets_checked > SOCKETS_EVERY.into() {
+                sockets_checked = arrived;
+                self.check_sockets(world);
             }
 
             let now = now();
@@ -280,6 +292,21 @@ impl<'a> Processes<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Notes whether nodes have a connection that the faults of the network cannot reach.
+    fn check_sockets(&self, world: &mut World) {
+        let has_network_faults = world.settings().has_fault(|fault| fault.kind().group == Group::Network);
+        if !has_network_faults || world.waits().has_connected_nodes {
+            return;
+        }
+
+        let groups: Vec<u32> = self.by_node.iter().flatten().map(|process| process.child.group()).collect();
+        let mut nodes = vec![Vec::new(); groups.len()];
+        for (index, path) in load::members(&groups) {
+            nodes[index].extend(path.file_name().and_then(|id| id.to_str()?.parse::<i32>().ok()));
+        }
+        world.waits_mut().has_connected_nodes = are_connected(&nodes);
     }
 
     /// Notes the nodes that have waited for a processor during much of their time.
@@ -491,4 +518,10 @@ pub(super) fn describe_exit(status: Option<ExitStatus>) -> String {
         None => "it closed its stdout".to_owned(),
     };
     what + "; a node must run until it is killed"
+}
+
+/// Other systems do not list their sockets in `/proc`.
+#[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
+const fn are_connected(_: &[Vec<i32>]) -> bool {
+    false
 }

@@ -84,7 +84,9 @@ fn run_nodes(world: &mut World, make_node: &mut MakeNode<'_>) {
             match command {
                 ProcessCommand::Kill(node) => {
                     note_remote(world, &hosts, node, now);
-                    hosts.kill(node, now);
+                    if hosts.kill(node, now) {
+                        world.note_lost_write(node);
+                    }
                 }
                 ProcessCommand::Start(node) => {
                     start_node(world, &mut hosts, make_node, node, now);

@@ -108,6 +108,7 @@ pub fn run(
     for output in test.outputs.values_mut() {
         output.stderr.end_line(test.now, world);
     }
+    world.waits_mut().has_connected_nodes = test.tracer.has_connected_nodes;
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
     if test.tracer.nodes.iter().flatten().any(|node| node.uses_hardware_random) {
@@ -295,6 +296,9 @@ impl Test<'_> {
         self.tracer.settle(number)?;
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
+        for (fault, count) in node.faults.take_effects().into_iter().filter(|&(_, count)| count > 0) {
+            world.note_effect(number, fault, count);
+        }
         let output = self.outputs.get_mut(&number).expect("each node has one");
         let mut line_count = 0;
         for (stderr, stdout) in node.pipes.parts() {

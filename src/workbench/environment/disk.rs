@@ -71,19 +71,27 @@ impl Disk {
         self.due.is_some_and(|due| due <= now)
     }
 
-    /// Crashes the machine: data that was not synced can be lost.
-    pub(crate) fn crash(&mut self) {
+    /// Crashes the machine: data that was not synced can be lost. Returns whether any was.
+    pub(crate) fn crash(&mut self) -> bool {
         self.due = None;
-        match self.replacement.take() {
+        let written = self.bytes.len();
+        let is_lost = match self.replacement.take() {
             // The replacement of a file is atomic: it happens before the crash, or not at all.
-            Some(file) if self.rng.bool() => self.bytes = file,
-            Some(_) => {}
-            None => self.bytes.truncate(self.rng.usize(self.synced..=self.bytes.len())),
-        }
+            Some(file) if self.rng.bool() => {
+                self.bytes = file;
+                false
+            }
+            Some(_) => true,
+            None => {
+                self.bytes.truncate(self.rng.usize(self.synced..=written));
+                self.bytes.len() < written
+            }
+        };
 
         let complete_bytes = records(&self.bytes).map(|record| HEADER_BYTES + record.len()).sum();
         self.bytes.truncate(complete_bytes);
         self.synced = complete_bytes;
+        is_lost
     }
 
     pub(crate) fn wipe(&mut self) {

@@ -12,6 +12,7 @@ use std::ops::Range;
 use thiserror::Error;
 
 use crate::time::Duration;
+use crate::workbench::text::format::counted;
 
 /// A kind of fault. In [`Settings::faults`](super::settings::Settings::faults) it has random times and targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -103,6 +104,27 @@ impl Fault {
             Self::Stall => ("stall", Threads, "Hold threads at some system calls"),
         };
         Kind { name, group, help }
+    }
+
+    /// Describes the [effect](super::nemesis::Window::effect) of faults of this kind: `dropped 14 messages`.
+    pub(crate) fn describe_effect(self, effect: u64) -> String {
+        let (verb, noun) = match self {
+            Self::Partition | Self::Loss => ("dropped", "message"),
+            Self::Duplicate => ("duplicated", "message"),
+            Self::Slow | Self::Reorder => ("delayed", "message"),
+            Self::Service => ("dropped or delayed", "response"),
+            Self::Pause => ("paused", "node"),
+            Self::Kill => ("killed", "node"),
+            Self::PowerLoss | Self::StrictPowerLoss => ("lost", "unsynced change"),
+            Self::DiskError => ("failed", "call"),
+            Self::Clock => ("changed", "clock"),
+            Self::Stall => ("held", "thread"),
+        };
+        match effect {
+            0 if self.kills() => format!("no effect beyond the kill: {verb} no {noun}"),
+            0 => format!("no effect: {verb} no {noun}"),
+            _ => format!("{verb} {}", counted(usize::try_from(effect).unwrap_or(usize::MAX), noun)),
+        }
     }
 
     /// Whether the fault acts on the files in a data folder.

@@ -9,12 +9,16 @@ use fastrand::Rng;
 
 use super::draw::{Draw, Injection, Pace};
 pub use super::fault::Fault;
-use super::fault::{Action, Crash, Loss, PlannedFault, Time, node_list};
-use super::network::{Network, mix};
+use super::fault::{Action, Crash, Group, Loss, PlannedFault, Time, node_list};
+use super::journal::Address;
+use super::network::{Delivery, Network, mix};
 use super::partition::Shape;
 use super::scenario::Scenario;
 use super::settings::{SearchOptions, Settings};
 use crate::time::{Duration, Instant};
+
+/// Time after which a fault that found no free node is tried again.
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// A fault that began.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,6 +36,8 @@ pub struct Window {
     pub from: Instant,
     /// When the fault ended; `None` while it is active.
     pub to: Option<Instant>,
+    /// Number of messages, nodes, changes of files, calls or threads that the fault has affected, depending on its kind.
+    pub effect: u64,
     /// The time of the fault in a plan.
     pub(crate) planned_at: Instant,
     /// Whether the fault is a crash that still waits for writes.
@@ -178,7 +184,11 @@ impl Nemesis {
     /// Time until the next [`toggle`](Self::toggle) of a source; `None` if the source has no further fault. For random
     /// faults after the first one, the time is uniform from 0 to twice the interval, as in Maelstrom.
     pub fn next_delay(&mut self, source: usize) -> Option<Duration> {
+        let is_postponed = self.is_first_fault_postponed(source);
         let Source { fault, planned, open, delays, pace, rng, .. } = &mut self.sources[source];
+        if is_postponed {
+            return Some(RETRY_DELAY);
+        }
         *delays += 1;
         if let Some(planned) = planned {
             return match delays {
@@ -205,6 +215,15 @@ impl Nemesis {
             2 => rng.u64(first_max / 4..=first_max).max(1),
             _ => rng.u64(1..=max.max(1)),
         }))
+    }
+
+    /// Whether the first random kill or pause of a source was due, and no node was free for it.
+    ///
+    /// A test promises a fault of each kind. A search does not, and its seeds have a pace.
+    fn is_first_fault_postponed(&self, source: usize) -> bool {
+        let Source { fault, planned, open, delays, pace, .. } = &self.sources[source];
+        let needs_free_node = fault.kills() || *fault == Fault::Pause;
+        needs_free_node && planned.is_none() && pace.is_none() && *delays == 1 && open.is_none()
     }
 
     /// Begins or ends the fault of a source. Only nodes that are `free` are killed or paused. The other nodes are dead,
@@ -239,6 +258,7 @@ impl Nemesis {
             nodes: action.nodes().to_vec(),
             from: now,
             to: None,
+            effect: immediate_effect(&action),
             planned_at: now,
             is_armed: action.is_armed(),
             disks: Vec::new(),
@@ -258,10 +278,37 @@ impl Nemesis {
 
     /// Adds what a node's files have lost to its latest crash.
     pub(crate) fn note_disk_effect(&mut self, node: usize, effect: DiskEffect) {
-        let crash =
-            self.windows.iter_mut().rfind(|window| window.fault.kills() && window.nodes.contains(&node));
-        if let Some(window) = crash {
+        if let Some(window) = self.latest_crash(node) {
+            window.effect += effect.losses.len() as u64;
             window.disks.push((node, effect));
+        }
+    }
+
+    /// Notes that the disk of a simulated node has lost a write. Only a power loss counts that as its effect.
+    pub(crate) fn note_lost_write(&mut self, node: usize) {
+        if let Some(window) = self.latest_crash(node).filter(|window| window.fault.needs_files()) {
+            window.effect += 1;
+        }
+    }
+
+    fn latest_crash(&mut self, node: usize) -> Option<&mut Window> {
+        self.windows.iter_mut().rfind(|window| window.fault.kills() && window.nodes.contains(&node))
+    }
+
+    /// Adds to the effect of a node's latest fault of a kind.
+    pub(crate) fn note_effect(&mut self, node: usize, fault: Fault, count: u64) {
+        let matches =
+            |window: &&mut Window| window.fault == fault && window.action.affected_nodes().contains(&node);
+        if let Some(window) = self.windows.iter_mut().rfind(matches) {
+            window.effect += count;
+        }
+    }
+
+    /// Counts a message for each active fault that has duplicated or delayed it.
+    pub(crate) fn note_delivery(&mut self, sender: Address, receiver: Address, delivery: &Delivery) {
+        for window in self.sources.iter().filter_map(|source| source.open) {
+            let window = &mut self.windows[window];
+            window.effect += u64::from(delivery.is_changed_by(&window.action, sender, receiver));
         }
     }
 
@@ -341,6 +388,14 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
     match shape {
         Some(shape) if settings.search.varies_faults && rng.bool() => std::slice::from_ref(shape),
         _ => Shape::ALL,
+    }
+}
+
+/// The effect that a fault has by its beginning alone.
+fn immediate_effect(action: &Action) -> u64 {
+    match action.fault().kind().group {
+        Group::Kills | Group::Pauses | Group::Clocks => action.affected_nodes().len() as u64,
+        Group::Network | Group::Threads | Group::PowerLosses | Group::Disks | Group::Services => 0,
     }
 }
 

@@ -145,6 +145,28 @@ pub struct Delivery {
     pub fate: Decisions,
 }
 
+impl Delivery {
+    /// Whether an active fault has duplicated or delayed the message.
+    pub(super) fn is_changed_by(&self, action: &Action, sender: Address, receiver: Address) -> bool {
+        let is_on = |links: &Links| {
+            sender.node().zip(receiver.node()).is_some_and(|(from, to)| links.contain(from, to))
+        };
+        match action {
+            _ if self.copies.is_empty() => false,
+            Action::Duplicate(rate, links) | Action::LateDuplicate(rate, links, _) => {
+                self.copies.len() > 1 && *rate > 0.0 && is_on(links)
+            }
+            Action::Slow(delay, links) | Action::Reorder(delay, links) => {
+                *delay > Duration::ZERO && is_on(links)
+            }
+            Action::Service(rate, Some(_)) => {
+                matches!(sender, Address::Service(_)) && self.fate.uniform(Decision::Delay) < *rate
+            }
+            _ => false,
+        }
+    }
+}
+
 /// The network between the nodes of a cluster.
 #[doc(hidden)]
 #[derive(Debug)]
@@ -190,6 +212,21 @@ impl Network {
             _ => {}
         }
         Delivery { copies, fate: decisions }
+    }
+
+    /// Whether a fault other than a partition is active.
+    pub(crate) const fn is_disturbed(&self) -> bool {
+        !self.disturbances.is_empty()
+    }
+
+    /// Whether a node has sent a message to another node.
+    pub(crate) fn has_messages_between_nodes(&self) -> bool {
+        let mut links =
+            (0..self.nodes).flat_map(|sender| (0..self.nodes).map(move |receiver| (sender, receiver)));
+        links.any(|(sender, receiver)| {
+            sender != receiver
+                && self.sent[self.link_index(Address::Node(sender), Address::Node(receiver))] > 0
+        })
     }
 
     /// Number of messages that a node has sent to nodes and services.

@@ -45,6 +45,10 @@ pub struct Tried {
     pub messages: u64,
     /// Number of faults of each kind.
     pub faults: BTreeMap<&'static str, usize>,
+    /// The sum of the [effects](Window::effect) of each kind of fault.
+    pub effects: BTreeMap<&'static str, u64>,
+    /// Whether nodes connect to each other by sockets.
+    pub(crate) has_connected_nodes: bool,
     /// The texts of [`sometimes!`](crate::sometimes), and whether each condition was ever true.
     pub sometimes: BTreeMap<String, bool>,
 }
@@ -146,8 +150,10 @@ impl Tried {
     /// Summarizes a completed test.
     pub fn of(world: &World, results: &Results) -> Self {
         let mut faults = BTreeMap::new();
+        let mut effects = BTreeMap::new();
         for window in world.faults() {
             *faults.entry(window.fault.name()).or_default() += 1;
+            *effects.entry(window.fault.name()).or_default() += window.effect;
         }
 
         let settings = world.settings().clone();
@@ -160,6 +166,8 @@ impl Tried {
             operations: world.history().len(),
             messages: world.journal().clients.sent + world.journal().servers.sent,
             faults,
+            effects,
+            has_connected_nodes: world.waits().has_connected_nodes,
             sometimes: world.sometimes().clone(),
         }
     }

@@ -124,5 +124,6 @@ fn fault_json(window: &Window) -> Value {
         "target": window.target,
         "from_us": window.from.as_micros(),
         "to_us": window.to.map(Instant::as_micros),
+        "effect": window.effect,
     })
 }

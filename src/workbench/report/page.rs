@@ -12,6 +12,7 @@ use crate::workbench::checker::Quantiles;
 use crate::workbench::checker::stats::{Availability, Counts, Stats};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::text::format::{brief, millis, printable, thousands};
+use crate::workbench::verdict::effects;
 use crate::workbench::world::World;
 
 /// Maximum faults in the table.
@@ -107,11 +108,20 @@ fn faults(report: &Report<'_>) -> Markup {
     let mut rows = Vec::new();
     for window in faults.iter().take(FAULTS_MAX) {
         let to = window.to.map_or_else(|| "the end".to_owned(), |to| names.time(to));
-        rows.push(vec![window.fault.name().to_owned(), window.target.clone(), names.time(window.from), to]);
+        rows.push(vec![
+            window.fault.name().to_owned(),
+            window.target.clone(),
+            names.time(window.from),
+            to,
+            window.fault.describe_effect(window.effect),
+        ]);
     }
 
     html! {
-        (table("Faults", &headings(&["fault", "target", "from", "to"]), &rows))
+        (table("Faults", &headings(&["fault", "target", "from", "to", "effect"]), &rows))
+        @for kind in effects::by_kind(report.world).filter(|kind| kind.count == 0) {
+            p.note { (kind) }
+        }
         @if faults.len() > FAULTS_MAX {
             p.note { "… and " (thousands(faults.len() - FAULTS_MAX)) " more, in results.json." }
         }

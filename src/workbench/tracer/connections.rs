@@ -82,8 +82,9 @@ impl Connections {
         self.0.push_back(new);
     }
 
-    pub(super) fn has_unlocated(&self) -> bool {
-        self.0.iter().any(|connection| connection.is_outside.is_none())
+    /// The peers that are not [located](Self::locate) yet.
+    pub(super) fn unlocated(&self) -> impl Iterator<Item = &Address> {
+        self.0.iter().filter(|connection| connection.is_outside.is_none()).map(|connection| &connection.peer)
     }
 
     /// Decides for each new peer whether it belongs to the test, whose sockets have these addresses.
@@ -159,22 +160,39 @@ pub(super) struct OwnAddresses {
 impl OwnAddresses {
     pub(super) fn read(processes: &BTreeSet<Pid>) -> Self {
         let inodes: BTreeSet<u64> = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
-
-        let mut ports = BTreeSet::new();
-        for table in ["tcp", "tcp6", "udp", "udp6"] {
-            let addresses = read_column(table, Columns { inode: 9, address: 1 }, &inodes);
-            ports.extend(addresses.iter().filter_map(|address| parse_port(address)));
-        }
+        let ports = read_ports(&inodes, LOCAL_ADDRESS);
         let paths = read_column("unix", Columns { inode: 6, address: 7 }, &inodes);
         Self { inodes, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
     }
 
-    fn contains(&self, address: &Address) -> bool {
+    pub(super) fn contains(&self, address: &Address) -> bool {
         match address {
             Address::Internet(address) => self.ports.contains(&address.port()),
             Address::Unix(path) => self.names.contains(last_component(path)),
         }
     }
+}
+
+/// Whether a process of one node has an open TCP or UDP connection to another node. Each node is a list of process ids.
+pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
+    let read =
+        |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
+    let nodes: Vec<_> = nodes.iter().map(read).collect();
+    nodes.iter().any(|node| {
+        let peers = read_ports(&node.inodes, REMOTE_ADDRESS);
+        peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))
+    })
+}
+
+/// The columns of the addresses in the tables of TCP and UDP.
+const LOCAL_ADDRESS: usize = 1;
+const REMOTE_ADDRESS: usize = 2;
+
+/// Returns the ports of these sockets in one of the columns.
+fn read_ports(inodes: &BTreeSet<u64>, address: usize) -> BTreeSet<u16> {
+    let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();
+    let addresses = tables.flat_map(|table| read_column(table, Columns { inode: 9, address }, inodes));
+    addresses.filter_map(|address| parse_port(&address)).collect()
 }
 
 /// The layout of a table in `/proc/net`.
@@ -184,7 +202,7 @@ struct Columns {
     address: usize,
 }
 
-/// Returns the local addresses of these sockets from a table in `/proc/net`. A path can have spaces.
+/// Returns the addresses of these sockets from a table in `/proc/net`. A path can have spaces.
 fn read_column(table: &str, columns: Columns, inodes: &BTreeSet<u64>) -> Vec<String> {
     if inodes.is_empty() {
         return Vec::new();

@@ -10,7 +10,7 @@ use super::boot::Boot;
 use super::disk::Disk;
 use super::memory::MICROSECOND;
 use crate::time::Instant;
-use crate::workbench::environment::fault::{Action, Crash, Loss, Skew};
+use crate::workbench::environment::fault::{Action, Crash, Fault, Loss, Skew};
 use crate::workbench::environment::nemesis::DiskEffect;
 
 /// The faults of a node. They outlast its processes.
@@ -47,6 +47,9 @@ pub(crate) struct Faults {
     pub(crate) has_crashed: bool,
     /// Whether a call of the node's present processes has failed because of a fault.
     pub(crate) has_failed_call: bool,
+    /// Numbers of failed calls and of stalls since [`take_effects`](Self::take_effects).
+    failed_calls: u64,
+    stalls: u64,
 }
 
 impl Faults {
@@ -139,6 +142,7 @@ impl Faults {
     pub(super) fn fails_call(&mut self) -> bool {
         let fails = self.error_rate > 0.0 && self.rng.f64() < self.error_rate;
         self.has_failed_call |= fails;
+        self.failed_calls += u64::from(fails);
         fails
     }
 
@@ -156,8 +160,14 @@ impl Faults {
 
     /// Draws whether a thread stalls, and for how many nanoseconds.
     pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
-        (self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance)
-            .then(|| self.rng.u64(1..=self.stall_max))
+        let stalls = self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance;
+        self.stalls += u64::from(stalls);
+        stalls.then(|| self.rng.u64(1..=self.stall_max))
+    }
+
+    /// Returns how often each kind of fault has acted since the last call.
+    pub(crate) fn take_effects(&mut self) -> [(Fault, u64); 2] {
+        [(Fault::DiskError, mem::take(&mut self.failed_calls)), (Fault::Stall, mem::take(&mut self.stalls))]
     }
 }
 

@@ -63,6 +63,7 @@ use std::process::Command;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
 
+pub(crate) use self::connections::are_connected;
 use self::epoch::Epochs;
 pub(crate) use self::faults::Faults;
 use self::filter::filter;
@@ -95,6 +96,8 @@ pub(crate) struct Tracer {
     filter: Vec<[u8; 8]>,
     /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
     checked: (Instant, u64),
+    /// Whether a node has connected or sent to a socket of another node.
+    pub(crate) has_connected_nodes: bool,
     ticker: Ticker,
     _processor: Option<Processor>,
 }
@@ -110,6 +113,7 @@ impl Tracer {
             ids: Ids::new(seed),
             filter: filter(scope),
             checked: (Instant::START, 0),
+            has_connected_nodes: false,
             ticker: Ticker::start()?,
             _processor: processor,
         })

@@ -17,11 +17,19 @@ impl Tracer {
     ///
     /// This makes no system call for nodes without connections.
     pub(crate) fn find_awaited_peer(&mut self) -> Option<(usize, String)> {
-        if self.nodes.iter().flatten().any(|node| node.connections.has_unlocated()) {
+        if self.nodes.iter().flatten().any(|node| node.connections.unlocated().next().is_some()) {
             let threads = self.nodes.iter().flatten().flat_map(|node| &node.threads);
             let processes: BTreeSet<Pid> = threads.map(|thread| thread.process).collect();
             let own = OwnAddresses::read(&processes);
             for node in self.nodes.iter_mut().flatten() {
+                if !self.has_connected_nodes && node.connections.unlocated().any(|peer| own.contains(peer)) {
+                    let of_node =
+                        OwnAddresses::read(&node.threads.iter().map(|thread| thread.process).collect());
+                    self.has_connected_nodes = node
+                        .connections
+                        .unlocated()
+                        .any(|peer| own.contains(peer) && !of_node.contains(peer));
+                }
                 node.connections.locate(&own);
             }
         }

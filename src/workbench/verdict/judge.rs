@@ -1,7 +1,7 @@
 //! Finds the reasons for the verdict among the results of a test.
 
 use super::reason::{self, Purpose, Reason};
-use super::{Results, faults, logged, silence};
+use super::{Results, effects, faults, logged, silence};
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
@@ -36,6 +36,7 @@ impl Results {
         } else {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));
+            self.notes.extend(effects::unreached_traffic(world));
         }
     }
 

@@ -1,5 +1,6 @@
 //! The verdict of a test, and its reasons.
 
+pub(crate) mod effects;
 mod errors;
 mod evidence;
 mod explain;

@@ -20,7 +20,7 @@ use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
 use crate::workbench::cluster::{Agreements, FailureKind};
 pub use crate::workbench::cluster::{Failure, UnexpectedReplies};
-use crate::workbench::environment::fault::Action;
+use crate::workbench::environment::fault::{Action, Fault};
 use crate::workbench::environment::fault::{PlannedFault, Time};
 use crate::workbench::environment::journal::{Address, EventLog, Journal};
 use crate::workbench::environment::nemesis::{DiskEffect, ProcessCommand, Window};
@@ -136,6 +136,20 @@ impl World {
     /// Notes what a node's files have lost in a power loss.
     pub(crate) fn note_disk_effect(&mut self, node: usize, effect: DiskEffect) {
         self.cluster.nemesis.note_disk_effect(node, effect);
+    }
+
+    /// Notes that the disk of a simulated node has lost a write in its latest crash.
+    pub(crate) fn note_lost_write(&mut self, node: usize) {
+        self.cluster.nemesis.note_lost_write(node);
+    }
+
+    /// Adds to the effect of a node's latest fault of a kind.
+    pub(crate) fn note_effect(&mut self, node: usize, fault: Fault, count: u64) {
+        self.cluster.nemesis.note_effect(node, fault, count);
+    }
+
+    pub(crate) fn has_messages_between_nodes(&self) -> bool {
+        self.cluster.network.has_messages_between_nodes()
     }
 
     /// The last probe of each node that responded after the faults, but served no request.

@@ -11,6 +11,8 @@ pub(crate) struct Waits {
     pub(crate) threads: BTreeMap<usize, String>,
     /// The latest wait that depends on real time.
     pub(crate) real_time: Option<RealTimeWait>,
+    /// Whether a node has connected to a socket of another node.
+    pub(crate) has_connected_nodes: bool,
 }
 
 /// A wait that ends in real time. Virtual time passes meanwhile, so the timeouts of all nodes and clients can expire.

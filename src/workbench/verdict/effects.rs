@@ -1,0 +1,58 @@
+//! What each kind of fault did in a test.
+
+use std::fmt;
+
+use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::world::World;
+
+/// The faults of one kind that a test requested.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KindEffect {
+    pub(crate) fault: Fault,
+    /// Number of faults that began.
+    pub(crate) count: usize,
+    /// The sum of their [effects](crate::workbench::environment::nemesis::Window::effect).
+    pub(crate) effect: u64,
+}
+
+/// Returns the effect of each kind that the settings of a test have.
+pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
+    let requested = Fault::EVERY.iter().filter(|&&kind| world.settings().has_fault(|fault| fault == kind));
+    requested.map(|&fault| {
+        let windows = world.faults().iter().filter(|window| window.fault == fault);
+        KindEffect {
+            fault,
+            count: windows.clone().count(),
+            effect: windows.map(|window| window.effect).sum(),
+        }
+    })
+}
+
+/// `partition (2 times): dropped 14 messages`.
+impl fmt::Display for KindEffect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { fault, count, effect } = *self;
+        let name = fault.name();
+        match count {
+            0 => write!(f, "{name} did not occur: the test ended first, or had no node or link for it"),
+            1 => write!(f, "{name} (once): {}", fault.describe_effect(effect)),
+            _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect)),
+        }
+    }
+}
+
+/// Returns a note if the faults of the network did not reach what the nodes send each other.
+pub(super) fn unreached_traffic(world: &World) -> Option<String> {
+    let network_faults =
+        by_kind(world).filter(|kind| kind.fault.kind().group == Group::Network && kind.count > 0);
+    let effect = network_faults.map(|kind| kind.effect).reduce(|sum, effect| sum + effect)?;
+    if world.waits().has_connected_nodes {
+        return Some(SOCKETS_NOTE.to_owned());
+    }
+    (effect == 0 && !world.has_messages_between_nodes())
+        .then(|| "the faults of the network had no effect: no node sent a message to another node".to_owned())
+}
+
+/// The note for nodes that connect to each other.
+pub(crate) const SOCKETS_NOTE: &str = "nodes connect to each other by sockets, and faults of the network do not reach these \
+                                       connections: they act only on messages on stdout";
