@@ -23,7 +23,7 @@ const TICK_BITS: u32 = 10;
 
 /// A turn of the wheel is 4.2 s, longer than most timeouts, so most deadlines are less than one turn away. The slots take 96
 /// KiB, which fits into a second-level cache.
-const SLOTS: usize = 4096;
+const SLOTS: usize = tree::LEAVES;
 
 /// Slots in a word of the occupancy bitmap.
 const WORD: usize = u64::BITS as usize;

@@ -1,12 +1,14 @@
 //! Finds the earliest slot of a wheel in which many slots have only timers of later turns.
 
-use super::SLOTS;
 use crate::time::Instant;
 
 const CHILDREN: usize = 8;
 
+/// Number of slots: a power of [`CHILDREN`].
+pub(super) const LEAVES: usize = CHILDREN.pow(4);
+
 /// Number of inner nodes. The slots are the leaves, and have the numbers after them.
-const INNER: usize = (SLOTS - 1) / (CHILDREN - 1);
+const INNER: usize = (LEAVES - 1) / (CHILDREN - 1);
 
 /// A tree of lower bounds: no node is later than its children. The children of node `i` start at `CHILDREN * i + 1`.
 ///
@@ -73,13 +75,13 @@ mod tests {
     #[test]
     fn a_search_finds_the_earliest_slot_and_visits_few_others() {
         let mut rng = Rng::with_seed(1);
-        let (mut tree, mut bounds) = (BoundTree::new(), vec![Instant::END; SLOTS]);
+        let (mut tree, mut bounds) = (BoundTree::new(), vec![Instant::END; LEAVES]);
         for (slot, bound) in bounds.iter_mut().enumerate() {
             *bound = Instant::from_micros(rng.u64(..1000));
             tree.insert(slot, *bound);
         }
 
-        for _ in 0..SLOTS {
+        for _ in 0..LEAVES {
             let visits = Cell::new(0);
             let slot = tree.earliest(|slot| {
                 visits.set(visits.get() + 1);
