@@ -27,6 +27,7 @@ mod help;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod identity;
 mod inputs;
+mod jepsen_files;
 mod kills;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod launch;

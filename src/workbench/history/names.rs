@@ -34,10 +34,13 @@ pub struct Names {
 /// Values of a file are never NaN.
 impl Eq for Names {}
 
-/// The number of the first name. Integers of at least this size are treated as names.
+/// The number of the first name. Integers from the one before it on are treated as names.
 const FIRST: i64 = 7_310_000_000_000_000;
 
 impl Names {
+    /// The number that replaces nil as the value of a write.
+    pub(crate) const NIL: i64 = FIRST - 1;
+
     pub(crate) fn of_clients(clients: BTreeMap<usize, usize>) -> Self {
         Self { clients, ..Self::default() }
     }
@@ -130,7 +133,7 @@ impl Names {
     /// Returns the number for a value of a file. `integer` is the value as an integer, if it is one.
     pub(crate) fn number(&mut self, value: &Data, integer: Option<i64>) -> i64 {
         if let Some(integer) = integer
-            && integer < FIRST
+            && integer < Self::NIL
         {
             return integer;
         }
@@ -159,6 +162,9 @@ impl Names {
 
     /// The value that a number replaces.
     pub(crate) fn replaced(&self, number: i64) -> Option<&Data> {
+        if number == Self::NIL {
+            return Some(&Data::Null);
+        }
         let index = usize::try_from(number.checked_sub(FIRST)?).ok()?;
         self.values.get(index)
     }

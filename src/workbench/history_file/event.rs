@@ -89,6 +89,11 @@ impl Event {
         if !has_type {
             return Err(InvalidEvent::new("an operation with a type", "one without"));
         }
+        // Many tests of Jepsen name their last reads so.
+        if matches!(event.f.as_deref(), Some("final-read" | "final_read")) {
+            event.f = Some("read".into());
+            event.is_final = true;
+        }
         Ok(event)
     }
 }

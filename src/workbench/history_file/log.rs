@@ -118,6 +118,18 @@ impl Log {
     }
 }
 
+/// Converts an entry of a log in JSON, as Jepsen writes it with `--logging-json`, to its first line in a plain log.
+///
+/// Returns `None` for an operation.
+pub(super) fn json_message(members: &Members) -> Option<String> {
+    let find = |wanted: &str| members.iter().find(|(name, _)| &**name == wanted).map(|(_, value)| value);
+    if find("type").is_some() {
+        return None;
+    }
+    let (message, logger) = (find("message")?.as_text()?, find("logger_name")?.as_text()?);
+    Some(format!("INFO {logger}: {}", message.lines().next().unwrap_or_default()))
+}
+
 /// The words of a text, each with its position.
 fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut next = 0;

@@ -5,7 +5,7 @@
 //! | `history.jsonl` | `messenger test`; [`history`](crate::workbench::history) describes it |
 //! | `history.edn` | Jepsen, Maelstrom, Elle, Knossos |
 //! | JSON, one event per line or all events in an array | elle-cli |
-//! | lines `3 :invoke :read nil`, with or without the prefix of a log | Jepsen's `history.txt` and `jepsen.log`, Porcupine |
+//! | lines `3 :invoke :read nil`, with or without the prefix of a log | Jepsen's `history.txt` and `jepsen.log`, also in JSON; Porcupine |
 //!
 //! Each operation has an event when a client invokes it, and another when it completes.
 //!
@@ -13,7 +13,7 @@
 //! - Events of a process called `nemesis` are skipped. Other processes are numbers or names. In a file without processes, a
 //!   completion belongs to the only open operation that can have this result. If several can have it, the file is refused.
 //! - Keys and values can be strings where the workload has integers. [`Names`] stores the strings. A string is never equal to a
-//!   number. A file can have one register without a key, or several sets or counters with values `[key, value]`.
+//!   number. A file can have one register without a key, or several sets, counters or queues with values `[key, value]`.
 //! - An operation without a completion is indeterminate. A file can also have only completions. Then each operation can have
 //!   been invoked at any time after the previous completion of its process.
 //! - Other messages of a log, and further lines of an error, are skipped unless they look like an operation.
@@ -32,6 +32,7 @@ mod event;
 mod log;
 mod memory;
 mod pairing;
+mod queues;
 mod records;
 mod released;
 mod shape;
@@ -112,13 +113,16 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
         limits.check(&pairing.memory, line)?;
 
         let members = match record {
-            Record::Map(text) => map_members(&mut parser, line, text)?,
-            Record::Line(text) => match log.read(line, text)? {
-                Line::Event(members) => members,
-                Line::Map(text) => map_members(&mut parser, line, text)?,
-                Line::Other => continue,
-            },
+            Record::Map(text) => {
+                let members = map_members(&mut parser, line, text)?;
+                match log::json_message(&members) {
+                    Some(message) => line_members(&mut log, &mut parser, line, message.as_bytes())?,
+                    None => Some(members),
+                }
+            }
+            Record::Line(text) => line_members(&mut log, &mut parser, line, text)?,
         };
+        let Some(members) = members else { continue };
 
         let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
         pairing.add(event).map_err(|error| error.at_line(line))?;
@@ -126,6 +130,20 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
     }
     log.finish()?;
     pairing.finish()
+}
+
+/// Reads a line of a log. Returns `None` if it has no event.
+fn line_members(
+    log: &mut Log,
+    parser: &mut Parser,
+    line: u64,
+    text: &[u8],
+) -> Result<Option<Members>, ReadError> {
+    match log.read(line, text)? {
+        Line::Event(members) => Ok(Some(members)),
+        Line::Map(text) => map_members(parser, line, text).map(Some),
+        Line::Other => Ok(None),
+    }
 }
 
 fn map_members(parser: &mut Parser, line: u64, text: &[u8]) -> Result<Members, ReadError> {

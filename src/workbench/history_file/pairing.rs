@@ -9,13 +9,14 @@ use super::clock::{Clock, sort_events};
 use super::error::{InvalidEvent, ReadError};
 use super::event::{Event, Process, Reason, reason_in_value};
 use super::memory::Memory;
+use super::queues;
 use super::shape::{self, Keyed, Step};
 use super::time::Notation;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{CUT, Invocation, Names, Outcome};
-use crate::workbench::workload::Workload;
+use crate::workbench::workload::{Foreign, Workload};
 
 /// The histories of a file: one, or one for each key if the file has several sets or counters.
 #[derive(Debug)]
@@ -39,6 +40,8 @@ pub(super) struct Pairing<'a> {
     entries: Vec<Entry>,
     clock: Clock,
     processes: HashMap<usize, State, RandomState>,
+    /// For some processes, the index of an open operation that records its [parts](queues::is_part_of) as operations.
+    outer: HashMap<usize, usize, RandomState>,
     /// Operations that have no completion yet, in a file without processes.
     open: Vec<usize>,
     has_invocations: bool,
@@ -91,6 +94,7 @@ impl<'a> Pairing<'a> {
             entries: Vec::new(),
             clock: Clock::default(),
             processes: HashMap::default(),
+            outer: HashMap::default(),
             open: Vec::new(),
             has_invocations: false,
             first: None,
@@ -102,6 +106,13 @@ impl<'a> Pairing<'a> {
             return self.check_not_cut(&event);
         }
         self.check_layout(&event)?;
+        match event.f.as_deref().and_then(|f| self.workload.foreign_operation(f)) {
+            Some(Foreign::Ignored) => return Ok(()),
+            Some(Foreign::Refused(expected)) => {
+                return Err(InvalidEvent::new(expected, format!("{:?}", event.f.unwrap_or_default())));
+            }
+            None => {}
+        }
         let step = Step::of(self.workload, event.f.as_deref());
         let f = if step.is_some() { Step::KIND } else { self.kind(&event)? };
 
@@ -195,6 +206,11 @@ impl<'a> Pairing<'a> {
         let name = || self.process_name(process);
         let expected = match previous {
             None | Some(State::Idle { .. }) => return Ok(()),
+            Some(State::Busy { index, .. }) if queues::is_part_of(f, self.history[index].operation.f) => {
+                self.outer.insert(process, index);
+                return Ok(());
+            }
+            Some(State::Crashed { .. }) if self.outer.contains_key(&process) => return Ok(()),
             Some(State::Busy { line, .. }) => {
                 format!("the end of the operation that process {} invoked on line {line}", name())
             }
@@ -286,7 +302,12 @@ impl<'a> Pairing<'a> {
             Completion::Info => State::Crashed { line },
             Completion::Ok | Completion::Fail => State::Idle { line },
         };
-        match self.processes.insert(process, state) {
+        let previous = self.processes.insert(process, state);
+        if self.outer.get(&process).is_some_and(|&outer| self.history[outer].operation.f == f) {
+            return Ok(self.outer.remove(&process));
+        }
+
+        match previous {
             None | Some(State::CompletionsOnly) => {
                 self.processes.insert(process, State::CompletionsOnly);
                 Ok(None)
@@ -369,6 +390,11 @@ impl<'a> Pairing<'a> {
             invocation.interval = Interval { invoked, completed };
         }
         self.order_completions();
+        if queues::has_keys(&self.history) {
+            for (invocation, entry) in self.history.iter_mut().zip(&mut self.entries) {
+                entry.key = queues::take_key(invocation, &mut self.names);
+            }
+        }
 
         let mut histories = split_by_key(self.history, &self.entries)?;
         // If several files were joined into one, the operations are not in order. An operation is large: sort only the keys.

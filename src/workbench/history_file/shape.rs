@@ -185,7 +185,13 @@ fn interpretations(
         Form::Registers => {
             let key = request.and_then(|request| request.value.item(0)).map_or(Data::Int(0), Cow::into_owned);
             let value = numbers(value, names);
-            vec![(None, value.clone()), (None, Data::list([key, value]))]
+            let mut values = vec![value.clone(), Data::list([key, value])];
+            if request.is_none() {
+                // A write of nil deletes the value. A read fits before these are tried.
+                let with_nil: Vec<_> = values.iter().filter_map(with_nil_as_value).collect();
+                values.extend(with_nil);
+            }
+            values.into_iter().map(|value| (None, value)).collect()
         }
         Form::Transactions => match transaction(value, names) {
             Some(transaction) => vec![(None, transaction)],
@@ -214,7 +220,7 @@ fn interpretations(
 }
 
 /// The two items of `[key, value]`.
-fn pair(list: &Data) -> Option<(Data, Data)> {
+pub(super) fn pair(list: &Data) -> Option<(Data, Data)> {
     if list.item_count() != Some(2) {
         return None;
     }
@@ -223,6 +229,17 @@ fn pair(list: &Data) -> Option<(Data, Data)> {
         return None;
     }
     Some((key.into_owned(), list.item(1)?.into_owned()))
+}
+
+/// Returns `[key, value]` or `[key, [from, to]]` with [`Names::NIL`] for each value that is nil.
+fn with_nil_as_value(request: &Data) -> Option<Data> {
+    let convert = |value: &Data| if *value == Data::Null { Data::Int(Names::NIL) } else { value.clone() };
+    let (key, value) = pair(request)?;
+    let value = match value.item_count() {
+        Some(_) => Data::list(value.items().map(|item| convert(&item))),
+        None => convert(&value),
+    };
+    Some(Data::list([key, value]))
 }
 
 /// Returns the value with a number for each name.

@@ -134,12 +134,19 @@ fn reads(history: &[Invocation]) -> Vec<Balances> {
     reads.filter_map(|(index, read)| Some((index, balances(read.answer()?)))).collect()
 }
 
-/// The accounts of a read. Only their number counts if a read of the history is a list, which has no names.
+/// The accounts of the first read and of the transfers. If a read is a list, which has no names, only the length of the first
+/// read counts.
 fn accounts_of((_, balances): &Balances, history: &[Invocation]) -> Accounts {
-    let names: BTreeSet<_> = balances.iter().map(|(account, _)| account.clone()).collect();
+    let mut names: BTreeSet<_> = balances.iter().map(|(account, _)| account.clone()).collect();
     let reads = history.iter().filter(|invocation| invocation.operation.f == READ.request);
     if reads.filter_map(Invocation::answer).all(|result| matches!(result, Data::Map(_))) {
-        Accounts::Named(names)
+        let mut transfers = history.iter().filter_map(as_transfer).peekable();
+        // Without a transfer, no account becomes empty.
+        if transfers.peek().is_none() {
+            return Accounts::Named(names);
+        }
+        names.extend(transfers.flat_map(|transfer| [transfer.from, transfer.to]));
+        Accounts::Known(names)
     } else {
         Accounts::Count(names.len())
     }

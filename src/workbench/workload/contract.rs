@@ -102,6 +102,13 @@ pub trait Workload: fmt::Debug + Send + Sync {
         value
     }
 
+    /// Describes a kind of operation that Jepsen's version of this workload has, and this one lacks.
+    #[doc(hidden)]
+    fn foreign_operation(&self, f: &str) -> Option<Foreign> {
+        let _ = f;
+        None
+    }
+
     /// Converts a value for a Jepsen history. Returns the value and the other members of the record.
     fn export(&self, f: &str, value: &Data) -> (Data, Vec<(&'static str, Data)>) {
         let _ = f;
@@ -141,6 +148,15 @@ pub trait Workload: fmt::Debug + Send + Sync {
     fn check_test(&self, test: &CompletedTest<'_>) -> Box<dyn Finding> {
         self.check_with_names(test.history, test.settings, test.names)
     }
+}
+
+/// What `check` does with an operation that a workload lacks. The type is not exported.
+#[derive(Clone, Copy, Debug)]
+pub enum Foreign {
+    /// The operation has no effect on the verdict.
+    Ignored,
+    /// The history cannot be checked. The text says what was expected, and why.
+    Refused(&'static str),
 }
 
 /// The records of a test that has ended.

@@ -1,12 +1,14 @@
 //! Shared parts of `broadcast` and `g-set`, whose clients add consecutive integers and read all elements.
 
 use std::collections::BTreeSet;
+use std::iter;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::contract::{Detail, Finding, Generator, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
+use crate::time::Instant;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
@@ -50,7 +52,11 @@ fn elements(value: &Data) -> Option<&[i64]> {
 pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::SetFullResults {
     let adds: Vec<_> = history.iter().filter_map(as_add).collect();
     let reads: Vec<_> = history.iter().filter_map(as_read).collect();
-    set_full::SetFullResults { names: Arc::clone(names), ..set_full::check(&adds, &reads) }
+    let final_reads =
+        history.iter().filter(|invocation| invocation.is_final && invocation.operation.f == "read");
+    let final_from = final_reads.map(|read| read.interval.invoked).min().unwrap_or(Instant::END);
+    let results = set_full::check_with_final_reads(&adds, &reads, final_from);
+    set_full::SetFullResults { names: Arc::clone(names), ..results }
 }
 
 fn as_add(invocation: &Invocation) -> Option<set_full::Add> {
@@ -101,7 +107,17 @@ impl Finding for set_full::SetFullResults {
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
         let missing = self.lost.listed.iter().chain(&self.stale.listed);
-        missing.filter_map(|missing| question(missing, history, &self.names)).take(QUESTIONS_MAX).collect()
+        let missed =
+            missing.filter_map(|missing| question(missing, history, &self.names)).take(QUESTIONS_MAX);
+        let denied = self.denied.listed.first().and_then(|denied| {
+            let read = answered_at(history, iter::once(denied.read)).into_iter().next()?;
+            Some(Question::Denied {
+                write: add_of(denied.element, history)?,
+                value: denied.element.to_string(),
+                read,
+            })
+        });
+        missed.chain(denied).collect()
     }
 
     fn is_mere_lack(&self) -> bool {
@@ -148,11 +164,16 @@ impl Finding for set_full::SetFullResults {
 /// Creates the question why a read does not show an element.
 fn question(missing: &set_full::Missing, history: &[Invocation], names: &Names) -> Option<Question> {
     let element = missing.element;
-    let write = history.iter().position(|Invocation { operation, .. }| {
-        operation.f != "read" && operation.value.as_int() == Some(element)
-    })?;
+    let write = add_of(element, history)?;
     let read = read_without(missing, history)?;
     Some(Question::Missed(Missed::new(write, names.value(element), Mark::value(&element), read)))
+}
+
+/// The index of the first add of an element.
+fn add_of(element: i64, history: &[Invocation]) -> Option<usize> {
+    history.iter().position(|Invocation { operation, .. }| {
+        operation.f != "read" && operation.value.as_int() == Some(element)
+    })
 }
 
 /// The index of the read that lacks an element. The elements of a recorded history can be names instead of numbers.
@@ -177,7 +198,6 @@ fn is_complete(results: &set_full::SetFullResults) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::time::Instant;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
     use crate::workbench::workload::GeneratorContext;

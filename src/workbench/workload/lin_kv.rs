@@ -112,8 +112,17 @@ impl Workload for LinKv {
         settings: &Settings,
         names: &Arc<Names>,
     ) -> Box<dyn Finding> {
-        let operations: Vec<_> = history.iter().filter_map(register_operation).collect();
-        Box::new(match settings.initial.register {
+        let mut operations: Vec<_> = history.iter().filter_map(register_operation).collect();
+        let mut initial = settings.initial.register;
+        if operations.iter().any(has_nil) {
+            initial = initial.or(Some(Names::NIL));
+            for operation in operations.iter_mut().filter(|operation| operation.action == Action::Read(None))
+            {
+                operation.action = Action::Read(Some(Names::NIL));
+            }
+        }
+
+        Box::new(match initial {
             None => linearizable::check_with_names(&operations, STEPS_MAX, names),
             initial => linearizable::check_from(initial, &operations, STEPS_MAX, names),
         })
@@ -318,12 +327,26 @@ fn register_operation(invocation: &Invocation) -> Option<RegisterOperation> {
     })
 }
 
+/// Whether an operation writes or expects nil. In such a history, a key without a value has the value nil.
+fn has_nil(operation: &RegisterOperation) -> bool {
+    operation.writes() == Some(Names::NIL) || matches!(operation.action, Action::Cas { from: Names::NIL, .. })
+}
+
 /// Maximum keys with a picture.
 const PICTURES_MAX: usize = 8;
 
 /// Creates the question about the newest write that an operation should have seen.
 fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<Question> {
     let reader = &anomaly.operation;
+    if let linearizable::Origin::Failed(write) = &anomaly.origin {
+        let value = write.writes()?.to_string();
+        return Some(Question::Denied {
+            write: index_of(write, history)?,
+            value,
+            read: index_of(reader, history)?,
+        });
+    }
+
     let write = anomaly.missed_write()?;
     let value = write.writes()?;
 

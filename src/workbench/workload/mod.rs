@@ -49,7 +49,7 @@ pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,
 };
-pub(crate) use self::contract::{CompletedTest, UnknownCause};
+pub(crate) use self::contract::{CompletedTest, Foreign, UnknownCause};
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};

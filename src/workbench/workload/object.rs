@@ -1,5 +1,7 @@
 //! The report of `bank`, `queue` and `counter`.
 
+use std::collections::BTreeSet;
+
 use super::contract::{Detail, Finding, UnknownCause};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::object::ObjectResults;
@@ -19,10 +21,9 @@ impl Finding for ObjectResults {
     }
 
     fn anomalies(&self) -> Vec<String> {
-        let mut names: Vec<String> = self.wrong.listed.iter().map(|wrong| wrong.anomaly.to_owned()).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
+        let mut seen = BTreeSet::new();
+        let names = self.wrong.listed.iter().map(|wrong| wrong.anomaly);
+        names.filter(|name| seen.insert(*name)).map(str::to_owned).collect()
     }
 
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {

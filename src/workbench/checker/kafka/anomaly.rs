@@ -45,4 +45,13 @@ pub enum Cause {
         /// The second send.
         again: usize,
     },
+    /// A poll returned a message whose send had failed.
+    Failed {
+        /// The send of the message.
+        send: usize,
+        /// The message, as JSON.
+        message: String,
+        /// The poll.
+        poll: usize,
+    },
 }

@@ -199,6 +199,11 @@ impl<'a> Describer<'a> {
                 let [first, again] = sends;
                 Some(Cause::SameOffset { first, again })
             }
+            Kind::AbortedRead => Some(Cause::Failed {
+                send: case.other.operation as usize,
+                message: text(message),
+                poll: seen,
+            }),
             _ => None,
         }
     }

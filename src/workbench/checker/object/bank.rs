@@ -7,6 +7,8 @@ use crate::workbench::checker::Completion;
 use crate::workbench::checker::counter::{self, Add};
 use crate::workbench::text::format::counted;
 
+const NEGATIVE_BALANCE: &str = "negative-balance";
+
 /// A read of all balances: the index of the read in the history, then each account with its balance.
 pub type Balances = (usize, Vec<(String, Option<i64>)>);
 
@@ -23,6 +25,8 @@ pub(crate) enum Accounts {
     Any,
     Count(usize),
     Named(BTreeSet<String>),
+    /// Only these accounts can have money. A read can omit an empty account.
+    Known(BTreeSet<String>),
 }
 
 /// An attempt to move money between two accounts.
@@ -56,10 +60,13 @@ pub(crate) fn total_of((_, balances): &Balances) -> i128 {
 impl Ledger {
     /// Checks that each read has the accounts and the total, and no negative balance.
     pub(crate) fn check(&self, reads: &[Balances]) -> ObjectResults {
-        ObjectResults::new(reads.len(), reads.iter().filter_map(|read| self.check_read(read)), None)
+        let mut wrong: Vec<_> = reads.iter().filter_map(|read| self.check_read(read)).collect();
+        // Some tests allow negative balances, so these must not hide lost money.
+        wrong.sort_by_key(|wrong| wrong.anomaly == NEGATIVE_BALANCE);
+        ObjectResults::new(reads.len(), wrong, None)
     }
 
-    /// Returns the first anomaly of a read, if it has one.
+    /// Returns the gravest anomaly of a read, if it has one.
     fn check_read(&self, read: &Balances) -> Option<Wrong> {
         let (operation, balances) = read;
         let wrong = |anomaly, text| Some(Wrong::new(*operation, anomaly, text));
@@ -67,15 +74,9 @@ impl Ledger {
             return wrong("missing-balance", "a read returned no account".to_owned());
         }
 
-        for (account, balance) in balances {
-            let Some(balance) = *balance else {
-                return wrong("missing-balance", format!("account {account} has no balance"));
-            };
-            if balance < 0 {
-                return wrong("negative-balance", format!("account {account} has {balance}"));
-            }
+        if let Some((account, _)) = balances.iter().find(|(_, balance)| balance.is_none()) {
+            return wrong("missing-balance", format!("account {account} has no balance"));
         }
-
         if let Some(text) = self.accounts.mismatch(read) {
             return wrong("wrong-accounts", text);
         }
@@ -85,7 +86,10 @@ impl Ledger {
             let text = format!("a read returned balances with a total of {total}, expected {}", self.total);
             return wrong("wrong-total", text);
         }
-        None
+
+        let (account, balance) =
+            balances.iter().find(|(_, balance)| balance.is_some_and(i64::is_negative))?;
+        wrong(NEGATIVE_BALANCE, format!("account {account} has {}", (*balance)?))
     }
 }
 
@@ -94,6 +98,14 @@ impl Accounts {
     fn mismatch(&self, (_, balances): &Balances) -> Option<String> {
         let count = match self {
             Self::Any => return None,
+            Self::Known(names) => {
+                let (other, _) = balances
+                    .iter()
+                    .find(|(account, balance)| *balance != Some(0) && !names.contains(account))?;
+                return Some(format!(
+                    "a read returned money in account {other}, which is in no transfer and not in the first read"
+                ));
+            }
             Self::Count(count) => *count,
             Self::Named(names) => {
                 if let Some((other, _)) = balances.iter().find(|(account, _)| !names.contains(account)) {

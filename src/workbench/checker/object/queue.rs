@@ -65,7 +65,8 @@ pub(crate) fn check_queue_with_drains(
     let mut unknown_reason = None;
     let mut note = None;
     let empty_dequeues = dequeues.iter().filter(|dequeue| dequeue.is_empty);
-    if let Some(empty) = empty_dequeues.max_by_key(|dequeue| dequeue.interval.invoked) {
+    let last_empty = empty_dequeues.max_by_key(|dequeue| dequeue.interval.invoked);
+    if let Some(empty) = last_empty.filter(|empty| !is_disproved(empty, dequeues, &elements)) {
         let missing: Vec<_> =
             remaining.extract_if(.., |enqueue| enqueue.interval.completed < empty.interval.invoked).collect();
         let indeterminate = indeterminate_until(dequeues, empty.interval.completed);
@@ -86,6 +87,19 @@ pub(crate) fn check_queue_with_drains(
     let mut results = ObjectResults::new(enqueues.len() + dequeues.len(), wrong, unknown_reason);
     results.notes.extend(note);
     results
+}
+
+/// Whether a later dequeue returned an element that was in the queue when a dequeue found nothing. Brokers report an empty
+/// queue while they deliver a message.
+fn is_disproved(empty: &Dequeue, dequeues: &[Dequeue], elements: &BTreeMap<&str, Element<'_>>) -> bool {
+    let later = dequeues.iter().filter(|dequeue| dequeue.interval.invoked > empty.interval.completed);
+    later.flat_map(|dequeue| &dequeue.elements).any(|name| {
+        let enqueues = &elements[name.as_str()].enqueues;
+        let is_earlier = |enqueue: &&Enqueue| {
+            enqueue.completion == Completion::Ok && enqueue.interval.completed < empty.interval.invoked
+        };
+        !enqueues.is_empty() && enqueues.iter().all(is_earlier)
+    })
 }
 
 /// Number of indeterminate dequeues that can have taken an element until this time.

@@ -2,7 +2,7 @@
 //!
 //! As in Jepsen's `set-full`, an element becomes *known* when its add is acknowledged or when a read first shows it, whichever
 //! is earlier. If a read that was invoked after that time does not show the element, the element is stale or lost. It is
-//! *stale* if a later read shows it, and *lost* if no later read shows it.
+//! *stale* if a later read shows it, and *lost* if no later read shows it, or if the read without it is a final read.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -127,6 +127,15 @@ pub struct Denied {
 ///
 /// If a read begins with the previous read of its node, only its new elements are looked up.
 pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
+    check_with_final_reads(adds, reads, Instant::END)
+}
+
+/// Like [`check`], with the time of the first final read. An element that a read lacks from then on is lost.
+pub(crate) fn check_with_final_reads(
+    adds: &[Add],
+    reads: &[Read<'_>],
+    final_from: Instant,
+) -> SetFullResults {
     let mut elements = Elements::default();
     for add in adds {
         elements.entry(add.element).or_insert(Element::NEW).record_add(add);
@@ -143,7 +152,7 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
     elements.sort_unstable_by_key(|(value, _)| *value);
     let mut classes = Classes::default();
     for (value, element) in &elements {
-        classes.insert(*value, element, &reads);
+        classes.insert(*value, element, &reads, final_from);
     }
     classes.into_results()
 }
@@ -356,7 +365,7 @@ struct Classes {
 }
 
 impl Classes {
-    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>) {
+    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>, final_from: Instant) {
         let first_read = reads.get(element.first_shown.read);
         if let Some(read) = first_read
             && read.interval.completed < element.invoked
@@ -380,7 +389,7 @@ impl Classes {
         if let (Some(refused), Some(read)) = (element.refused, first_read) {
             self.denied.push(Denied { element: value, refused, read: read.response() });
         } else if let Some(missing) = missing {
-            self.insert_missing(missing);
+            self.insert_missing(missing, final_from);
         } else if first_read.is_some() {
             self.stable_latencies.push(Duration::ZERO);
         } else {
@@ -396,9 +405,9 @@ impl Classes {
         }
     }
 
-    fn insert_missing(&mut self, missing: Missing) {
+    fn insert_missing(&mut self, missing: Missing, final_from: Instant) {
         let is_shown_later = missing.last_shown.is_some_and(|shown| shown.at > missing.from.at);
-        if is_shown_later {
+        if is_shown_later && missing.from.at < final_from {
             self.stale.push(missing);
             self.stable_latencies.push(missing.from.at - missing.known);
         } else {

@@ -34,7 +34,7 @@ use self::generator::Logs;
 use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
 use self::value::{assign, expected_form, keys_of};
-use super::contract::{Client, Detail, Finding, Generator, Picture, UnknownCause, Workload};
+use super::contract::{Client, Detail, Finding, Foreign, Generator, Picture, UnknownCause, Workload};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
 use crate::time::Duration;
@@ -103,6 +103,19 @@ impl Workload for Kafka {
         assign(value, from, member("committed").cloned())
     }
 
+    fn foreign_operation(&self, f: &str) -> Option<Foreign> {
+        match f {
+            "debug-topic-partitions" => Some(Foreign::Ignored),
+            "subscribe" => Some(Foreign::Refused(
+                "assign in place of subscribe, because the check needs the keys that each consumer polls",
+            )),
+            "txn" => Some(Foreign::Refused(
+                "single sends and polls, because transactions of Kafka are not checked",
+            )),
+            _ => None,
+        }
+    }
+
     fn export(&self, f: &str, value: &Data) -> (Data, Vec<(&'static str, Data)>) {
         if f != "assign" {
             return (value.clone(), Vec::new());
@@ -154,6 +167,9 @@ fn questions(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> 
             }
             let what = format!("offset {} of key {key}", anomaly.offset.unwrap_or_default());
             vec![Question::GivenTwice { first, again, what }]
+        }
+        Some(Cause::Failed { send, message, poll }) => {
+            vec![Question::Denied { write: *send, value: message.clone(), read: *poll }]
         }
         None => Vec::new(),
     }

@@ -74,7 +74,7 @@ impl Workload for Queue {
             ("enqueue", _) if operation.value == Data::Null => {
                 Some("the value to be the element that is added")
             }
-            (DRAIN, Some(result)) if result.item_count().is_none() => {
+            (DRAIN, Some(result)) if result.item_count().is_none() && !is_empty_word(result) => {
                 Some("the value of a drain to be the list of elements that it took")
             }
             _ => None,
@@ -94,6 +94,10 @@ impl Workload for Queue {
         let timeouts = Timeouts::new(test);
         check(test.history, test.names, |dequeue| timeouts.effect(dequeue))
     }
+}
+
+fn is_empty_word(result: &Data) -> bool {
+    result.as_text().is_some_and(|text| EMPTY_WORDS.contains(&text))
 }
 
 /// Checks a history. `proven_effect` returns the effect of an indeterminate dequeue, if it is known.

@@ -1,0 +1,187 @@
+//! `messenger check` with operations as the tests of Jepsen record them.
+
+use crate::support::{folder, messenger, run_text};
+
+/// Checks lines `process type f value`. Returns the exit status, and stdout with stderr.
+fn check(workload: &str, events: &[&str]) -> (i32, String) {
+    let line = |event: &&str| {
+        let [process, kind, f, value] = event.splitn(4, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{event}")
+        };
+        format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
+    };
+    check_file(&["-w", workload], &events.iter().map(line).collect::<String>())
+}
+
+fn check_file(options: &[&str], file: &str) -> (i32, String) {
+    let (status, stdout, stderr) = run_text(messenger(&[&["check", "-"], options].concat()), file.as_bytes());
+    (status.unwrap(), stdout + &stderr)
+}
+
+/// Expands `f request -> result` to an invocation and its `ok`, one operation after the other.
+fn in_turn(workload: &str, operations: &[&str]) -> (i32, String) {
+    let events = operations.iter().flat_map(|operation| {
+        let (f, values) = operation.split_once(' ').unwrap();
+        let (request, result) = values.split_once(" -> ").unwrap_or((values, values));
+        [format!("0 invoke {f} {request}"), format!("0 ok {f} {result}")]
+    });
+    check(workload, &events.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+#[track_caller]
+fn assert_result((status, text): (i32, String), expected: i32, words: &str) {
+    assert!(
+        status == expected && text.contains(words),
+        "expected {expected} and {words:?}: {status}, {text}"
+    );
+}
+
+#[test]
+fn a_final_read_is_a_read() {
+    assert_result(in_turn("counter", &["add 3", "final-read nil -> 3"]), 0, "valid");
+    assert_result(in_turn("g-counter", &["add 3", "final-read nil -> 2"]), 1, "returned 2, expected 3");
+    assert_result(in_turn("set", &["add 3", "add 4", "final-read nil -> #{3}"]), 1, "lost value 4");
+}
+
+#[test]
+fn a_value_that_one_final_read_lacks_is_lost() {
+    let with_reads =
+        |f: &str| in_turn("set", &["add 3", &format!("{f} nil -> []"), &format!("{f} nil -> [3]")]);
+    assert_result(with_reads("final-read"), 1, "lost value 3");
+    assert_result(with_reads("read"), 0, "valid");
+}
+
+#[test]
+fn nil_is_a_value_of_a_register() {
+    assert_result(
+        in_turn("lin-kv", &["read nil", "write 1", "write nil", "read nil", "cas [nil 2]"]),
+        0,
+        "valid",
+    );
+    assert_result(
+        in_turn("lin-kv", &["write [7 1]", "write [7 nil]", "read [7 nil] -> [7 1]"]),
+        1,
+        "only hold null",
+    );
+    assert_result(
+        in_turn("lin-kv", &["write [7 nil]", "write [7 1]", "read [7 nil]"]),
+        1,
+        "not linearizable",
+    );
+    assert_result(in_turn("lin-kv", &["write [7 1]", "cas [7 [nil 2]]"]), 1, "not linearizable");
+}
+
+#[test]
+fn each_operation_of_jepsens_kafka_is_read_or_refused_with_the_reason() {
+    let with = |operation| {
+        let poll = "poll [[:poll]] -> [[:poll {4 [[0 9]]}]]";
+        in_turn("kafka", &["send [[:send 4 9]] -> [[:send 4 [0 9]]]", operation, "assign [4]", poll])
+    };
+    assert_result(with("debug-topic-partitions (4) -> {:partitions {}}"), 0, "valid: 3 operations");
+    assert_result(with("subscribe [4]"), 254, "line 3: expected assign in place of subscribe, because");
+    assert_result(with("txn [[:poll] [:send 4 8]]"), 254, "transactions of Kafka are not checked");
+}
+
+#[test]
+fn a_log_in_json_has_its_operations_in_messages() {
+    let entry = |message: &str| {
+        serde_json::json!({"message": message, "logger_name": "jepsen.util"}).to_string() + "\n"
+    };
+    let log = |read: &str| {
+        let messages =
+            ["Running\n{:a 1}", "0\t:invoke\t:write\t1", "0\t:ok\t:write\t1", "1\t:invoke\t:read\tnil", read];
+        check_file(&["-w", "lin-kv"], &messages.map(entry).concat())
+    };
+    assert_result(log("1\t:ok\t:read\t1"), 0, "valid: 2 operations");
+    assert_result(log("1\t:ok\t:read\t2"), 1, "line 5");
+    assert_result(log("1\t:ok"), 254, "line 5");
+}
+
+#[test]
+fn a_drain_can_record_its_dequeues() {
+    let drain = |second: &str| {
+        let start = [
+            "0 invoke enqueue 1",
+            "0 ok enqueue 1",
+            "0 invoke enqueue 2",
+            "0 ok enqueue 2",
+            "1 invoke drain nil",
+        ];
+        let dequeues = ["1 invoke dequeue nil", "1 ok dequeue 1", "1 invoke dequeue nil", second];
+        let end = ["1 invoke dequeue nil", "1 fail dequeue nil", "1 ok drain :exhausted"];
+        check("queue", &[&start[..], &dequeues, &end].concat())
+    };
+    assert_result(drain("1 ok dequeue 2"), 0, "valid");
+    assert_result(drain("1 fail dequeue nil"), 1, "lost-element: 2");
+    assert_result(drain("1 info dequeue nil"), 0, "1 indeterminate dequeue");
+}
+
+#[test]
+fn queues_with_keys_differ_from_a_queue_of_pairs() {
+    let two =
+        |second| in_turn("queue", &["enqueue [1 50]", "enqueue [2 60]", "dequeue [1 nil] -> [1 50]", second]);
+    assert_result(two("drain [2 nil] -> [2 [60]]"), 0, "valid");
+    assert_result(two("drain [2 nil] -> [2 []]"), 1, "lost-element: 60");
+    assert_result(in_turn("queue", &["enqueue [1 50]", "dequeue nil -> [1 50]"]), 0, "valid: 2 operations\n");
+}
+
+#[test]
+fn an_empty_queue_that_returns_an_old_element_proves_no_loss() {
+    let start = ["enqueue 1", "enqueue 2", "dequeue nil -> :empty"];
+    let ending = |end: &[&str]| in_turn("queue", &[&start[..], end].concat());
+    assert_result(ending(&["dequeue nil -> 1"]), 2, "can still be in the queue");
+    assert_result(ending(&["dequeue nil -> 1", "drain nil -> []"]), 1, "lost-element: 2");
+    assert_result(ending(&["enqueue 3", "dequeue nil -> 3"]), 1, "lost-element: 1");
+}
+
+#[test]
+fn a_bank_can_omit_empty_accounts() {
+    let ending = |read| in_turn("bank", &["read nil -> {0 9}", "transfer {:from 0 :to 1 :amount 9}", read]);
+    assert_result(ending("read nil -> {1 9}"), 0, "valid");
+    assert_result(ending("read nil -> {1 9, 2 0}"), 0, "valid");
+    assert_result(ending("read nil -> {1 4, 2 5}"), 1, "money in account 2");
+    assert_result(ending("read nil -> {1 8}"), 1, "a total of 8");
+}
+
+#[test]
+fn negative_balances_do_not_hide_lost_money() {
+    let negative = vec!["read nil -> {0 10, 1 -1}"; 200];
+    let operations = [&["read nil -> {0 9, 1 0}"][..], &negative, &["read nil -> {0 9, 1 -1}"]].concat();
+    assert_result(
+        in_turn("bank", &operations),
+        1,
+        "anomalies: wrong-total, negative-balance\n  wrong-total: ",
+    );
+}
+
+#[test]
+fn all_strongest_models_are_named() {
+    let fork = ["[[:w 1 1]]", "[[:w 2 1]]", "[[:r 1 1] [:r 2 nil]]", "[[:r 1 nil] [:r 2 1]]"];
+    let events = ["invoke", "ok"]
+        .map(|kind| (0..4).map(move |process| format!("{process} {kind} txn {}", fork[process])));
+    let events: Vec<_> = events.into_iter().flatten().collect();
+    let (_, text) = check("txn-rw-register", &events.iter().map(String::as_str).collect::<Vec<_>>());
+    let models =
+        text.split_once("the strongest models that it can satisfy are ").unwrap().1.lines().next().unwrap();
+    assert!(
+        models.contains("parallel-snapshot-isolation") && models.contains("strong-read-committed"),
+        "{text}"
+    );
+}
+
+/// The history has an intermediate read, and later a cycle.
+#[test]
+fn the_wrong_operations_are_those_of_the_first_sentence() {
+    let transactions = ["[[:w 1 1] [:w 1 2]]", "[[:r 1 1]]", "[[:w 2 1] [:r 3 1]]", "[[:w 3 1] [:r 2 1]]"];
+    let event = |kind, process: usize| {
+        format!("{{:process {process}, :type :{kind}, :value {}}}\n", transactions[process])
+    };
+    let file: String = (0..4).flat_map(|process| [event("invoke", process), event("ok", process)]).collect();
+
+    let report = folder("first-sentence");
+    let options = ["-w", "txn-rw-register", "--report", report.to_str().unwrap()];
+    assert_result(check_file(&options, &file), 1, "\n  intermediate read (G1b)");
+    let results: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(report.join("results.json")).unwrap()).unwrap();
+    assert_eq!(results["wrong_operations"], serde_json::json!([1, 0]));
+}
