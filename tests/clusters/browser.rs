@@ -202,7 +202,7 @@ fn a_write_skew_and_contradicting_orders_are_drawn() {
     let Some(page) = Page::of("write-skew", &write_skew()) else { return };
     let html = page.check("checkPictures();");
     assert_has(between(&html, "class=\"reason\"", "</section>"), &["overlapped"]);
-    assert_has(&html, &["G2-item", "the strongest model that it can satisfy is"]);
+    assert_has(&html, &["G2-item", "the strongest models that it can satisfy are"]);
     let Some(page) = Page::of("swapped-elements", &swapped_elements()) else { return };
     assert_has(&page.check("checkPictures();"), &[" on, the reads differ"]);
 }

@@ -1,6 +1,7 @@
 //! Explanations of wrong results: which messages were dropped, ignored or never sent.
 
 mod independent;
+mod lookalikes;
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use std::mem::{replace, take};
 use super::Completion;
 use super::graph::{Edge, Graph, kind};
 use super::isolation::versions::{Precedence, Source, Versions};
-use super::isolation::{Example, IsolationResults, Notes, Orders, conclude};
+use super::isolation::{Example, IsolationResults, Notes, Orders, conclude, members};
 use super::models::{Anomaly, Model};
 use super::transactions::{Action, NONE, Transactions, number};
 
@@ -149,7 +149,8 @@ fn note_swapped_appends(
             && let Action::Write(later) = op.action
             && previous > version.op
         {
-            notes.note(Anomaly::IncompatibleOrder, || {
+            let witnesses = || members(history, [version.writer]);
+            notes.note_witnessed(Anomaly::IncompatibleOrder, witnesses, || {
                 let key = versions.key_name(element);
                 let writer = history.client_and_time(version.writer);
                 let earlier = versions.value(element);
@@ -171,7 +172,9 @@ fn note_dirty_updates(versions: &Versions<'_>, list: &[u32], notes: &mut Notes) 
             Some(Completion::Fail) => first_failed = first_failed.or(Some(element)),
             Some(Completion::Ok) => {
                 let Some(failed) = first_failed.take() else { continue };
-                notes.note(Anomaly::DirtyUpdate, || {
+                let writers =
+                    [element, failed].map(|version| versions.history.versions[version as usize].writer);
+                notes.note_witnessed(Anomaly::DirtyUpdate, || members(versions.history, writers), || {
                     let key = versions.key_name(element);
                     let failed = versions.value(failed);
                     let later = versions.value(element);
@@ -201,7 +204,8 @@ fn different_orders(history: &Transactions, key: i64, lists: [&[u32]; 2]) -> Exa
 
     let sentence =
         format!("incompatible order of key {}: {}", history.names.value(key), clauses.join(", and "));
-    Example { sentences: vec![sentence], cycle: None, orders: Some(Orders { key, agree, reads }) }
+    let witnesses = members(history, lists.map(|list| first_reader(history, list)));
+    Example { sentences: vec![sentence], cycle: None, orders: Some(Orders { key, agree, reads }), witnesses }
 }
 
 /// Returns the first successful transaction that read exactly this list, or [`NONE`].

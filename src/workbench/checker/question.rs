@@ -45,6 +45,15 @@ pub enum Question {
         /// The names of the clients of these operations.
         names: [String; 2],
     },
+    /// An operation saw the value of a write that had failed.
+    Denied {
+        /// The write.
+        write: usize,
+        /// The written value, as it is in the body of a message.
+        value: String,
+        /// The operation that saw the value.
+        read: usize,
+    },
 }
 
 /// See [`Question::Missed`].

@@ -120,6 +120,8 @@ pub(crate) enum ErrorKind {
     Code(ErrorCode),
     /// A client of Jepsen found a queue empty.
     QueueEmpty,
+    /// The response violated the protocol.
+    Malformed,
 }
 
 impl Invocation {

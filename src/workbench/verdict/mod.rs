@@ -312,6 +312,7 @@ fn excuse(
 
     let code = match invocation.error {
         Some(ErrorKind::Code(code)) => Some(code),
+        Some(ErrorKind::Malformed) => return None,
         _ => None,
     };
     match code {

@@ -11,7 +11,7 @@ use super::key_pool::KeyPool;
 use super::pictures;
 use super::rpc::{MalformedReply, Reply, RequestBody, Rpc};
 use crate::json::text::excerpt;
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::isolation::{self, Cycle, IsolationResults, Member};
 use crate::workbench::checker::models::{Anomaly, Model};
@@ -20,7 +20,7 @@ use crate::workbench::checker::transactions::Transactions;
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation};
+use crate::workbench::history::{Invocation, Names, Operation, Outcome};
 
 pub(super) const TXN: &str = "txn";
 
@@ -36,8 +36,12 @@ const FINAL_ATTEMPTS: u32 = 3;
 /// How long an idle client waits before it looks for a final read again.
 const FINAL_PAUSE: Duration = Duration::from_millis(100);
 
-/// Maximum cycles with a picture.
-const PICTURES_MAX: usize = 4;
+/// While clients take turns: how often a client looks whether it is its turn, and when it stops waiting for another one.
+const TURN_PAUSE: Duration = Duration::from_millis(5);
+const TURN_MAX: Duration = Duration::from_secs(1);
+
+/// Maximum anomalies with a picture.
+const PICTURES_MAX: usize = 5;
 
 pub(super) const ERRORS: &[(ErrorCode, &str)] = &[(ErrorCode::TXN_CONFLICT, "the transaction was aborted")];
 
@@ -61,6 +65,10 @@ pub(super) struct TransactionGenerator {
     running_reads: Vec<Option<FinalRead>>,
     /// Attempts that each client has left for a successful final read of its own node.
     attempts_left: Vec<u32>,
+    /// When the final transaction that each client has in progress began.
+    began: Vec<Option<Instant>>,
+    /// Whether a node has refused a final transaction. Then the clients take turns, so that they cannot abort each other.
+    takes_turns: bool,
 }
 
 /// A transaction of the final phase.
@@ -81,7 +89,32 @@ impl TransactionGenerator {
             queued_reads: None,
             running_reads: vec![None; settings.workers],
             attempts_left: vec![FINAL_ATTEMPTS; settings.workers],
+            began: vec![None; settings.workers],
+            takes_turns: false,
         }
+    }
+
+    /// Whether a client has to wait before its next final transaction. Clients that need a success come first.
+    fn must_yield(&self, client: usize, now: Instant) -> bool {
+        let is_running = self.began.iter().flatten().any(|&began| now - began < TURN_MAX);
+        let mut others = self.attempts_left.iter().zip(&self.began);
+        let is_needed =
+            self.attempts_left[client] == 0 && others.any(|(&left, began)| left > 0 && began.is_none());
+        self.takes_turns && (is_running || is_needed)
+    }
+
+    /// Returns the next final transaction of a client, if there is one.
+    fn next_final(&mut self, client: usize) -> Option<Operation> {
+        let key_count = self.keys.count();
+        if let Some(mut read) = self.queued_reads.get_or_insert_with(|| final_reads(key_count)).pop() {
+            let operation = reads(&read.keys);
+            read.attempts += 1;
+            self.running_reads[client] = Some(read);
+            return Some(operation);
+        }
+
+        self.attempts_left[client] = self.attempts_left[client].checked_sub(1)?;
+        Some(reads(&(0..key_count).rev().take(FINAL_READS).collect::<Vec<_>>()))
     }
 
     fn micro_op(&mut self, rng: &mut fastrand::Rng) -> Data {
@@ -118,6 +151,8 @@ impl Generator for TransactionGenerator {
         if invocation.is_final && is_ok {
             self.attempts_left[client] = 0;
         }
+        self.began[client] = None;
+        self.takes_turns |= invocation.is_final && matches!(invocation.outcome, Outcome::Fail(_));
 
         if let Some(read) = self.running_reads.get_mut(client).and_then(Option::take)
             && !is_ok
@@ -129,20 +164,13 @@ impl Generator for TransactionGenerator {
     }
 
     /// Reads all keys, to check the last acknowledged writes. Each client does at least one read of its node.
-    fn final_step(&mut self, client: usize, _: &mut GeneratorContext<'_>) -> FinalStep {
-        let key_count = self.keys.count();
-        let queued = self.queued_reads.get_or_insert_with(|| final_reads(key_count));
-        if let Some(mut read) = queued.pop() {
-            let operation = reads(&read.keys);
-            read.attempts += 1;
-            self.running_reads[client] = Some(read);
-            return FinalStep::Do(operation);
+    fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
+        if self.must_yield(client, cx.now) {
+            return FinalStep::Wait(TURN_PAUSE);
         }
-
-        if self.attempts_left[client] > 0 {
-            self.attempts_left[client] -= 1;
-            let newest: Vec<i64> = (0..key_count).rev().take(FINAL_READS).collect();
-            return FinalStep::Do(reads(&newest));
+        if let Some(operation) = self.next_final(client) {
+            self.began[client] = Some(cx.now);
+            return FinalStep::Do(operation);
         }
 
         // Wait, because the transaction of another client can fail and need another attempt.
@@ -366,6 +394,13 @@ fn questions(cycle: &Cycle, history: &[Invocation], names: &Names) -> Vec<Questi
     questions
 }
 
+/// Creates the question why `reader` saw a write of a transaction that failed.
+fn denied(reader: &Member, writer: &Member, history: &[Invocation]) -> Option<Question> {
+    let write = index_of(writer, history)?;
+    let value = history[write].operation.value.items().find_map(|micro_op| micro_op.item(2)?.as_int())?;
+    Some(Question::Denied { write, value: value.to_string(), read: index_of(reader, history)? })
+}
+
 fn crossed(one: &Member, other: &Member, history: &[Invocation], names: &Names) -> Option<Question> {
     Some(Question::Crossed {
         one: index_of(one, history)?,
@@ -412,13 +447,20 @@ impl Finding for IsolationResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        let Some(cycle) = self.forbidden().find_map(isolation::Finding::cycle) else { return Vec::new() };
-        cycle.members.iter().filter_map(|member| index_of(member, history)).collect()
+        let Some((_, example)) = self.simplest() else { return Vec::new() };
+        let members = example.cycle.as_ref().map_or(&example.witnesses, |cycle| &cycle.members);
+        members.iter().filter_map(|member| index_of(member, history)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let Some(cycle) = self.forbidden().find_map(isolation::Finding::cycle) else { return Vec::new() };
-        questions(cycle, history, &self.names)
+        let Some((finding, example)) = self.simplest() else { return Vec::new() };
+        match (&example.cycle, &example.witnesses[..]) {
+            (Some(cycle), _) => questions(cycle, history, &self.names),
+            (None, [reader, writer]) if finding.anomaly == Anomaly::G1a => {
+                denied(reader, writer, history).into_iter().collect()
+            }
+            (None, _) => Vec::new(),
+        }
     }
 
     fn anomalies(&self) -> Vec<String> {
@@ -443,7 +485,7 @@ impl Finding for IsolationResults {
             Detail::new("consistency-models", "", model_names(&self.models)),
             Detail::new("not", "violated models", model_names(&self.refuted.not)),
             Detail::new("also-not", "", model_names(&self.refuted.also_not)),
-            Detail::new("strongest-left", "strongest model without a violation", strongest),
+            Detail::new("strongest-left", "one of the strongest models without a violation", strongest),
             Detail::new("anomaly-types", "anomalies", self.anomalies()),
             Detail::new("anomalies", "", anomalies),
             Detail::new("undecided", "", undecided),
@@ -453,18 +495,22 @@ impl Finding for IsolationResults {
     }
 
     fn pictures(&self, _: &[Invocation]) -> Vec<Picture> {
-        let mut drawn = Vec::new();
-        let mut examples = self.forbidden().flat_map(|finding| &finding.examples);
-        if let Some(orders) = examples.find_map(|example| example.orders.as_ref()) {
-            drawn.push(pictures::order::draw(orders, &self.names));
-        }
+        let Some((first, example)) = self.simplest() else { return Vec::new() };
+        let draw = |finding: &isolation::Finding, example: &isolation::Example| match (
+            &example.orders,
+            &example.cycle,
+        ) {
+            (Some(orders), _) => Some(pictures::order::draw(orders, &self.names)),
+            (None, Some(cycle)) => Some(pictures::cycle::draw(finding.anomaly, cycle, &self.names)),
+            (None, None) => None,
+        };
 
-        let cycle_findings = self.forbidden().filter(|finding| matches!(finding.anomaly, Anomaly::Cycle(..)));
-        for finding in cycle_findings.take(PICTURES_MAX) {
-            if let Some(cycle) = finding.cycle() {
-                drawn.push(pictures::cycle::draw(finding.anomaly, cycle, &self.names));
-            }
-        }
-        drawn
+        // The anomaly of the first sentence comes first.
+        let others = self.forbidden().filter(|finding| finding.anomaly != first.anomaly);
+        let others =
+            others.filter_map(|finding| finding.examples.iter().find_map(|example| draw(finding, example)));
+        let first =
+            draw(first, example).or_else(|| first.examples.iter().find_map(|example| draw(first, example)));
+        first.into_iter().chain(others).take(PICTURES_MAX).collect()
     }
 }

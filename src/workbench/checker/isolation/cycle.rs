@@ -34,7 +34,7 @@ pub(super) fn describe(versions: &Versions<'_>, cycle: &search::Cycle, assumed: 
 
     let sentences = sentences(title(cycle), &names, &steps);
     let members = ring.iter().map(|step| member(transactions, step.transaction)).collect();
-    Example { sentences, cycle: Some(Cycle { members, steps }), orders: None }
+    Example { sentences, cycle: Some(Cycle { members, steps }), orders: None, witnesses: Vec::new() }
 }
 
 /// Names each transaction by its client, and also by its time if the client has several transactions.
@@ -70,6 +70,11 @@ fn sentences(title: &str, names: &[String], steps: &[Step]) -> Vec<String> {
         proofs.reverse();
     }
     vec![format!("{title}: {}", proofs.join(", and "))]
+}
+
+/// Describes the transactions with these indices. A value that no transaction wrote has none.
+pub(crate) fn members(transactions: &Transactions, indices: impl IntoIterator<Item = u32>) -> Vec<Member> {
+    indices.into_iter().filter(|&index| index != NONE).map(|index| member(transactions, index)).collect()
 }
 
 fn member(transactions: &Transactions, index: u32) -> Member {

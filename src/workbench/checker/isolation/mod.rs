@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use self::cycle::describe;
+pub(super) use self::cycle::members;
 pub(super) use self::notes::Notes;
 pub use self::results::{Cycle, EXAMPLES, Example, Finding, IsolationResults, Member, Orders, Step, meaning};
 use self::versions::Versions;

@@ -2,6 +2,7 @@
 
 use std::mem::replace;
 
+use super::cycle::members;
 use super::notes::Notes;
 use super::versions::{Access, Versions};
 use crate::workbench::checker::Completion;
@@ -115,7 +116,8 @@ impl Versions<'_> {
             ] {
                 if is_present && !found.contains(&anomaly) {
                     found.push(anomaly);
-                    notes.note(anomaly, || self.describe_element(anomaly, read, index));
+                    let witnesses = || members(history, [read.transaction, version.writer]);
+                    notes.note_witnessed(anomaly, witnesses, || self.describe_element(anomaly, read, index));
                 }
             }
         }
@@ -155,7 +157,8 @@ impl Versions<'_> {
             return;
         }
 
-        notes.note(Anomaly::Internal, || {
+        let witnesses = || members(history, [read.transaction]);
+        notes.note_witnessed(Anomaly::Internal, witnesses, || {
             let key = history.key_name(history.ops[read.op].key);
             let mut earlier = Vec::new();
             if let Some(elements) = expected.last_read {
@@ -204,7 +207,9 @@ impl Versions<'_> {
         updates.sort_unstable();
 
         for group in updates.chunk_by(|a, b| a.version == b.version).filter(|group| group.len() > 1) {
-            notes.note(Anomaly::LostUpdate, || {
+            let witnesses =
+                || members(history, group.iter().take(CLIENTS_SHOWN).map(|update| update.transaction));
+            notes.note_witnessed(Anomaly::LostUpdate, witnesses, || {
                 let clients =
                     list(group.iter().take(CLIENTS_SHOWN).map(|update| history.client(update.transaction)));
                 let key = self.key_name(group[0].version);

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::cycle::describe;
+use super::cycle::{describe, members};
 use super::polygraph::{STEPS_MAX, edges_among, index_pairs};
 use super::results::Example;
 use super::versions::{VersionPair, Versions};
@@ -150,6 +150,11 @@ impl<'a> Refutation<'a> {
     fn example_without_proof(&self) -> Example {
         let clients = list(self.members.iter().map(|&member| self.versions.history.client_and_time(member)));
         let sentence = format!("no order of the writes explains the transactions of {clients}");
-        Example { sentences: vec![sentence], cycle: None, orders: None }
+        Example {
+            sentences: vec![sentence],
+            cycle: None,
+            orders: None,
+            witnesses: members(self.versions.history, self.members.iter().copied()),
+        }
     }
 }

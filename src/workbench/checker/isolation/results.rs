@@ -29,7 +29,7 @@ pub struct IsolationResults {
     pub dependencies: usize,
     /// The models that forbidden anomalies violate.
     pub refuted: Refuted,
-    /// The strongest model that no anomaly violates. Allowed anomalies count too.
+    /// One of the strongest models that no anomaly violates: models are only partly ordered. Allowed anomalies count too.
     pub strongest_left: Option<Model>,
     /// All anomalies that were found. Forbidden anomalies come before allowed ones, and graver anomalies come first.
     pub findings: Vec<Finding>,
@@ -65,6 +65,8 @@ pub struct Example {
     pub cycle: Option<Cycle>,
     /// Two conflicting reads of a list, if the anomaly is an incompatible order.
     pub orders: Option<Orders>,
+    /// The transactions that show the anomaly, if it is no cycle.
+    pub(crate) witnesses: Vec<Member>,
 }
 
 /// Two reads of a list. Neither list is a prefix of the other.
@@ -205,14 +207,14 @@ impl IsolationResults {
         }
     }
 
-    /// Returns the simplest forbidden anomaly: an anomaly without a cycle if there is one, or the shortest cycle.
-    fn simplest(&self) -> Option<(&Finding, &Example)> {
+    /// Returns the anomaly of the first sentence, the simplest forbidden one: an anomaly without a cycle if there is one, or the shortest cycle.
+    pub(crate) fn simplest(&self) -> Option<(&Finding, &Example)> {
         self.forbidden()
             .flat_map(|finding| finding.examples.iter().map(move |example| (finding, example)))
             .min_by_key(|(_, example)| example.cycle.as_ref().map_or(0, |cycle| cycle.members.len()))
     }
 
-    /// Lists the violated requested models, the weakest violated models, and the strongest model that is not violated.
+    /// Lists the violated requested models, the weakest violated models, and the strongest models that are not violated.
     fn violated(&self) -> Option<String> {
         if self.refuted.not.is_empty() {
             return None;
@@ -221,8 +223,13 @@ impl IsolationResults {
         let requested = list(self.models.iter().filter(|&&model| self.violates(model)));
         let weakest = list(self.refuted.not.iter().map(|model| format!("not {model}")));
         let mut sentence = format!("violates {requested}: the history is {weakest}");
-        if let Some(model) = self.strongest_left {
-            _ = write!(sentence, "; the strongest model that it can satisfy is {model}");
+        let left: Vec<_> = Model::all().filter(|&model| !self.violates(model)).collect();
+        let is_strongest =
+            |model: &&Model| !left.iter().any(|other| other.implies(**model) && !model.implies(*other));
+        match &left.iter().filter(is_strongest).collect::<Vec<_>>()[..] {
+            [] => {}
+            [model] => _ = write!(sentence, "; the strongest model that it can satisfy is {model}"),
+            models => _ = write!(sentence, "; the strongest models that it can satisfy are {}", list(models)),
         }
         Some(sentence)
     }

@@ -5,6 +5,7 @@
 //! incomplete, or nodes can encode the values in messages.
 
 mod carried;
+mod denied;
 mod doubled;
 mod evidence;
 mod missed;
@@ -86,5 +87,6 @@ fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
+        Question::Denied { write, value, read } => denied::why(evidence, *write, value, *read),
     }
 }

@@ -34,7 +34,7 @@ impl<'a> StaleRead<'a> {
 
         let key = field(request, "key")?;
         let write = last_write(evidence, &key, response)?;
-        let newest = field(write, if header(write).kind == "cas" { "to" } else { "value" })?;
+        let newest = stored_value(write)?;
         let returned = field(response, "value");
         (returned.as_ref() != Some(&newest)).then_some(Self {
             request,
@@ -119,10 +119,13 @@ pub(super) fn during(evidence: Evidence<'_>, operation: usize) -> Option<Why> {
 }
 
 /// The request of the last write to a key that a service acknowledged before one of its responses.
+///
+/// `seq-kv` can apply a request to an old state that it does not change. So a compare-and-set from a value to itself is no
+/// write, and the result is `None` if the last write has a value that the key had before.
 fn last_write<'a>(evidence: Evidence<'a>, key: &Value, before: &Entry) -> Option<&'a Entry> {
     let service = before.src;
     let mut requests = BTreeMap::new();
-    let mut last = None;
+    let mut writes = Vec::new();
     for entry in
         evidence.between_servers(Instant::START, before.sent).take_while(|entry| entry.id < before.id)
     {
@@ -133,9 +136,25 @@ fn last_write<'a>(evidence: Evidence<'a>, key: &Value, before: &Entry) -> Option
             && matches!(&*header.kind, "write_ok" | "cas_ok")
             && let Some(&request) = requests.get(&(entry.dest, header.in_reply_to))
             && field(request, "key").as_ref() == Some(key)
+            && (writes.is_empty() || !is_cas_without_change(request))
         {
-            last = Some(request);
+            writes.push(request);
         }
     }
-    last
+
+    let (&last, earlier) = writes.split_last()?;
+    let may_be_old = service == Address::Service(Service::SeqKv) && header(last).kind == "write";
+    let has_its_value = |write: &&Entry| stored_value(write) == stored_value(last);
+    let is_ambiguous =
+        may_be_old && !earlier.last().is_none_or(has_its_value) && earlier.iter().any(has_its_value);
+    (!is_ambiguous).then_some(last)
+}
+
+/// The value that a `write` or a `cas` stores.
+pub(super) fn stored_value(request: &Entry) -> Option<Value> {
+    field(request, if header(request).kind == "cas" { "to" } else { "value" })
+}
+
+pub(super) fn is_cas_without_change(request: &Entry) -> bool {
+    header(request).kind == "cas" && field(request, "from") == field(request, "to")
 }

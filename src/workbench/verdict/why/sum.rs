@@ -42,7 +42,7 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
     // Nothing shows that the node used the result of an earlier read.
     let recent: Vec<_> =
         stale.into_iter().filter(|stale| stale.request.sent >= invocation.interval.invoked).collect();
-    overwritten::why(evidence, read)
+    overwritten::why(evidence, read, adds)
         .or_else(|| stale_reads(evidence, read, &recent))
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))

@@ -6,6 +6,9 @@ use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::counted;
 
+/// Maximum calls without a response that are examined. Each one takes a pass over the journal for each node.
+const CALLS_MAX: usize = 16;
+
 pub(super) fn why(evidence: Evidence<'_>, node: usize, since: Instant) -> Option<Why> {
     let end = evidence.world.now();
     let address = Address::Node(node);
@@ -26,7 +29,8 @@ pub(super) fn why(evidence: Evidence<'_>, node: usize, since: Instant) -> Option
     let is_open = |call: &&Call<'_>| call.response.is_none_or(|response| !has_arrived(response, end));
     // A call after the client's timeout is not the cause.
     let timeout = arrived + evidence.world.answer_within();
-    if let Some(call) = calls.iter().filter(|call| call.request.sent <= timeout).find(is_open) {
+    let mut open = calls.iter().filter(|call| call.request.sent <= timeout).filter(is_open).take(CALLS_MAX);
+    if let Some(call) = open.find(|call| !is_one_way(evidence, address, &header(call.request).kind)) {
         let sentence = format!(
             "n{node} sent {} to {} at {} and got no response: {}; the first request that n{node} did not answer is {what}",
             header(call.request).kind,
@@ -40,6 +44,24 @@ pub(super) fn why(evidence: Evidence<'_>, node: usize, since: Instant) -> Option
     let activity = describe_activity(evidence, address, arrived);
     let sentence = format!("n{node} received {what}, its first request without a response, and {activity}");
     Some(Why::new(sentence, &[request], &[]))
+}
+
+/// Whether messages of a type need no response, although many libraries give each message a `msg_id`: no node got a response
+/// to one, and this node responded to a client after it had sent one.
+fn is_one_way(evidence: Evidence<'_>, node: Address, kind: &str) -> bool {
+    let end = evidence.world.now();
+    let has_kind = |call: &Call<'_>| header(call.request).kind == kind;
+    let nodes = evidence.world.settings().node_numbers().map(Address::Node);
+    let mut all = nodes.flat_map(|node| evidence.calls(node, Instant::START, end));
+    if all.any(|call| call.response.is_some() && has_kind(&call)) {
+        return false;
+    }
+
+    let first = evidence.calls(node, Instant::START, end).into_iter().find(has_kind);
+    first.is_some_and(|Call { request, .. }| {
+        let mut later = evidence.sent(request.sent, end).iter().filter(|entry| entry.id > request.id);
+        later.any(|entry| entry.src == node && entry.dest.is_client())
+    })
 }
 
 /// Explains why no response to a call arrived.

@@ -125,6 +125,7 @@ impl Clients {
                 Ok(())
             }
             Err(error) => {
+                self.operations.history[request.invocation].error = Some(ErrorKind::Malformed);
                 self.complete(
                     cluster,
                     worker,
