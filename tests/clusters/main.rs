@@ -11,6 +11,7 @@ mod broken_nodes;
 mod browser;
 mod custom_workload;
 mod disagreement;
+mod effects;
 mod explore;
 mod histories;
 mod injected_faults;

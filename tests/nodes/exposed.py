@@ -2,6 +2,7 @@
 
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -112,6 +113,24 @@ def service():
         else:
             write = {"type": "write", "key": 0, "value": 0, "msg_id": time.monotonic_ns() // 1000}
             send(message["dest"], "lin-kv", write)
+            reply(message, echo=body["echo"])
+
+
+def connected(target):
+    """Listens on a port of its own. Connects to the port of n0, or with the option `itself` to its own port."""
+    server = socket.create_server(("127.0.0.1", 0))
+    port = server.getsockname()[1]
+    connections = []
+    for line in sys.stdin:
+        message = json.loads(line)
+        body = message["body"]
+        if body["type"] == "port":
+            connections.append(socket.create_connection(("127.0.0.1", port if target == "itself" else body["port"])))
+        elif body["type"] == "init":
+            reply(message)
+            if body["node_id"] == "n0":
+                send("n0", "n1", {"type": "port", "port": port})
+        else:
             reply(message, echo=body["echo"])
 
 

@@ -133,6 +133,38 @@ fn a_stall_shows_a_race_at_a_log_line() {
 }
 
 #[test]
+fn the_summary_has_the_effect_of_each_kind_of_fault() {
+    let summary = |node, options, fault| Some(Tested::run(node, options, &[fault])?.stdout);
+    let Some(stalled) = summary("race", "-w unique-ids --rate 50", "stall n0 50ms at 0s") else { return };
+    assert!(stalled.contains("    stall (once): held "), "{stalled}");
+
+    for (fault, expected) in [
+        ("disk-error 1 n0 at 1s for 1s", "disk-error (once): failed "),
+        ("power-loss n0 at 3s for 0.1s", "power-loss (once): lost "),
+    ] {
+        let text = summary("sqlite OFF", "-w g-set --rate 20", fault).unwrap();
+        assert!(text.contains(expected), "{text}");
+    }
+
+    let text = summary("clocks", "-w echo --nemesis partition", "disk-error 1 n0 at 1s").unwrap();
+    assert!(text.contains("partition did not occur") && text.contains("no effect: failed no call"), "{text}");
+}
+
+#[test]
+fn a_note_says_that_partitions_do_not_reach_sockets() {
+    let Some(python) = interpreter() else { return };
+    for time in [&["--sim"][..], &[]] {
+        for (option, is_noted) in [("other", true), ("itself", false)] {
+            let options =
+                ["-w", "echo", "--node-count", "2", "--time-limit", "3", "--fault", "partition n0|n1 at 2s"];
+            let args = [&options, time, &["--bin", python, "--", NODE, "connected", option]].concat();
+            let (status, summary) = outcome(&test(&folder("sockets"), &args));
+            assert_eq!((status, summary.contains("by sockets")), (Some(0), is_noted), "{args:?}: {summary}");
+        }
+    }
+}
+
+#[test]
 fn responses_of_services_are_dropped_or_late() {
     let delays = |faults: &[&str]| Some(Tested::run("service", "-w echo --rate 10", faults)?.column(0));
     let Some(plain) = delays(&[]) else { return };

@@ -1,0 +1,107 @@
+//! What the faults of a test did, and tests whose own timing must not change the verdict.
+
+use messenger::kv::{Kv, Lin};
+use messenger::nodes::own;
+use messenger::workbench::checker::models::Model;
+use messenger::workbench::journal::Dropped;
+use messenger::workbench::settings::TxnOptions;
+use messenger::workbench::verdict::Results;
+use messenger::workbench::workload::Workload;
+use messenger::workbench::workload::broadcast::Broadcast;
+use messenger::workbench::workload::echo::Echo;
+use messenger::workbench::workload::lin_kv::LinKv;
+use messenger::workbench::workload::list_append::ListAppend;
+use messenger::workbench::world::World;
+use messenger::workbench::{Fault, Latency, Settings, Verdict, simulate};
+use messenger::{Answer, Duration, ErrorCode, RpcError, handler_fn};
+
+fn run(workload: &'static dyn Workload, faults: &[&str]) -> World {
+    let planned_faults = faults.iter().map(|fault| fault.parse().unwrap()).collect();
+    let settings = Settings { nodes: 3, workers: 3, rate: Some(50.0), planned_faults, ..Settings::default() };
+    let mut world = World::new(workload, settings).unwrap();
+    assert!(own::simulate(&mut world));
+    world
+}
+
+fn effects(world: &World) -> Vec<usize> {
+    world.faults().iter().map(|window| window.effect.try_into().unwrap()).collect()
+}
+
+#[test]
+fn overlapping_faults_count_the_messages_that_each_has_dropped() {
+    let world = run(&Broadcast, &["partition n0|n1,n2 at 1s for 3s", "loss 0.3 at 2s for 3s"]);
+    let dropped =
+        |cause| world.journal().entries().iter().filter(|entry| entry.dropped == Some(cause)).count();
+    assert_eq!(effects(&world), [dropped(Dropped::Partition), dropped(Dropped::Loss)]);
+    assert!(!effects(&world).contains(&0));
+}
+
+#[test]
+fn duplicates_and_delays_count_their_messages() {
+    let world = run(&Broadcast, &["duplicate 0.5 at 1s for 1s", "slow n0->n1 50ms at 3s for 1s"]);
+    let entries = world.journal().entries();
+    let twice = entries.iter().filter(|entry| entry.received.len() == 2).count();
+    let late =
+        entries.iter().filter(|entry| entry.received[0] - entry.sent >= Duration::from_millis(50)).count();
+    assert_eq!(effects(&world), [twice, late]);
+    assert!(twice > 0 && late > 0);
+
+    let world = run(&LinKv, &["service 0.5 100ms at 1s for 1s"]);
+    let entries = world.journal().entries().iter();
+    let late = entries.filter(|entry| entry.received[0] - entry.sent >= Duration::from_millis(100)).count();
+    assert_eq!((effects(&world), late > 0), (vec![late], true));
+}
+
+#[test]
+fn a_partition_of_nodes_without_messages_keeps_the_verdict_and_has_a_note() {
+    let world = run(&Echo, &["partition n0|n1,n2 at 1s for 3s"]);
+    let results = Results::of(&world);
+    assert_eq!((results.verdict, effects(&world)), (Verdict::Valid, vec![0]));
+    assert_eq!(
+        results.notes,
+        ["the faults of the network had no effect: no node sent a message to another node"]
+    );
+}
+
+#[test]
+fn a_kill_that_is_due_during_a_pause_still_occurs() {
+    for seed in 0..40 {
+        let settings =
+            Settings { nodes: 1, faults: vec![Fault::Kill, Fault::Pause], seed, ..Settings::default() };
+        let mut world = World::new(&Echo, settings).unwrap();
+        assert!(own::simulate(&mut world));
+        for kind in [Fault::Kill, Fault::Pause] {
+            assert!(world.faults().iter().any(|window| window.fault == kind), "seed {seed}: {kind:?}");
+        }
+    }
+}
+
+/// The nodes share one lock, and abort a transaction that finds it taken. The test has only final transactions.
+#[test]
+fn final_transactions_that_abort_each_other_take_turns() {
+    let node = || {
+        handler_fn(|request, cx| {
+            let txn = request.required("txn")?.detach();
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lin, _>::new(&node);
+                if kv.cas_or_create("lock", false, true).await? != messenger::kv::Cas::Swapped {
+                    return Err(RpcError::new(ErrorCode::TXN_CONFLICT, "locked"));
+                }
+                node.sleep(Duration::from_millis(100)).await;
+                kv.write("lock", false).await?;
+                Ok(Answer::new("txn_ok").field("txn", txn))
+            })
+        })
+    };
+    let settings = Settings {
+        nodes: 5,
+        workers: 10,
+        rate: Some(0.0),
+        latency: Latency::constant(Duration::from_millis(10)),
+        transactions: TxnOptions { models: vec![Model::ReadUncommitted], ..TxnOptions::default() },
+        ..Settings::default()
+    };
+    let results = simulate(&ListAppend, settings, node).unwrap();
+    assert_eq!(results.unread, []);
+    assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 10, "{:?}", results.stats);
+}
