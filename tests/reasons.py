@@ -587,6 +587,17 @@ def idle(run, node, kind, client, time, activity):
     return False
 
 
+def denied(run, node, operation, code, refused, kind, dest, time, response_kind, delivery):
+    errors = [call.response for call in run.operations if call.response is not None and call.request["dest"] == node
+              and call.request["body"]["type"] == operation and call.response["body"].get("code") == int(code)
+              and sent_at(call.response, refused)]
+    responses = [call.response for call in run.calls if call.response is not None and sent_at(call.request, time)
+                 and (call.request["src"], call.request["dest"], call.request["body"]["type"]) == (node, dest, kind)
+                 and call.response["body"]["type"] == response_kind and run.is_delivery(call.response, delivery)]
+    return any(all(arrived > error["sent_us"] for arrived in response["received_us"])
+               for error in errors for response in responses)
+
+
 OWN_ADDS = r", from adds that n\d+ itself acknowledged(?:; it was killed at <time>)?"
 REQUEST = r"<name> of (c\d+) at <time>"
 TRANSACTION = r"(c\d+) \(<node>, <time> to <time>\)"
@@ -618,6 +629,9 @@ REASONS = [
     (rf"<node> sent <name> to <name> at <time> and got no response: <text>; the first request that \1 did not answer is {REQUEST}",
      waiting),
     (f"<node> received {REQUEST}, its first request without a response, and sent <text>", idle),
+    ("<node> responded to <name> with the definite error <int> at <time>, while its <name> to <name> at <time> with a value of "
+     r"that operation had no response; \6 responded <name>, and <text>\. Without a response, the result is indeterminate: "
+     "use code 0", denied),
     ("(.+)", missed_element),
 ]
 

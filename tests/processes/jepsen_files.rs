@@ -1,6 +1,11 @@
 //! `messenger check` with operations as the tests of Jepsen record them.
 
-use crate::support::{folder, messenger, run_text};
+use messenger::workbench::Settings;
+use messenger::workbench::history_file::{Limits, read_all};
+use messenger::workbench::workload::Workload as _;
+use messenger::workbench::workload::rw_register::RwRegister;
+
+use crate::support::{messenger, run_text};
 
 /// Checks lines `process type f value`. Returns the exit status, and stdout with stderr.
 fn check(workload: &str, events: &[&str]) -> (i32, String) {
@@ -49,6 +54,10 @@ fn a_value_that_one_final_read_lacks_is_lost() {
         |f: &str| in_turn("set", &["add 3", &format!("{f} nil -> []"), &format!("{f} nil -> [3]")]);
     assert_result(with_reads("final-read"), 1, "lost value 3");
     assert_result(with_reads("read"), 0, "valid");
+
+    let after_a_final_read =
+        ["add 1", "final-read nil -> [1]", "add 2", "read nil -> [1]", "read nil -> [1 2]"];
+    assert_result(in_turn("set", &after_a_final_read), 0, "valid");
 }
 
 #[test]
@@ -69,6 +78,7 @@ fn nil_is_a_value_of_a_register() {
         "not linearizable",
     );
     assert_result(in_turn("lin-kv", &["write [7 1]", "cas [7 [nil 2]]"]), 1, "not linearizable");
+    assert_result(in_turn("lin-kv", &["write nil -> 3", "read nil -> 3"]), 254, "line 2: expected nil");
 }
 
 #[test]
@@ -117,11 +127,30 @@ fn a_drain_can_record_its_dequeues() {
 }
 
 #[test]
+fn a_drain_takes_nothing_beyond_its_recorded_dequeues() {
+    let ending = |end: &[&str]| {
+        let start = ["0 invoke enqueue 1", "0 ok enqueue 1", "0 invoke enqueue 2", "0 ok enqueue 2"];
+        let drain = ["1 invoke drain nil", "1 invoke dequeue nil", "1 ok dequeue 1"];
+        check("queue", &[&start[..], &drain, end].concat())
+    };
+    assert_result(ending(&["1 info drain nil", "2 invoke drain nil", "2 ok drain []"]), 1, "lost-element: 2");
+    assert_result(ending(&["1 invoke dequeue nil", "1 ok dequeue 2", "1 ok drain [1 2]"]), 0, "valid");
+}
+
+#[test]
 fn queues_with_keys_differ_from_a_queue_of_pairs() {
     let two =
         |second| in_turn("queue", &["enqueue [1 50]", "enqueue [2 60]", "dequeue [1 nil] -> [1 50]", second]);
     assert_result(two("drain [2 nil] -> [2 [60]]"), 0, "valid");
     assert_result(two("drain [2 nil] -> [2 []]"), 1, "lost-element: 60");
+    assert_result(two("drain [2 nil] -> [2 60]"), 254, "expected the value of a drain");
+    let exhausted = [
+        "0 invoke enqueue [1 50]",
+        "0 ok enqueue [1 50]",
+        "0 invoke dequeue [1 nil]",
+        "0 fail dequeue [1 :exhausted]",
+    ];
+    assert_result(check("queue", &exhausted), 1, "lost-element: 50");
     assert_result(in_turn("queue", &["enqueue [1 50]", "dequeue nil -> [1 50]"]), 0, "valid: 2 operations\n");
 }
 
@@ -131,6 +160,7 @@ fn an_empty_queue_that_returns_an_old_element_proves_no_loss() {
     let ending = |end: &[&str]| in_turn("queue", &[&start[..], end].concat());
     assert_result(ending(&["dequeue nil -> 1"]), 2, "can still be in the queue");
     assert_result(ending(&["dequeue nil -> 1", "drain nil -> []"]), 1, "lost-element: 2");
+    assert_result(ending(&["drain nil -> [1]", "dequeue nil -> 1"]), 1, "lost-element: 2");
     assert_result(ending(&["enqueue 3", "dequeue nil -> 3"]), 1, "lost-element: 1");
 }
 
@@ -178,10 +208,7 @@ fn the_wrong_operations_are_those_of_the_first_sentence() {
     };
     let file: String = (0..4).flat_map(|process| [event("invoke", process), event("ok", process)]).collect();
 
-    let report = folder("first-sentence");
-    let options = ["-w", "txn-rw-register", "--report", report.to_str().unwrap()];
-    assert_result(check_file(&options, &file), 1, "\n  intermediate read (G1b)");
-    let results: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(report.join("results.json")).unwrap()).unwrap();
-    assert_eq!(results["wrong_operations"], serde_json::json!([1, 0]));
+    assert_result(check_file(&["-w", "txn-rw-register"], &file), 1, "\n  intermediate read (G1b)");
+    let (_, history) = &read_all(file.as_bytes(), &RwRegister, Limits::default()).unwrap().histories[0];
+    assert_eq!(RwRegister.check(history, &Settings::default()).offending(history), [1, 0]);
 }

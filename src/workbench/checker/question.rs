@@ -49,8 +49,8 @@ pub enum Question {
     Denied {
         /// The write.
         write: usize,
-        /// The written value, as it is in the body of a message.
-        value: String,
+        /// What shows the write in the body of a message.
+        mark: Mark,
         /// The operation that saw the value.
         read: usize,
     },

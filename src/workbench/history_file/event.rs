@@ -147,7 +147,8 @@ pub(super) fn whole_number(text: &str) -> Option<i64> {
 
 /// Reads the reason of a failure from its value, in which Jepsen's clients can report an empty queue.
 pub(super) fn reason_in_value(value: &Data) -> Option<Reason> {
-    let text = value.as_text()?;
+    let without_key = value.item(1).filter(|_| value.item_count() == Some(2));
+    let text = without_key.as_deref().unwrap_or(value).as_text()?;
     let kind = error_kind(text).filter(|kind| *kind == ErrorKind::QueueEmpty)?;
     Some(Reason::Error { text: text.into(), kind: Some(kind) })
 }

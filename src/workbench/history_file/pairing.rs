@@ -393,6 +393,10 @@ impl<'a> Pairing<'a> {
         if queues::has_keys(&self.history) {
             for (invocation, entry) in self.history.iter_mut().zip(&mut self.entries) {
                 entry.key = queues::take_key(invocation, &mut self.names);
+                if let Some(expected) = self.workload.misfit(&invocation.operation, invocation.answer()) {
+                    let found = invocation.answer().unwrap_or(&invocation.operation.value);
+                    return Err(InvalidEvent::new(expected, found).at_line(entry.line));
+                }
             }
         }
 

@@ -128,6 +128,12 @@ pub(super) fn result(
         return Ok((key, operation.value.clone()));
     }
 
+    let writes_nil =
+        operation.f == "write" && operation.value.item(1).as_deref() == Some(&Data::Int(Names::NIL));
+    if writes_nil && pair(&value).as_ref().map_or(&value, |(_, written)| written) != &Data::Null {
+        return Err(InvalidEvent::new("nil, like the value of the invocation of this write", value));
+    }
+
     let expected = match workload.misfit(operation, Some(&value)) {
         None if key.is_none() => return Ok((None, value)),
         None => "the value of a read to be [key, value], like the value of its invocation",

@@ -94,6 +94,7 @@ impl Workload for Bank {
         let initial = &settings.initial;
         let total = initial.total.map_or_else(|| object::total_of(first), i128::from);
         let accounts = initial.accounts.map_or_else(|| accounts_of(first, history), Accounts::Count);
+        let has_further_accounts = matches!(&accounts, Accounts::Known(names) if names.len() > first.1.len());
         let mut results = Ledger { total, accounts }.check(&reads).located(history, names);
 
         let has_transfers = history.iter().any(|invocation| invocation.operation.f == TRANSFER.request);
@@ -102,6 +103,11 @@ impl Workload for Bank {
             results.doubt = Some("no read shows any money, so the transfers were not checked".to_owned());
         }
         results.notes.push(sources(initial, first, &object::place(&history[first.0], names)));
+        if has_further_accounts {
+            results
+                .notes
+                .push("assumed that the other accounts of the transfers exist, and began empty".to_owned());
+        }
         Box::new(results)
     }
 

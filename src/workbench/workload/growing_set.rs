@@ -8,7 +8,6 @@ use std::sync::Arc;
 use super::contract::{Detail, Finding, Generator, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
-use crate::time::Instant;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
 use crate::workbench::checker::{Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
@@ -52,10 +51,13 @@ fn elements(value: &Data) -> Option<&[i64]> {
 pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::SetFullResults {
     let adds: Vec<_> = history.iter().filter_map(as_add).collect();
     let reads: Vec<_> = history.iter().filter_map(as_read).collect();
-    let final_reads =
-        history.iter().filter(|invocation| invocation.is_final && invocation.operation.f == "read");
-    let final_from = final_reads.map(|read| read.interval.invoked).min().unwrap_or(Instant::END);
-    let results = set_full::check_with_final_reads(&adds, &reads, final_from);
+    let final_reads: BTreeSet<_> = history
+        .iter()
+        .filter(|invocation| invocation.is_final && invocation.operation.f == "read")
+        .map(|read| (read.node, read.interval.invoked))
+        .collect();
+    let results =
+        set_full::check_with_final_reads(&adds, &reads, |read| final_reads.contains(&(read.node, read.at)));
     set_full::SetFullResults { names: Arc::clone(names), ..results }
 }
 
@@ -113,7 +115,7 @@ impl Finding for set_full::SetFullResults {
             let read = answered_at(history, iter::once(denied.read)).into_iter().next()?;
             Some(Question::Denied {
                 write: add_of(denied.element, history)?,
-                value: denied.element.to_string(),
+                mark: Mark::value(&denied.element),
                 read,
             })
         });
@@ -198,6 +200,7 @@ fn is_complete(results: &set_full::SetFullResults) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::time::Instant;
     use crate::workbench::checker::Interval;
     use crate::workbench::history::Outcome;
     use crate::workbench::workload::GeneratorContext;

@@ -339,10 +339,10 @@ const PICTURES_MAX: usize = 8;
 fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<Question> {
     let reader = &anomaly.operation;
     if let linearizable::Origin::Failed(write) = &anomaly.origin {
-        let value = write.writes()?.to_string();
+        let mark = Mark::of(&write.key, &write.writes()?);
         return Some(Question::Denied {
             write: index_of(write, history)?,
-            value,
+            mark,
             read: index_of(reader, history)?,
         });
     }

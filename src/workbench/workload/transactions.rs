@@ -9,6 +9,7 @@ use super::contract::{
 };
 use super::key_pool::KeyPool;
 use super::pictures;
+use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::{MalformedReply, Reply, RequestBody, Rpc};
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
@@ -69,6 +70,8 @@ pub(super) struct TransactionGenerator {
     began: Vec<Option<Instant>>,
     /// Whether a node has refused a final transaction. Then the clients take turns, so that they cannot abort each other.
     takes_turns: bool,
+    /// When the turns end, so that many slow clients still have time for their transactions.
+    turns_end: Option<Instant>,
 }
 
 /// A transaction of the final phase.
@@ -91,6 +94,7 @@ impl TransactionGenerator {
             attempts_left: vec![FINAL_ATTEMPTS; settings.workers],
             began: vec![None; settings.workers],
             takes_turns: false,
+            turns_end: None,
         }
     }
 
@@ -165,7 +169,8 @@ impl Generator for TransactionGenerator {
 
     /// Reads all keys, to check the last acknowledged writes. Each client does at least one read of its node.
     fn final_step(&mut self, client: usize, cx: &mut GeneratorContext<'_>) -> FinalStep {
-        if self.must_yield(client, cx.now) {
+        let turns_end = *self.turns_end.get_or_insert(cx.now + FINAL_PHASE / 2);
+        if cx.now < turns_end && self.must_yield(client, cx.now) {
             return FinalStep::Wait(TURN_PAUSE);
         }
         if let Some(operation) = self.next_final(client) {
@@ -397,8 +402,11 @@ fn questions(cycle: &Cycle, history: &[Invocation], names: &Names) -> Vec<Questi
 /// Creates the question why `reader` saw a write of a transaction that failed.
 fn denied(reader: &Member, writer: &Member, history: &[Invocation]) -> Option<Question> {
     let write = index_of(writer, history)?;
-    let value = history[write].operation.value.items().find_map(|micro_op| micro_op.item(2)?.as_int())?;
-    Some(Question::Denied { write, value: value.to_string(), read: index_of(reader, history)? })
+    let mark = history[write].operation.value.items().find_map(|micro_op| {
+        let is_write = micro_op.item(0)?.as_text()? != "r";
+        is_write.then_some(Mark::of(&micro_op.item(1)?.as_int()?, &micro_op.item(2)?.as_int()?))
+    })?;
+    Some(Question::Denied { write, mark, read: index_of(reader, history)? })
 }
 
 fn crossed(one: &Member, other: &Member, history: &[Invocation], names: &Names) -> Option<Question> {

@@ -94,11 +94,11 @@ pub(crate) fn check_queue_with_drains(
 fn is_disproved(empty: &Dequeue, dequeues: &[Dequeue], elements: &BTreeMap<&str, Element<'_>>) -> bool {
     let later = dequeues.iter().filter(|dequeue| dequeue.interval.invoked > empty.interval.completed);
     later.flat_map(|dequeue| &dequeue.elements).any(|name| {
-        let enqueues = &elements[name.as_str()].enqueues;
+        let Element { enqueues, dequeues } = &elements[name.as_str()];
         let is_earlier = |enqueue: &&Enqueue| {
             enqueue.completion == Completion::Ok && enqueue.interval.completed < empty.interval.invoked
         };
-        !enqueues.is_empty() && enqueues.iter().all(is_earlier)
+        *dequeues <= enqueues.len() && enqueues.iter().all(is_earlier)
     })
 }
 

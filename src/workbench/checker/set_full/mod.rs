@@ -127,14 +127,14 @@ pub struct Denied {
 ///
 /// If a read begins with the previous read of its node, only its new elements are looked up.
 pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
-    check_with_final_reads(adds, reads, Instant::END)
+    check_with_final_reads(adds, reads, |_| false)
 }
 
-/// Like [`check`], with the time of the first final read. An element that a read lacks from then on is lost.
+/// Like [`check`]. `is_final` says whether the read with this node and invocation time is a final read.
 pub(crate) fn check_with_final_reads(
     adds: &[Add],
     reads: &[Read<'_>],
-    final_from: Instant,
+    is_final: impl Fn(Place) -> bool,
 ) -> SetFullResults {
     let mut elements = Elements::default();
     for add in adds {
@@ -152,7 +152,7 @@ pub(crate) fn check_with_final_reads(
     elements.sort_unstable_by_key(|(value, _)| *value);
     let mut classes = Classes::default();
     for (value, element) in &elements {
-        classes.insert(*value, element, &reads, final_from);
+        classes.insert(*value, element, &reads, &is_final);
     }
     classes.into_results()
 }
@@ -365,7 +365,7 @@ struct Classes {
 }
 
 impl Classes {
-    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>, final_from: Instant) {
+    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>, is_final: impl Fn(Place) -> bool) {
         let first_read = reads.get(element.first_shown.read);
         if let Some(read) = first_read
             && read.interval.completed < element.invoked
@@ -389,7 +389,7 @@ impl Classes {
         if let (Some(refused), Some(read)) = (element.refused, first_read) {
             self.denied.push(Denied { element: value, refused, read: read.response() });
         } else if let Some(missing) = missing {
-            self.insert_missing(missing, final_from);
+            self.insert_missing(missing, is_final(missing.from));
         } else if first_read.is_some() {
             self.stable_latencies.push(Duration::ZERO);
         } else {
@@ -405,9 +405,9 @@ impl Classes {
         }
     }
 
-    fn insert_missing(&mut self, missing: Missing, final_from: Instant) {
+    fn insert_missing(&mut self, missing: Missing, is_read_final: bool) {
         let is_shown_later = missing.last_shown.is_some_and(|shown| shown.at > missing.from.at);
-        if is_shown_later && missing.from.at < final_from {
+        if is_shown_later && !is_read_final {
             self.stale.push(missing);
             self.stable_latencies.push(missing.from.at - missing.known);
         } else {

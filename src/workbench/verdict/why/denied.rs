@@ -1,28 +1,35 @@
 //! Explains a write that failed and took effect: its node sent a definite error while a call with the value had no response.
 
-use super::carried::has_value;
 use super::evidence::{Call, Evidence, has_arrived, header};
 use super::reason::Why;
+use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::Address;
 use crate::workbench::history::ErrorKind;
 
-/// `value` is the written value as it is in the body of a message. The operation `read` has seen it.
-pub(super) fn why(evidence: Evidence<'_>, write: usize, value: &str, read: usize) -> Option<Why> {
+/// The operation `read` has seen the write, which `mark` shows in a message.
+pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize) -> Option<Why> {
     let invocation = evidence.operation(write)?;
     let Some(ErrorKind::Code(code)) = invocation.error else { return None };
     let (arrived, refused) = (evidence.first_request(invocation)?.arrived, evidence.responded(invocation));
 
     let calls = evidence.calls(Address::Node(invocation.node), arrived, evidence.world.now());
-    let (request, response) = calls.into_iter().find_map(|Call { request, response }| {
-        let response = response.filter(|response| header(response).kind.ends_with("_ok"))?;
-        let was_open = request.sent <= refused && !has_arrived(response, refused);
-        (was_open && header(request).kind != "read" && has_value(&request.body, value))
-            .then_some((request, response))
-    })?;
+    let stores_value = |call: &&Call<'_>| {
+        let is_stored = mark.field(&call.request.body).is_some_and(|path| !path.starts_with("from"));
+        call.request.sent <= refused && header(call.request).kind != "read" && is_stored
+    };
+    let successes = calls.iter().filter(stores_value).filter_map(|call| {
+        Some((call.request, call.response.filter(|response| header(response).kind.ends_with("_ok"))?))
+    });
+    // A node that knew of a success has another bug.
+    if successes.clone().any(|(_, response)| has_arrived(response, refused)) {
+        return None;
+    }
+    let (request, response) = successes.min_by_key(|(request, _)| request.sent)?;
 
     let sentence = format!(
-        "{} responded to {} with the definite error {} at {}, while its {} with {value} to {} at {} had no response; {} \
-         responded {}, and {}. Without a response, the result is indeterminate: use code 0",
+        "{} responded to {} with the definite error {} at {}, while its {} to {} at {} with a value of that \
+         operation had no response; {} responded {}, and {}. Without a response, the result \
+         is indeterminate: use code 0",
         request.src,
         invocation.operation.f,
         code.0,

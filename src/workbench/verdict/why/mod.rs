@@ -87,6 +87,6 @@ fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
-        Question::Denied { write, value, read } => denied::why(evidence, *write, value, *read),
+        Question::Denied { write, mark, read } => denied::why(evidence, *write, mark, *read),
     }
 }

@@ -107,8 +107,8 @@ fn read_of_concurrent_add<'a>(
         .filter(|(add, _)| second.src == Address::Node(add.node))
         .filter(|(add, _)| (add.interval.invoked..=add.interval.completed).contains(&second.sent))
         .collect();
-    // A node that keeps the sum in memory needs no read between its writes.
-    if in_progress.iter().any(|&(_, delta)| before.checked_add(delta) == Some(after)) {
+    // A node that keeps the sum in memory needs no read between its writes. It writes the same sum if it ignores an add.
+    if before == after || in_progress.iter().any(|&(_, delta)| before.checked_add(delta) == Some(after)) {
         return None;
     }
 

@@ -42,7 +42,10 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
     // Nothing shows that the node used the result of an earlier read.
     let recent: Vec<_> =
         stale.into_iter().filter(|stale| stale.request.sent >= invocation.interval.invoked).collect();
+    // A sum that is too high has lost an update only if an amount is negative.
+    let can_be_lost = missing > 0 || adds.iter().any(|&(_, delta)| delta < 0);
     overwritten::why(evidence, read, adds)
+        .filter(|_| can_be_lost)
         .or_else(|| stale_reads(evidence, read, &recent))
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))

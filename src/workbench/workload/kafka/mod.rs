@@ -169,7 +169,7 @@ fn questions(anomaly: &kafka::Anomaly, history: &[Invocation]) -> Vec<Question> 
             vec![Question::GivenTwice { first, again, what }]
         }
         Some(Cause::Failed { send, message, poll }) => {
-            vec![Question::Denied { write: *send, value: message.clone(), read: *poll }]
+            vec![Question::Denied { write: *send, mark: Mark::of(key, message), read: *poll }]
         }
         None => Vec::new(),
     }

@@ -2,6 +2,7 @@
 
 mod timeouts;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use self::timeouts::{Effect, Timeouts};
@@ -130,14 +131,33 @@ fn check(
         dequeues.push(dequeue);
     }
 
-    let first_drain = history
+    for drain in 0..dequeues.len() {
+        remove_recorded_parts(&mut dequeues[drain..], history);
+    }
+
+    let first_drain = dequeues
         .iter()
-        .filter(|invocation| {
-            invocation.operation.f == DRAIN && invocation.outcome.completion() == Completion::Info
-        })
+        .filter(|drain| history[drain.operation].operation.f == DRAIN && drain.completion == Completion::Info)
         .map(|drain| drain.interval.invoked)
         .min();
     Box::new(object::check_queue_with_drains(&enqueues, &dequeues, first_drain).located(history, names))
+}
+
+/// If the first operation is a drain that has recorded its dequeues, removes their effects from it.
+fn remove_recorded_parts(dequeues: &mut [Dequeue], history: &[Invocation]) {
+    let Some((drain, later)) = dequeues.split_first_mut() else { return };
+    let Invocation { operation, process, interval, .. } = &history[drain.operation];
+    if operation.f != DRAIN {
+        return;
+    }
+
+    let during = later.iter().take_while(|part| part.interval.invoked < interval.completed);
+    let parts: Vec<_> = during.filter(|part| history[part.operation].process == *process).collect();
+    let taken: BTreeSet<_> = parts.iter().flat_map(|part| &part.elements).collect();
+    drain.elements.retain(|element| !taken.contains(element));
+    if !parts.is_empty() && drain.completion == Completion::Info {
+        drain.completion = Completion::Fail;
+    }
 }
 
 fn enqueue(invocation: &Invocation, names: &Names) -> Enqueue {
