@@ -37,6 +37,15 @@ fn overlapping_faults_count_the_messages_that_each_has_dropped() {
 }
 
 #[test]
+fn the_stronger_of_two_faults_of_one_kind_gets_the_effect() {
+    for kind in ["loss", "duplicate"] {
+        let world =
+            run(&Broadcast, &[&format!("{kind} 1 at 1s for 2s"), &format!("{kind} 0.00001 at 1s for 2s")]);
+        assert!(matches!(effects(&world)[..], [strong, 0] if strong > 0), "{kind}: {:?}", effects(&world));
+    }
+}
+
+#[test]
 fn duplicates_and_delays_count_their_messages() {
     let world = run(&Broadcast, &["duplicate 0.5 at 1s for 1s", "slow n0->n1 50ms at 3s for 1s"]);
     let entries = world.journal().entries();
@@ -59,7 +68,7 @@ fn a_partition_of_nodes_without_messages_keeps_the_verdict_and_has_a_note() {
     assert_eq!((results.verdict, effects(&world)), (Verdict::Valid, vec![0]));
     assert_eq!(
         results.notes,
-        ["the faults of the network had no effect: no node sent a message to another node"]
+        ["the faults of the network had no effect: no node wrote a message for another node to stdout"]
     );
 }
 
@@ -104,4 +113,23 @@ fn final_transactions_that_abort_each_other_take_turns() {
     let results = simulate(&ListAppend, settings, node).unwrap();
     assert_eq!(results.unread, []);
     assert!(results.stats.all.fail > 0 && results.stats.all.ok >= 10, "{:?}", results.stats);
+}
+
+#[test]
+fn many_slow_nodes_do_not_wait_for_a_turn_until_the_end() {
+    let node = || {
+        let mut is_first = true;
+        handler_fn(move |request, cx| {
+            if std::mem::take(&mut is_first) {
+                return Err(RpcError::new(ErrorCode::TXN_CONFLICT, "locked"));
+            }
+            let txn = request.required("txn")?.detach();
+            cx.wait(request, async move |node| {
+                node.sleep(Duration::from_millis(500)).await;
+                Ok(Answer::new("txn_ok").field("txn", txn))
+            })
+        })
+    };
+    let settings = Settings { nodes: 25, workers: 25, rate: Some(0.0), ..Settings::default() };
+    assert_eq!(simulate(&ListAppend, settings, node).unwrap().unread, []);
 }

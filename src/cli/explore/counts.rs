@@ -20,6 +20,7 @@ pub(super) struct Counts {
     pub(super) effective: BTreeSet<&'static str>,
     /// Whether nodes connected to each other by sockets in any seed.
     pub(super) has_connected_nodes: bool,
+    pub(super) has_messages_between_nodes: bool,
     pub(super) messages: u64,
     simulated: RealDuration,
     /// The counts for each text of `sometimes!`.
@@ -61,6 +62,7 @@ impl Counts {
         self.simulated += RealDuration::from(tried.simulated);
 
         self.has_connected_nodes |= tried.has_connected_nodes;
+        self.has_messages_between_nodes |= tried.has_messages_between_nodes;
         self.effective
             .extend(tried.effects.into_iter().filter(|&(_, effect)| effect > 0).map(|(fault, _)| fault));
         for (fault, count) in tried.faults {

@@ -7,24 +7,34 @@ use super::data_folder::DataFolder;
 use super::seeds::Seeds;
 use crate::cli::faults::Driver;
 use crate::workbench::environment::fault::{Fault, Group};
-use crate::workbench::verdict::effects::SOCKETS_NOTE;
+use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 
 /// Returns the last lines of a search that found nothing.
 pub(super) fn lines(seeds: &Seeds, counts: &Counts) -> Vec<String> {
+    // A power loss is also a kill.
+    let has_killed =
+        Fault::EVERY.iter().any(|fault| fault.kills() && counts.faults.contains_key(fault.name()));
+    let is_kill = |fault: &Fault| has_killed && *fault == Fault::Kill;
     let (injected, untried): (Vec<Fault>, Vec<_>) =
-        Fault::EVERY.iter().partition(|fault| counts.faults.contains_key(fault.name()));
-    let (tried, ineffective): (Vec<Fault>, Vec<_>) =
-        injected.iter().partition(|fault| counts.effective.contains(fault.name()));
+        Fault::EVERY.iter().partition(|fault| is_kill(fault) || counts.faults.contains_key(fault.name()));
+    let (tried, mut ineffective): (Vec<Fault>, Vec<_>) =
+        injected.iter().partition(|fault| is_kill(fault) || counts.effective.contains(fault.name()));
     let (missed, disabled): (Vec<_>, Vec<_>) =
         untried.into_iter().partition(|&kind| seeds.fixed().has_fault(|fault| fault == kind));
 
     let names = if tried.is_empty() { "no faults".to_owned() } else { join(&tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
+    let is_of_network = |fault: &Fault| fault.kind().group == Group::Network;
+    if injected.iter().any(is_of_network) {
+        if counts.has_connected_nodes {
+            lines.push(format!("  {SOCKETS_NOTE}"));
+        } else if !counts.has_messages_between_nodes {
+            lines.push(format!("  {NO_MESSAGES_NOTE}"));
+            ineffective.retain(|fault| !is_of_network(fault));
+        }
+    }
     for fault in ineffective {
         lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0)));
-    }
-    if counts.has_connected_nodes && injected.iter().any(|fault| fault.kind().group == Group::Network) {
-        lines.push(format!("  {SOCKETS_NOTE}"));
     }
     if seeds.data_folder == DataFolder::Empty && injected.iter().copied().any(Fault::needs_files) {
         let line = "  power and disk faults had nothing to act on: the data folder (MESSENGER_DATA) stayed empty in a \

@@ -12,7 +12,7 @@ use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
 use crate::workbench::environment::fault::Action;
 use crate::workbench::environment::journal::{Address, Dropped};
-use crate::workbench::environment::nemesis::Window;
+use crate::workbench::environment::nemesis::{Window, strongest};
 use crate::workbench::environment::network::{Decisions, Delivery};
 use crate::workbench::environment::services::Service;
 
@@ -39,7 +39,7 @@ impl<E> Cluster<E> {
         }
     }
 
-    /// Records that a partition or a loss has dropped a message. The newest active fault of that kind gets the effect.
+    /// Records that a partition or a loss has dropped a message. The strongest active fault of that kind gets the effect.
     fn drop_on_link(&mut self, id: u64, cause: Dropped, sender: Address, receiver: Address) {
         let link = sender.node().zip(receiver.node());
         let drops = |window: &Window| match (&window.action, cause) {
@@ -51,7 +51,9 @@ impl<E> Cluster<E> {
         };
 
         let windows = &mut self.nemesis.windows;
-        let fault = windows.iter().rposition(|window| window.to.is_none() && drops(window));
+        let active =
+            (0..windows.len()).filter(|&index| windows[index].to.is_none() && drops(&windows[index]));
+        let fault = strongest(windows, active);
         if let Some(fault) = fault {
             windows[fault].effect += 1;
         }

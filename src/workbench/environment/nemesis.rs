@@ -143,7 +143,7 @@ impl Nemesis {
     /// Creates the faults of a test. No fault is active yet.
     ///
     /// A random fault of each kind begins or ends about every `fault_interval`. The first fault of each kind ends
-    /// within two thirds of the time limit. Planned faults after the time limit are skipped.
+    /// within two thirds of the time limit, unless it had to wait for a free node. Planned faults after the time limit are skipped.
     pub fn new(settings: &Settings) -> Self {
         let Settings { time_limit, fault_interval: interval, .. } = *settings;
 
@@ -304,11 +304,16 @@ impl Nemesis {
         }
     }
 
-    /// Counts a message for each active fault that has duplicated or delayed it.
+    /// Counts a message for the strongest active fault of each kind that has duplicated or delayed it.
     pub(crate) fn note_delivery(&mut self, sender: Address, receiver: Address, delivery: &Delivery) {
-        for window in self.sources.iter().filter_map(|source| source.open) {
-            let window = &mut self.windows[window];
-            window.effect += u64::from(delivery.is_changed_by(&window.action, sender, receiver));
+        for kind in [Fault::Duplicate, Fault::Slow, Fault::Reorder, Fault::Service] {
+            let active =
+                self.sources.iter().filter(|source| source.fault == kind).filter_map(|source| source.open);
+            let causes =
+                active.filter(|&index| delivery.is_changed_by(&self.windows[index].action, sender, receiver));
+            if let Some(index) = strongest(&self.windows, causes) {
+                self.windows[index].effect += 1;
+            }
         }
     }
 
@@ -389,6 +394,18 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
         Some(shape) if settings.search.varies_faults && rng.bool() => std::slice::from_ref(shape),
         _ => Shape::ALL,
     }
+}
+
+/// Of the faults with these indices, returns the last one with the highest rate.
+pub(crate) fn strongest(windows: &[Window], indices: impl Iterator<Item = usize>) -> Option<usize> {
+    let rate = |index: usize| match windows[index].action {
+        Action::Loss(rate, _)
+        | Action::Duplicate(rate, _)
+        | Action::LateDuplicate(rate, ..)
+        | Action::Service(rate, _) => rate,
+        _ => 1.0,
+    };
+    indices.max_by(|&one, &other| rate(one).total_cmp(&rate(other)))
 }
 
 /// The effect that a fault has by its beginning alone.

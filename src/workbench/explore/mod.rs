@@ -49,6 +49,7 @@ pub struct Tried {
     pub effects: BTreeMap<&'static str, u64>,
     /// Whether nodes connect to each other by sockets.
     pub(crate) has_connected_nodes: bool,
+    pub(crate) has_messages_between_nodes: bool,
     /// The texts of [`sometimes!`](crate::sometimes), and whether each condition was ever true.
     pub sometimes: BTreeMap<String, bool>,
 }
@@ -168,6 +169,7 @@ impl Tried {
             faults,
             effects,
             has_connected_nodes: world.waits().has_connected_nodes,
+            has_messages_between_nodes: world.has_messages_between_nodes(),
             sometimes: world.sometimes().clone(),
         }
     }

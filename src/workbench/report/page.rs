@@ -100,10 +100,6 @@ fn operations_row(kind: &str, counts: &Counts) -> Vec<String> {
 
 fn faults(report: &Report<'_>) -> Markup {
     let faults = report.world.faults();
-    if faults.is_empty() {
-        return Markup::default();
-    }
-
     let names = &report.results.names;
     let mut rows = Vec::new();
     for window in faults.iter().take(FAULTS_MAX) {
@@ -118,7 +114,9 @@ fn faults(report: &Report<'_>) -> Markup {
     }
 
     html! {
-        (table("Faults", &headings(&["fault", "target", "from", "to", "effect"]), &rows))
+        @if !rows.is_empty() {
+            (table("Faults", &headings(&["fault", "target", "from", "to", "effect"]), &rows))
+        }
         @for kind in effects::by_kind(report.world).filter(|kind| kind.count == 0) {
             p.note { (kind) }
         }

@@ -34,7 +34,7 @@ impl fmt::Display for KindEffect {
         let Self { fault, count, effect } = *self;
         let name = fault.name();
         match count {
-            0 => write!(f, "{name} did not occur: the test ended first, or had no node or link for it"),
+            0 => write!(f, "{name} did not occur"),
             1 => write!(f, "{name} (once): {}", fault.describe_effect(effect)),
             _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect)),
         }
@@ -49,9 +49,12 @@ pub(super) fn unreached_traffic(world: &World) -> Option<String> {
     if world.waits().has_connected_nodes {
         return Some(SOCKETS_NOTE.to_owned());
     }
-    (effect == 0 && !world.has_messages_between_nodes())
-        .then(|| "the faults of the network had no effect: no node sent a message to another node".to_owned())
+    (effect == 0 && !world.has_messages_between_nodes()).then(|| NO_MESSAGES_NOTE.to_owned())
 }
+
+/// The note for nodes that send nothing that a fault could reach.
+pub(crate) const NO_MESSAGES_NOTE: &str =
+    "the faults of the network had no effect: no node wrote a message for another node to stdout";
 
 /// The note for nodes that connect to each other.
 pub(crate) const SOCKETS_NOTE: &str = "nodes connect to each other by sockets, and faults of the network do not reach these \
