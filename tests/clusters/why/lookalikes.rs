@@ -53,8 +53,10 @@ fn a_lost_update_within_one_node() {
     assert_no_why(&test_one_node(&GCounter, &[], Forgetful::default), "lost update");
 }
 
+type Updated = Result<Vec<i64>, messenger::CallError>;
+
 /// Keeps a set in lin-kv. `refuses` turns the result of an update into the response.
-fn stored_set(refuses: fn(i64, Result<Vec<i64>, messenger::CallError>) -> Result<(), RpcError>) -> HandlerFn {
+fn stored_set(refuses: fn(i64, Updated) -> Result<(), RpcError>) -> HandlerFn {
     handler_fn(move |request, cx| {
         let element = request.integer("element").ok();
         cx.wait(request, async move |node| {
