@@ -14,7 +14,12 @@ fn explore(node: &str, options: &str) {
     let (status, stdout, stderr) = run_text(command, b"");
     assert_eq!(status, Some(0), "{stdout}{stderr}");
     assert!(stdout.contains("no seed failed") && !stdout.contains("nothing to act on"), "{stdout}");
-    assert!(!is_ci() || stdout.contains(&format!("tried: {}\n", FAULTS.join(", "))), "{stdout}");
+    if is_ci() {
+        let line = |start| stdout.lines().find_map(|line| Some(line.split_once(start)?.1)).unwrap();
+        assert!(FAULTS.iter().all(|fault| line("; faults: ").contains(&format!(" {fault}"))), "{stdout}");
+        // The few seeds with a plain power loss can find all writes synced.
+        assert_eq!(line("  tried: ").replace(" power-loss,", ""), "kill, strict-power-loss, disk-error");
+    }
 }
 
 #[test]
