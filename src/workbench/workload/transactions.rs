@@ -100,11 +100,15 @@ impl TransactionGenerator {
 
     /// Whether a client has to wait before its next final transaction. Clients that need a success come first.
     fn must_yield(&self, client: usize, now: Instant) -> bool {
+        if !self.takes_turns {
+            return false;
+        }
+
         let is_running = self.began.iter().flatten().any(|&began| now - began < TURN_MAX);
         let mut others = self.attempts_left.iter().zip(&self.began);
         let is_needed =
             self.attempts_left[client] == 0 && others.any(|(&left, began)| left > 0 && began.is_none());
-        self.takes_turns && (is_running || is_needed)
+        is_running || is_needed
     }
 
     /// Returns the next final transaction of a client, if there is one.
@@ -504,21 +508,22 @@ impl Finding for IsolationResults {
 
     fn pictures(&self, _: &[Invocation]) -> Vec<Picture> {
         let Some((first, example)) = self.simplest() else { return Vec::new() };
-        let draw = |finding: &isolation::Finding, example: &isolation::Example| match (
-            &example.orders,
-            &example.cycle,
-        ) {
-            (Some(orders), _) => Some(pictures::order::draw(orders, &self.names)),
-            (None, Some(cycle)) => Some(pictures::cycle::draw(finding.anomaly, cycle, &self.names)),
-            (None, None) => None,
+        let draw_any = |finding: &isolation::Finding| {
+            finding.examples.iter().find_map(|example| draw(finding.anomaly, example, &self.names))
         };
 
         // The anomaly of the first sentence comes first.
-        let others = self.forbidden().filter(|finding| finding.anomaly != first.anomaly);
-        let others =
-            others.filter_map(|finding| finding.examples.iter().find_map(|example| draw(finding, example)));
-        let first =
-            draw(first, example).or_else(|| first.examples.iter().find_map(|example| draw(first, example)));
-        first.into_iter().chain(others).take(PICTURES_MAX).collect()
+        let leading = draw(first.anomaly, example, &self.names).or_else(|| draw_any(first));
+        let others = self.forbidden().filter(|finding| finding.anomaly != first.anomaly).filter_map(draw_any);
+        leading.into_iter().chain(others).take(PICTURES_MAX).collect()
+    }
+}
+
+/// Draws an example if it has two orders or a cycle.
+fn draw(anomaly: Anomaly, example: &isolation::Example, names: &Names) -> Option<Picture> {
+    match (&example.orders, &example.cycle) {
+        (Some(orders), _) => Some(pictures::order::draw(orders, names)),
+        (None, Some(cycle)) => Some(pictures::cycle::draw(anomaly, cycle, names)),
+        (None, None) => None,
     }
 }

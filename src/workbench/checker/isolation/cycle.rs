@@ -33,7 +33,7 @@ pub(super) fn describe(versions: &Versions<'_>, cycle: &search::Cycle, assumed: 
     }
 
     let sentences = sentences(title(cycle), &names, &steps);
-    let members = ring.iter().map(|step| member(transactions, step.transaction)).collect();
+    let members = members(transactions, ring.iter().map(|step| step.transaction));
     Example { sentences, cycle: Some(Cycle { members, steps }), orders: None, witnesses: Vec::new() }
 }
 

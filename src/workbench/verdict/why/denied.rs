@@ -14,17 +14,22 @@ pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize
 
     let calls = evidence.calls(Address::Node(invocation.node), arrived, evidence.world.now());
     let stores_value = |call: &&Call<'_>| {
-        let is_stored = mark.field(&call.request.body).is_some_and(|path| !path.starts_with("from"));
-        call.request.sent <= refused && header(call.request).kind != "read" && is_stored
+        call.request.sent <= refused
+            && header(call.request).kind != "read"
+            && mark.field(&call.request.body).is_some_and(|path| !path.starts_with("from"))
     };
-    let successes = calls.iter().filter(stores_value).filter_map(|call| {
-        Some((call.request, call.response.filter(|response| header(response).kind.ends_with("_ok"))?))
-    });
+    let successes: Vec<_> = calls
+        .iter()
+        .filter(stores_value)
+        .filter_map(|call| {
+            Some((call.request, call.response.filter(|response| header(response).kind.ends_with("_ok"))?))
+        })
+        .collect();
     // A node that knew of a success has another bug.
-    if successes.clone().any(|(_, response)| has_arrived(response, refused)) {
+    if successes.iter().any(|(_, response)| has_arrived(response, refused)) {
         return None;
     }
-    let (request, response) = successes.min_by_key(|(request, _)| request.sent)?;
+    let (request, response) = successes.into_iter().min_by_key(|(request, _)| request.sent)?;
 
     let sentence = format!(
         "{} responded to {} with the definite error {} at {}, while its {} to {} at {} with a value of that \

@@ -101,14 +101,19 @@ fn read_of_concurrent_add<'a>(
     adds: &[(usize, i64)],
 ) -> Option<&'a Read> {
     let (before, after) = (written(first)?, written(second)?);
+    // A node also writes the same sum again if it ignores an add.
+    if before == after {
+        return None;
+    }
+
     let in_progress: Vec<_> = adds
         .iter()
         .filter_map(|&(index, delta)| Some((evidence.operation(index)?, delta)))
         .filter(|(add, _)| second.src == Address::Node(add.node))
         .filter(|(add, _)| (add.interval.invoked..=add.interval.completed).contains(&second.sent))
         .collect();
-    // A node that keeps the sum in memory needs no read between its writes. It writes the same sum if it ignores an add.
-    if before == after || in_progress.iter().any(|&(_, delta)| before.checked_add(delta) == Some(after)) {
+    // A node that keeps the sum in memory needs no read between its writes.
+    if in_progress.iter().any(|&(_, delta)| before.checked_add(delta) == Some(after)) {
         return None;
     }
 

@@ -44,8 +44,8 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
         stale.into_iter().filter(|stale| stale.request.sent >= invocation.interval.invoked).collect();
     // A sum that is too high has lost an update only if an amount is negative.
     let can_be_lost = missing > 0 || adds.iter().any(|&(_, delta)| delta < 0);
-    overwritten::why(evidence, read, adds)
-        .filter(|_| can_be_lost)
+    let lost_update = if can_be_lost { overwritten::why(evidence, read, adds) } else { None };
+    lost_update
         .or_else(|| stale_reads(evidence, read, &recent))
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))
