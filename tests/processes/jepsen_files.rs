@@ -55,6 +55,9 @@ fn a_value_that_one_final_read_lacks_is_lost() {
     assert_result(with_reads("final-read"), 1, "lost value 3");
     assert_result(with_reads("read"), 0, "valid");
 
+    let before_other_reads = ["add 3", "final-read nil -> []", "read nil -> []", "read nil -> [3]"];
+    assert_result(in_turn("set", &before_other_reads), 1, "lost value 3");
+
     let after_a_final_read =
         ["add 1", "final-read nil -> [1]", "add 2", "read nil -> [1]", "read nil -> [1 2]"];
     assert_result(in_turn("set", &after_a_final_read), 0, "valid");
@@ -135,6 +138,7 @@ fn a_drain_takes_nothing_beyond_its_recorded_dequeues() {
     };
     assert_result(ending(&["1 info drain nil", "2 invoke drain nil", "2 ok drain []"]), 1, "lost-element: 2");
     assert_result(ending(&["1 invoke dequeue nil", "1 ok dequeue 2", "1 ok drain [1 2]"]), 0, "valid");
+    assert_result(ending(&["1 ok drain [1 1 2]"]), 1, "duplicate-element: 1");
 }
 
 #[test]
@@ -161,6 +165,7 @@ fn an_empty_queue_that_returns_an_old_element_proves_no_loss() {
     assert_result(ending(&["dequeue nil -> 1"]), 2, "can still be in the queue");
     assert_result(ending(&["dequeue nil -> 1", "drain nil -> []"]), 1, "lost-element: 2");
     assert_result(ending(&["drain nil -> [1]", "dequeue nil -> 1"]), 1, "lost-element: 2");
+    assert_result(ending(&["dequeue nil -> 1", "dequeue nil -> 1"]), 1, "anomalies: duplicate-element\n");
     assert_result(ending(&["enqueue 3", "dequeue nil -> 3"]), 1, "lost-element: 1");
 }
 

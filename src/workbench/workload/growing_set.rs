@@ -51,13 +51,14 @@ fn elements(value: &Data) -> Option<&[i64]> {
 pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::SetFullResults {
     let adds: Vec<_> = history.iter().filter_map(as_add).collect();
     let reads: Vec<_> = history.iter().filter_map(as_read).collect();
-    let final_reads: BTreeSet<_> = history
-        .iter()
-        .filter(|invocation| invocation.is_final && invocation.operation.f == "read")
-        .map(|read| (read.node, read.interval.invoked))
-        .collect();
-    let results =
-        set_full::check_with_final_reads(&adds, &reads, |read| final_reads.contains(&(read.node, read.at)));
+    let final_reads: Vec<_> = history.iter().filter(|read| read.is_final).filter_map(as_read).collect();
+    let is_missing_finally = |missing: &set_full::Missing| {
+        let is_due = |invoked| missing.known < invoked && invoked <= missing.from.at;
+        final_reads
+            .iter()
+            .any(|read| is_due(read.interval.invoked) && !read.elements.contains(&missing.element))
+    };
+    let results = set_full::check_with_final_reads(&adds, &reads, is_missing_finally);
     set_full::SetFullResults { names: Arc::clone(names), ..results }
 }
 

@@ -92,13 +92,19 @@ pub(crate) fn check_queue_with_drains(
 /// Whether a later dequeue returned an element that was in the queue when a dequeue found nothing. Brokers report an empty
 /// queue while they deliver a message.
 fn is_disproved(empty: &Dequeue, dequeues: &[Dequeue], elements: &BTreeMap<&str, Element<'_>>) -> bool {
-    let later = dequeues.iter().filter(|dequeue| dequeue.interval.invoked > empty.interval.completed);
-    later.flat_map(|dequeue| &dequeue.elements).any(|name| {
-        let Element { enqueues, dequeues } = &elements[name.as_str()];
+    let (later, others): (Vec<_>, Vec<_>) =
+        dequeues.iter().partition(|dequeue| dequeue.interval.invoked > empty.interval.completed);
+    let mut taken = BTreeMap::<&String, usize>::new();
+    for name in others.iter().flat_map(|dequeue| &dequeue.elements) {
+        *taken.entry(name).or_default() += 1;
+    }
+
+    later.iter().flat_map(|dequeue| &dequeue.elements).any(|name| {
+        let enqueues = &elements[name.as_str()].enqueues;
         let is_earlier = |enqueue: &&Enqueue| {
             enqueue.completion == Completion::Ok && enqueue.interval.completed < empty.interval.invoked
         };
-        *dequeues <= enqueues.len() && enqueues.iter().all(is_earlier)
+        taken.get(name).copied().unwrap_or(0) < enqueues.len() && enqueues.iter().all(is_earlier)
     })
 }
 

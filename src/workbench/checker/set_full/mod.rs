@@ -2,7 +2,7 @@
 //!
 //! As in Jepsen's `set-full`, an element becomes *known* when its add is acknowledged or when a read first shows it, whichever
 //! is earlier. If a read that was invoked after that time does not show the element, the element is stale or lost. It is
-//! *stale* if a later read shows it, and *lost* if no later read shows it, or if the read without it is a final read.
+//! *stale* if a later read shows it, and *lost* if no later read shows it, or if a final read lacks it.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -130,11 +130,11 @@ pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
     check_with_final_reads(adds, reads, |_| false)
 }
 
-/// Like [`check`]. `is_final` says whether the read with this node and invocation time is a final read.
+/// Like [`check`]. `is_missing_finally` says whether one of the reads without an element is a final read.
 pub(crate) fn check_with_final_reads(
     adds: &[Add],
     reads: &[Read<'_>],
-    is_final: impl Fn(Place) -> bool,
+    is_missing_finally: impl Fn(&Missing) -> bool,
 ) -> SetFullResults {
     let mut elements = Elements::default();
     for add in adds {
@@ -152,7 +152,7 @@ pub(crate) fn check_with_final_reads(
     elements.sort_unstable_by_key(|(value, _)| *value);
     let mut classes = Classes::default();
     for (value, element) in &elements {
-        classes.insert(*value, element, &reads, &is_final);
+        classes.insert(*value, element, &reads, &is_missing_finally);
     }
     classes.into_results()
 }
@@ -365,7 +365,13 @@ struct Classes {
 }
 
 impl Classes {
-    fn insert(&mut self, value: i64, element: &Element, reads: &Reads<'_>, is_final: impl Fn(Place) -> bool) {
+    fn insert(
+        &mut self,
+        value: i64,
+        element: &Element,
+        reads: &Reads<'_>,
+        is_missing_finally: impl Fn(&Missing) -> bool,
+    ) {
         let first_read = reads.get(element.first_shown.read);
         if let Some(read) = first_read
             && read.interval.completed < element.invoked
@@ -389,7 +395,7 @@ impl Classes {
         if let (Some(refused), Some(read)) = (element.refused, first_read) {
             self.denied.push(Denied { element: value, refused, read: read.response() });
         } else if let Some(missing) = missing {
-            self.insert_missing(missing, is_final(missing.from));
+            self.insert_missing(missing, is_missing_finally);
         } else if first_read.is_some() {
             self.stable_latencies.push(Duration::ZERO);
         } else {
@@ -405,9 +411,9 @@ impl Classes {
         }
     }
 
-    fn insert_missing(&mut self, missing: Missing, is_read_final: bool) {
+    fn insert_missing(&mut self, missing: Missing, is_missing_finally: impl Fn(&Missing) -> bool) {
         let is_shown_later = missing.last_shown.is_some_and(|shown| shown.at > missing.from.at);
-        if is_shown_later && !is_read_final {
+        if is_shown_later && !is_missing_finally(&missing) {
             self.stale.push(missing);
             self.stable_latencies.push(missing.from.at - missing.known);
         } else {

@@ -2,7 +2,7 @@
 
 mod timeouts;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::timeouts::{Effect, Timeouts};
@@ -131,9 +131,7 @@ fn check(
         dequeues.push(dequeue);
     }
 
-    for drain in 0..dequeues.len() {
-        remove_recorded_parts(&mut dequeues[drain..], history);
-    }
+    remove_recorded_parts(&mut dequeues, history);
 
     let first_drain = dequeues
         .iter()
@@ -143,20 +141,35 @@ fn check(
     Box::new(object::check_queue_with_drains(&enqueues, &dequeues, first_drain).located(history, names))
 }
 
-/// If the first operation is a drain that has recorded its dequeues, removes their effects from it.
+/// Removes from each drain the effects of the dequeues that it has recorded.
 fn remove_recorded_parts(dequeues: &mut [Dequeue], history: &[Invocation]) {
-    let Some((drain, later)) = dequeues.split_first_mut() else { return };
-    let Invocation { operation, process, interval, .. } = &history[drain.operation];
-    if operation.f != DRAIN {
-        return;
+    let mut last_drains = BTreeMap::new();
+    // For each drain with parts, how often they have returned each element.
+    let mut recorded = BTreeMap::<usize, BTreeMap<String, usize>>::new();
+    for (index, dequeue) in dequeues.iter().enumerate() {
+        let Invocation { operation, process, .. } = &history[dequeue.operation];
+        if operation.f == DRAIN {
+            last_drains.insert(process, index);
+        } else if let Some(&drain) = last_drains.get(process)
+            && dequeue.interval.invoked < dequeues[drain].interval.completed
+        {
+            let counts = recorded.entry(drain).or_default();
+            for element in &dequeue.elements {
+                *counts.entry(element.clone()).or_default() += 1;
+            }
+        }
     }
 
-    let during = later.iter().take_while(|part| part.interval.invoked < interval.completed);
-    let parts: Vec<_> = during.filter(|part| history[part.operation].process == *process).collect();
-    let taken: BTreeSet<_> = parts.iter().flat_map(|part| &part.elements).collect();
-    drain.elements.retain(|element| !taken.contains(element));
-    if !parts.is_empty() && drain.completion == Completion::Info {
-        drain.completion = Completion::Fail;
+    for (index, mut counts) in recorded {
+        let drain = &mut dequeues[index];
+        drain.elements.retain(|element| {
+            let Some(count) = counts.get_mut(element).filter(|count| **count > 0) else { return true };
+            *count -= 1;
+            false
+        });
+        if drain.completion == Completion::Info {
+            drain.completion = Completion::Fail;
+        }
     }
 }
 
