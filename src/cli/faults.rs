@@ -3,6 +3,7 @@
 use std::io;
 
 use super::terminal::invalid;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Kind, Needs};
 use crate::workbench::environment::settings::Settings;
 
@@ -46,62 +47,33 @@ impl Nemesis {
     }
 }
 
-/// How the nodes of a test run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Driver {
-    RealTime,
-    /// Nodes of this program, in virtual time.
-    Simulated,
-    /// Another program, in virtual time.
-    Traced,
+/// Returns the kinds that values of `--nemesis` name.
+pub(super) fn kinds(nemeses: &[Nemesis], driver: Driver) -> Vec<Fault> {
+    let mut kinds = Vec::new();
+    for nemesis in nemeses {
+        match *nemesis {
+            Nemesis::Kind(fault) => kinds.push(fault),
+            Nemesis::All => kinds.extend(Fault::EVERY.iter().filter(|&&fault| driver.can_inject(fault))),
+            Nemesis::None => {}
+        }
+    }
+    kinds
 }
 
-impl Driver {
-    pub(super) const fn new(is_virtual: bool, has_program: bool) -> Self {
-        match (is_virtual, has_program) {
-            (false, _) => Self::RealTime,
-            (true, false) => Self::Simulated,
-            (true, true) => Self::Traced,
-        }
-    }
+/// Refuses faults that the driver cannot inject.
+pub(super) fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
+    let is_refused = |&&kind: &&Fault| !driver.can_inject(kind) && settings.has_fault(|fault| fault == kind);
+    let is_armed =
+        driver == Driver::RealTime && settings.planned_faults.iter().any(|fault| fault.action.is_armed());
+    let fault = match Fault::EVERY.iter().find(is_refused) {
+        Some(fault) => format!("the fault {}", fault.name()),
+        None if is_armed => "a kill between two writes".to_owned(),
+        None => return Ok(()),
+    };
 
-    pub(super) const fn can_inject(self, fault: Fault) -> bool {
-        match fault.kind().group.needs() {
-            Needs::Nothing => true,
-            Needs::VirtualTime => !matches!(self, Self::RealTime),
-            Needs::Tracer => matches!(self, Self::Traced),
-        }
-    }
-
-    /// Returns the kinds that values of `--nemesis` name.
-    pub(super) fn kinds(self, nemeses: &[Nemesis]) -> Vec<Fault> {
-        let mut kinds = Vec::new();
-        for nemesis in nemeses {
-            match *nemesis {
-                Nemesis::Kind(fault) => kinds.push(fault),
-                Nemesis::All => kinds.extend(Fault::EVERY.iter().filter(|&&fault| self.can_inject(fault))),
-                Nemesis::None => {}
-            }
-        }
-        kinds
-    }
-
-    /// Refuses faults that this driver cannot inject.
-    pub(super) fn check(self, settings: &Settings) -> io::Result<()> {
-        let is_refused =
-            |&&kind: &&Fault| !self.can_inject(kind) && settings.has_fault(|fault| fault == kind);
-        let is_armed =
-            self == Self::RealTime && settings.planned_faults.iter().any(|fault| fault.action.is_armed());
-        let fault = match Fault::EVERY.iter().find(is_refused) {
-            Some(fault) => format!("the fault {}", fault.name()),
-            None if is_armed => "a kill between two writes".to_owned(),
-            None => return Ok(()),
-        };
-
-        Err(invalid(if self == Self::RealTime {
-            format!("{fault} needs virtual time, because it changes system calls of the nodes: add --sim")
-        } else {
-            format!("{fault} changes system calls, and simulated nodes make none: test a program with --bin")
-        }))
-    }
+    Err(invalid(if driver == Driver::RealTime {
+        format!("{fault} needs virtual time, because it changes system calls of the nodes: add --sim")
+    } else {
+        format!("{fault} changes system calls, and simulated nodes make none: test a program with --bin")
+    }))
 }

@@ -22,9 +22,9 @@ mod parse;
 mod progress;
 mod serve;
 mod shell;
-mod slow_start;
 mod terminal;
 mod test;
+mod tested;
 mod text;
 mod trace;
 mod workbench;
@@ -38,7 +38,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use self::args::parse_command_line;
 use self::interrupt::survive_file_size_limit;
 pub use self::node_program::NodeProgram;
-use self::own_node::OwnNode;
+use self::own_node::{Choice, OwnNode};
 use self::shell::program_name;
 use self::terminal::{INVALID_ARGUMENTS, exit_code, invalid, node_exit_code, print};
 use self::workbench::WorkbenchCommand;
@@ -136,7 +136,7 @@ fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
         Some(Command::Node { workload, over, args }) => Ok(node_exit_code(node::run(workload, over, &args))),
         Some(Command::Parse(args)) => parse::run(&args).map(success),
         Some(Command::Workbench(command)) => {
-            command.run(OwnNode { workloads: &workload::ALL, only: None, other: None })
+            command.run(OwnNode { workloads: &workload::ALL, only: None, choice: Choice::Default })
         }
         Some(Command::New(args)) => new::run(&args).map(success),
         Some(Command::Serve(args)) => serve::run(&args).map(success),

@@ -7,7 +7,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use super::args::parse_command_line;
 use super::help;
 use super::interrupt::survive_file_size_limit;
-use super::own_node::OwnNode;
+use super::own_node::{Choice, OwnNode};
 use super::shell::program_name;
 use super::terminal::{exit_code, log_usage_hint, node_exit_code};
 use super::workbench::WorkbenchCommand;
@@ -59,7 +59,7 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
         };
 
         let simulate = |world: &mut World| simulate(&self.new, world);
-        let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), other: None };
+        let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), choice: Choice::Default };
         match cli.command {
             None => node_exit_code(self.serve(&cli.node)),
             Some(Command::Workbench(command)) => exit_code(command.run(own)),

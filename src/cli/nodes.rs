@@ -8,6 +8,7 @@ use clap::{ArgAction, Args};
 
 use super::input::read_text;
 use super::options::count;
+use super::own_node::Choice;
 use super::shell::{program_name, quoted};
 use super::terminal::{invalid, print_note};
 use crate::nodes::own::{OTHERS, OtherNode};
@@ -60,19 +61,16 @@ fn own_node(name: &str) -> Option<OtherNode> {
 }
 
 impl NodesArgs {
-    /// The node of messenger that `--node` selects.
-    pub(super) fn own(&self) -> Option<OtherNode> {
-        self.node.iter().rev().find_map(|name| own_node(name))
-    }
-
-    /// Refuses one of messenger's nodes if another option has selected the node to test.
-    pub(super) fn check_own(&self, is_selected: bool) -> io::Result<()> {
-        if is_selected && self.own().is_some() {
-            let text =
-                "--node selects one of this program's nodes, so it cannot be used with --bin or --planted";
-            return Err(invalid(text));
+    /// Returns the node of messenger that `--node` or `--planted` selects. Only one option may select the nodes.
+    pub(super) fn choice(&self, has_bin: bool, is_planted: bool) -> io::Result<Choice> {
+        match self.node.iter().rev().find_map(|name| own_node(name)) {
+            Some(_) if has_bin || is_planted => Err(invalid(
+                "--node selects one of this program's nodes, so it cannot be used with --bin or --planted",
+            )),
+            Some(node) => Ok(Choice::Named(node)),
+            None if is_planted => Ok(Choice::Planted),
+            None => Ok(Choice::Default),
         }
-        Ok(())
     }
 
     /// Whether an option gives the number of nodes or their names.

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command, Id};
 
-use super::faults::{Driver, Nemesis};
+use super::faults::{self, Nemesis};
 use super::input::read_text;
 use super::terminal::invalid;
 use crate::args::{millis, seconds};
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::network::{Distribution, Latency};
@@ -83,7 +84,7 @@ impl LoadArgs {
                 mean: self.latency.unwrap_or_default(),
                 spread: self.latency_dist.unwrap_or(default.latency.spread),
             },
-            faults: driver.kinds(self.nemesis.as_deref().unwrap_or_default()),
+            faults: faults::kinds(self.nemesis.as_deref().unwrap_or_default(), driver),
             fault_interval: self
                 .nemesis_interval
                 .unwrap_or(default.fault_interval)

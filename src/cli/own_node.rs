@@ -2,13 +2,11 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::path::Path;
 
-use super::shell::{program_name, program_path, quoted, quoted_command};
+use super::shell::{program_name, program_path, quoted};
 use super::terminal::invalid;
 use crate::nodes::own::{self, OtherNode};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::traced;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
@@ -18,17 +16,41 @@ pub(super) struct OwnNode<'a> {
     pub(super) workloads: &'a [&'static dyn Workload],
     /// Runs a test of a `NodeProgram`'s only node in virtual time. `None` in `messenger`, which has several nodes.
     pub(super) only: Option<&'a (dyn Fn(&mut World) + Sync)>,
-    /// The node of `--node` or of [`for_test`](Self::for_test). If it is `None`, `messenger` runs the node with the workload's name.
-    pub(super) other: Option<OtherNode>,
+    pub(super) choice: Choice,
+}
+
+/// Which of messenger's nodes runs a workload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Choice {
+    /// The node with the workload's name.
+    Default,
+    /// A node that replaces the default, which does not satisfy the consistency models of the test.
+    Stronger(OtherNode),
+    /// The node of `--node`.
+    Named(OtherNode),
+    /// The node of `--planted`.
+    Planted,
+}
+
+impl Choice {
+    /// Returns the option that makes this choice, if it needs one.
+    pub(super) fn option(self) -> Option<String> {
+        match self {
+            Self::Default | Self::Stronger(_) => None,
+            Self::Named(node) => Some(format!("--node {}", node.name)),
+            Self::Planted => Some("--planted".to_owned()),
+        }
+    }
 }
 
 impl OwnNode<'_> {
-    /// Selects a node that satisfies the consistency models of a test, unless `--node` has selected a node.
+    /// Selects a node that satisfies the consistency models of a test, unless an option has selected a node.
     pub(super) fn for_test(self, workload: &str, settings: &Settings) -> Self {
-        if self.only.is_some() || self.other.is_some() {
+        if self.only.is_some() || self.choice != Choice::Default {
             return self;
         }
-        Self { other: own::stronger_node(workload, &settings.transactions.models), ..self }
+        let stronger = own::stronger_node(workload, &settings.transactions.models);
+        Self { choice: stronger.map_or(Choice::Default, Choice::Stronger), ..self }
     }
 
     /// Returns the command that starts this program, quoted for a shell.
@@ -36,70 +58,47 @@ impl OwnNode<'_> {
         if self.only.is_some() { quoted(&program_path()) } else { "messenger".to_owned() }
     }
 
-    /// Describes the tested nodes for the user: the command of `program`, or this program's own nodes.
-    pub(super) fn describe(
-        &self,
-        program: Option<&Path>,
-        args: &[OsString],
-        workload: &str,
-        is_planted: bool,
-        is_virtual: bool,
-    ) -> String {
-        if let Some(program) = program {
-            let command = quoted_command(program, args);
-            return if is_virtual { format!("{command}, {}", traced::NOTE) } else { command };
-        }
-
-        let name = if is_planted {
-            format!("a node for {workload} with a planted bug")
-        } else if self.only.is_some() {
-            program_name()
-        } else if let Some(other) = self.other {
-            format!("messenger's node {} for {workload}", other.name)
-        } else {
-            format!("messenger's own node for {workload}")
-        };
-
-        if is_virtual {
-            name + ", in virtual time"
-        } else if self.only.is_none() {
-            name + " (use --bin to test yours)"
-        } else {
-            name
+    /// Names the node for the user.
+    pub(super) fn name(&self, workload: &str) -> String {
+        match self.choice {
+            Choice::Planted => format!("a node for {workload} with a planted bug"),
+            _ if self.only.is_some() => program_name(),
+            Choice::Stronger(node) | Choice::Named(node) => {
+                format!("messenger's node {} for {workload}", node.name)
+            }
+            Choice::Default => format!("messenger's own node for {workload}"),
         }
     }
 
-    /// Checks that there is a node for a workload, with a planted bug if `is_planted`.
-    pub(super) fn check(&self, workload: &str, is_planted: bool) -> io::Result<()> {
-        if let Some(OtherNode { name, workload: supported, .. }) = self.other {
-            if self.only.is_some() {
-                return Err(invalid(format!("--node {name}: this program has only one node")));
+    /// Checks that this program has the chosen node for a workload.
+    pub(super) fn check(&self, workload: &str) -> io::Result<()> {
+        let lacks = |kind: &str| format!("this program has no {kind} for {workload}: set yours with --bin");
+        Err(invalid(match self.choice {
+            Choice::Named(OtherNode { name, .. }) if self.only.is_some() => {
+                format!("--node {name}: this program has only one node")
             }
-            if supported != workload {
-                return Err(invalid(format!("--node {name} is a node for {supported}, not for {workload}")));
+            Choice::Named(OtherNode { name, workload: supported, .. }) if supported != workload => {
+                format!("--node {name} is a node for {supported}, not for {workload}")
             }
-            return Ok(());
-        }
-
-        let has_node = if self.only.is_some() { !is_planted } else { own::has_node(workload, is_planted) };
-        if !has_node {
-            let kind = if is_planted { "node with a planted bug" } else { "node" };
-            return Err(invalid(format!("this program has no {kind} for {workload}: set yours with --bin")));
-        }
-        Ok(())
+            Choice::Planted if self.only.is_some() || !own::has_node(workload, true) => {
+                lacks("node with a planted bug")
+            }
+            Choice::Default if self.only.is_none() && !own::has_node(workload, false) => lacks("node"),
+            _ => return Ok(()),
+        }))
     }
 
     /// Runs a test of the node in virtual time. Panics if [`check`](Self::check) returns an error for the workload.
-    pub(super) fn simulate(&self, world: &mut World, is_planted: bool) {
+    pub(super) fn simulate(&self, world: &mut World) {
         world.event_log().captures_log = true;
         if let Some(simulate) = self.only {
             return simulate(world);
         }
 
-        let has_node = match self.other {
-            Some(other) => own::simulate_named(world, other.name),
-            None if is_planted => own::simulate_planted(world),
-            None => own::simulate(world),
+        let has_node = match self.choice {
+            Choice::Default => own::simulate(world),
+            Choice::Stronger(node) | Choice::Named(node) => own::simulate_named(world, node.name),
+            Choice::Planted => own::simulate_planted(world),
         };
         assert!(has_node, "there is no such node");
     }
@@ -110,10 +109,12 @@ impl OwnNode<'_> {
             return Vec::new();
         }
 
-        let arguments = match self.other {
-            Some(other) => other.arguments,
-            None if workload == "echo" => &["messenger"],
-            None => &[workload],
+        let arguments = match self.choice {
+            Choice::Stronger(node) | Choice::Named(node) => node.arguments,
+            // The node of the course also handles `echo`; there is no separate one.
+            _ if workload == "echo" => &["messenger"],
+            // A planted node has no process, because `--planted` needs `--sim`.
+            Choice::Default | Choice::Planted => &[workload],
         };
         ["node"].iter().chain(arguments).map(OsString::from).collect()
     }

@@ -12,7 +12,6 @@ use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
 use crate::cli::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::text::Text;
-use crate::nodes::own::OtherNode;
 use crate::time::Duration;
 
 /// The number of seeds if no option limits the search.
@@ -75,9 +74,6 @@ pub(crate) struct ExploreArgs {
     pub(super) check_determinism: bool,
     #[command(flatten)]
     pub(super) nodes: NodesArgs,
-    /// The node of messenger that `nodes` selects.
-    #[arg(skip)]
-    pub(super) node: Option<OtherNode>,
     #[command(flatten)]
     pub(super) load: LoadArgs,
     #[command(flatten)]

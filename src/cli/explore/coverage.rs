@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::counts::Counts;
 use super::data_folder::DataFolder;
 use super::seeds::Seeds;
-use crate::cli::faults::Driver;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 

@@ -4,12 +4,10 @@ use std::path::Path;
 use std::{fs, io};
 
 use super::args::ExploreArgs;
-use crate::cli::faults::Driver;
 use crate::time::Duration;
+use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::processes::{self, Program};
 use crate::workbench::text::format::with_path;
-use crate::workbench::traced;
 use crate::workbench::world::World;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,28 +19,20 @@ pub(super) enum DataFolder {
 
 impl DataFolder {
     /// Runs a short test without faults. It is the same for all seeds and shards, so that they agree on the result.
-    pub(super) fn check(args: &ExploreArgs, driver: Driver, fixed: &Settings) -> io::Result<Self> {
-        let Some(path) = &args.bin else { return Ok(Self::Unchecked) };
-        let settings = short_test(driver, fixed);
+    pub(super) fn check(args: &ExploreArgs, subject: &Subject<'_>, fixed: &Settings) -> io::Result<Self> {
+        if !subject.driver().has_processes() {
+            return Ok(Self::Unchecked);
+        }
+        let settings = short_test(subject.driver(), fixed);
         let mut world = World::new(args.load.workload, settings).map_err(io::Error::other)?;
 
         let logs = args.store.join(format!("explore-{}", std::process::id()));
         fs::create_dir_all(&logs).map_err(with_path(&logs))?;
-        let program = Program {
-            path: path.clone(),
-            args: args.args.clone(),
-            data: logs.join("data"),
-            logs,
-            shows_stderr: args.logging.log_stderr,
-        };
-        let ending = if driver == Driver::RealTime {
-            processes::run(&mut world, &program, |_, _| {})
-        } else {
-            traced::run(&mut world, &program, |_, _| {})
-        };
+        let data = logs.join("data");
+        let ending = subject.run(&mut world, &data, &logs, |_, _| {});
 
-        let is_used = has_files(&program.data);
-        let _ = fs::remove_dir_all(&program.logs);
+        let is_used = has_files(&data);
+        let _ = fs::remove_dir_all(&logs);
         match ending?.cut_short {
             Some(reason) => Err(io::Error::other(reason)),
             None => Ok(if is_used { Self::Used } else { Self::Empty }),

@@ -33,7 +33,6 @@ use self::search::{Found, Search};
 use self::seeds::Seeds;
 use self::summary::Stage;
 use self::tested::Tested;
-use super::faults::Driver;
 use super::nodes::{check_positional, note_unused_options};
 use super::options::read_plan;
 use super::outcome::write_junit;
@@ -54,8 +53,7 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
     reactor::log_to_stderr(log::LevelFilter::Info);
     check_positional(&args.positional, args.bin.as_deref())?;
     args.args.splice(..0, args.positional.drain(..));
-    args.nodes.check_own(args.bin.is_some() || args.planted)?;
-    args.node = args.nodes.own();
+    let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..own };
     note_unused_options();
 
     task::apply(&mut args, own.workloads)?;
@@ -69,7 +67,7 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
 
     // The files are also written after an error.
     let started = Clock::now();
-    let conclusion = explore(&args, OwnNode { other: args.node, ..own }, plan, &mut findings);
+    let conclusion = explore(&args, own, plan, &mut findings);
     let written =
         summary::write(&args, &findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
     if let Some(path) = &args.junit {
@@ -94,17 +92,24 @@ fn explore(
     plan: Option<Plan>,
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
-    if args.bin.is_none() {
-        own.check(args.load.workload.name(), args.planted)?;
-    }
-    let is_virtual = args.bin.is_none() || is_virtual(args)?;
-    let seeds = Seeds::new(args, Driver::new(is_virtual, args.bin.is_some()), plan)?;
+    let mut nodes = super::tested::Tested {
+        bin: args.bin.as_deref(),
+        own,
+        args: &args.args,
+        workload: args.load.workload,
+        is_virtual: args.bin.is_none() || is_virtual(args)?,
+        shows_stderr: args.logging.log_stderr,
+    };
+    nodes.check()?;
+    let mut seeds = Seeds::new(args, nodes.driver(), plan)?;
+    nodes.own = own.for_test(args.load.workload.name(), seeds.fixed());
+    let subject = nodes.subject(seeds.fixed())?;
+    seeds.complete_faults(args, &subject)?;
 
-    let own = own.for_test(args.load.workload.name(), seeds.fixed());
     let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
     let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
     let tested =
-        Tested { args, own, is_virtual, stopped: Mutex::default(), starts: Mutex::default(), progress };
+        Tested { args, nodes, subject, is_virtual: nodes.is_virtual, stopped: Mutex::default(), progress };
     let found = Search::new(&tested, seeds, findings).run()?;
     if found.is_empty() {
         let (verdict, reason) = findings.counts.unknown.conclude(findings.counts.seeds);

@@ -4,11 +4,12 @@ use std::io;
 
 use super::args::ExploreArgs;
 use super::data_folder::DataFolder;
-use crate::cli::faults::Driver;
+use crate::cli::faults::check_faults;
 use crate::cli::nodes::check_fault_nodes;
 use crate::cli::options::Concurrency;
 use crate::cli::terminal::invalid;
 use crate::time::Duration;
+use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::environment::settings::Settings;
@@ -44,19 +45,19 @@ pub(super) struct Seeds {
 }
 
 impl Seeds {
-    /// Checks the options. May run a short test: see [`DataFolder::check`].
+    /// Checks the options.
     pub(super) fn new(args: &ExploreArgs, driver: Driver, plan: Option<Plan>) -> io::Result<Self> {
         let load = &args.load;
         let (mut fixed, drawn, operations) = match plan {
             Some(plan) => (plan.settings, NOTHING_DRAWN, plan.operations),
             None => (fixed_settings(args, driver)?, drawn_settings(args, driver), None),
         };
-        driver.check(&fixed)?;
+        check_faults(&fixed, driver)?;
         fixed.logging = args.logging.messages();
         // The search needs no journal for this program's own nodes: a test runs again for its report.
         fixed.journal_size = if args.bin.is_none() { 0 } else { Settings::default().journal_size };
 
-        let mut seeds = Self {
+        let seeds = Self {
             first: args.first_seed.unwrap_or(fixed.seed),
             driver,
             data_folder: DataFolder::Unchecked,
@@ -66,18 +67,17 @@ impl Seeds {
             latency_dist: load.latency_dist,
         };
         seeds.settings(seeds.first).check().map_err(|error| invalid(error.to_string()))?;
-        seeds.complete_faults(args)?;
         Ok(seeds)
     }
 
     /// Adds the default faults, unless an option selects faults. Checks the data folder if the faults depend on it.
-    fn complete_faults(&mut self, args: &ExploreArgs) -> io::Result<()> {
+    pub(super) fn complete_faults(&mut self, args: &ExploreArgs, subject: &Subject<'_>) -> io::Result<()> {
         let fixed = &mut self.swarm.fixed;
         let has_defaults = args.plan.is_none() && args.load.nemesis.is_none() && args.load.fault.is_empty();
         // A correct node misses the required availability if it is stopped.
         let stops_nodes = has_defaults && args.workload.availability.is_none();
         if stops_nodes || fixed.has_fault(Fault::needs_files) {
-            self.data_folder = DataFolder::check(args, self.driver, fixed)?;
+            self.data_folder = DataFolder::check(args, subject, fixed)?;
         }
 
         if has_defaults {

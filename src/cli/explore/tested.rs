@@ -10,16 +10,13 @@ use indicatif::ProgressBar;
 
 use super::args::ExploreArgs;
 use crate::cli::outcome::{create_folder, publish, references, summary};
-use crate::cli::own_node::OwnNode;
-use crate::cli::shell::quoted;
-use crate::cli::slow_start::{Starts, Stopwatch};
 use crate::cli::terminal::print_note;
 use crate::cli::text::Text;
+use crate::workbench::driver::subject::Subject;
 use crate::workbench::explore::{run_plan, signature};
-use crate::workbench::processes::{self, Ending, Program};
+use crate::workbench::processes::Ending;
 use crate::workbench::report::Report;
 use crate::workbench::text::format::with_path;
-use crate::workbench::traced;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -27,12 +24,12 @@ use crate::workbench::world::plan::Plan;
 /// The nodes to test: the program of `--bin`, or this program's own nodes.
 pub(super) struct Tested<'a> {
     pub(super) args: &'a ExploreArgs,
-    pub(super) own: OwnNode<'a>,
+    pub(super) nodes: crate::cli::tested::Tested<'a>,
+    pub(super) subject: Subject<'a>,
     /// Whether tests run in virtual time. Then a plan always gives the same test.
     pub(super) is_virtual: bool,
     /// Why the search stopped early: a signal, or a program that cannot be started.
     pub(super) stopped: Mutex<Option<io::Error>>,
-    pub(super) starts: Mutex<Starts>,
     /// The progress of the search.
     pub(super) progress: ProgressBar,
 }
@@ -97,42 +94,23 @@ impl Tested<'_> {
     }
 
     fn run_nodes(&self, world: &mut World) -> Option<Output> {
-        let Some(path) = &self.args.bin else {
-            world.event_log().shows_stderr = self.args.logging.log_stderr;
-            self.own.simulate(world, self.args.planted);
+        if let Subject::Simulated(simulate) = &self.subject {
+            simulate(world);
             return None;
-        };
-        self.run_program(path, world).map_err(|error| self.stop(error)).ok()
+        }
+        self.run_processes(world).map_err(|error| self.stop(error)).ok()
     }
 
-    fn run_program(&self, path: &Path, world: &mut World) -> io::Result<Output> {
+    fn run_processes(&self, world: &mut World) -> io::Result<Output> {
         let logs = Scratch::create(&self.args.store)?;
-        let program = Program {
-            path: path.to_owned(),
-            args: self.args.args.clone(),
-            data: logs.0.join("data"),
-            logs: logs.0.clone(),
-            shows_stderr: self.args.logging.log_stderr,
-        };
-
-        let ending = if self.is_virtual {
-            self.run_traced(&program, world)?
-        } else {
-            processes::run(world, &program, |_, _| {})?
-        };
+        let ending = self.subject.run(world, &logs.0.join("data"), &logs.0, |_, _| {})?;
+        if let Some(hint) = self.subject.take_start_hint() {
+            self.progress.suspend(|| print_note(&hint));
+        }
         match ending.cut_short {
             Some(reason) => Err(io::Error::other(reason)),
             None => Ok(Output { ending, logs }),
         }
-    }
-
-    fn run_traced(&self, program: &Program, world: &mut World) -> io::Result<Ending> {
-        let mut stopwatch = Stopwatch::start();
-        let ending = traced::run(world, program, |world, _| stopwatch.update(world));
-        if let Some(hint) = self.starts.lock().expect("no thread panicked").add(&stopwatch, program) {
-            self.progress.suspend(|| print_note(&hint));
-        }
-        ending
     }
 
     /// Stops the search with this error, unless an earlier error has stopped it.
@@ -161,10 +139,10 @@ impl Tested<'_> {
     /// Writes the report of a test, with the stderr of its nodes. Returns its summary.
     pub(super) fn report(&self, run: &Run) -> io::Result<Text> {
         let Run { world, results, output } = run;
-        let ExploreArgs { bin, args, store, load, planted, .. } = self.args;
+        let ExploreArgs { store, load, .. } = self.args;
         let folder = create_folder(store, load.workload)?;
-        let command = self.repeat_command(&folder.join("plan.json"));
-        let tested = self.own.describe(bin.as_deref(), args, load.workload.name(), *planted, self.is_virtual);
+        let command = self.nodes.command_for(&folder.join("plan.json"));
+        let tested = self.nodes.describe();
 
         let mut report = Report { command: Some(&command), ..Report::new(world, results, &tested) };
         if let Some(Output { ending, logs }) = output {
@@ -179,31 +157,9 @@ impl Tested<'_> {
         publish(store, load.workload, &folder);
 
         let mut text = summary(&report, true);
-        for line in references(&report, &folder, &self.own.command()) {
+        for line in references(&report, &folder, &self.nodes.own.command()) {
             text.push(line);
         }
         Ok(text)
-    }
-
-    /// Returns the command that runs a plan with the tested nodes, quoted for a shell.
-    fn repeat_command(&self, plan: &Path) -> String {
-        let mut words = vec![self.own.command(), format!("test --plan {}", quoted(plan.as_os_str()))];
-        if self.is_virtual {
-            words.push("--sim".to_owned());
-        }
-        if self.args.planted {
-            words.push("--planted".to_owned());
-        }
-        if let Some(node) = self.args.node {
-            words.push(format!("--node {}", node.name));
-        }
-        if let Some(path) = &self.args.bin {
-            words.push(format!("--bin {}", quoted(path.as_os_str())));
-        }
-        if !self.args.args.is_empty() {
-            words.push("--".to_owned());
-            words.extend(self.args.args.iter().map(|word| quoted(word)));
-        }
-        words.join(" ")
     }
 }

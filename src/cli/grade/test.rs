@@ -8,12 +8,13 @@ use std::time::Duration;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::args::{GradeArgs, SEEDS_MAX};
-use crate::cli::faults::Driver;
+use crate::cli::faults::check_faults;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, WorkloadArgs, read_plan, workloads};
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal::invalid;
 use crate::cli::test::TestArgs;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::pointer::ResultsShape;
@@ -74,11 +75,11 @@ impl Test {
     /// Checks that the test can run with the nodes and the kind of time that the command line selects.
     pub(super) fn check_nodes(&self, args: &GradeArgs, own: OwnNode<'_>) -> io::Result<()> {
         let driver = Driver::new(self.is_virtual, args.bin.is_some());
-        driver.check(&self.settings)?;
+        check_faults(&self.settings, driver)?;
         options::<LoadArgs>(&self.matches)?.settings(driver)?;
 
         let nodes: NodesArgs = options(&self.matches)?;
-        nodes.check_own(args.bin.is_some())?;
+        let choice = nodes.choice(args.bin.is_some(), self.matches.get_flag("planted"))?;
         if args.bin.is_some() {
             return Ok(());
         }
@@ -88,7 +89,7 @@ impl Test {
                 word.display()
             )));
         }
-        OwnNode { other: nodes.own(), ..own }.check(self.workload.name(), self.matches.get_flag("planted"))
+        OwnNode { choice, ..own }.check(self.workload.name())
     }
 
     /// Returns the options for one seed.

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use clap::{Args, value_parser};
 
-use crate::cli::faults::Driver;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan};
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
@@ -131,7 +131,7 @@ impl TestArgs {
         Ok(settings)
     }
 
-    pub(super) const fn driver(&self) -> Driver {
+    const fn driver(&self) -> Driver {
         Driver::new(self.sim, self.bin.is_some())
     }
 }

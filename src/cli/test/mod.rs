@@ -5,12 +5,11 @@ mod progress;
 mod replay;
 mod runner;
 
-use std::cell::RefCell;
 use std::io;
 use std::process::ExitCode;
 
 pub(super) use self::args::TestArgs;
-use self::runner::Runner;
+use self::runner::run_all;
 use super::interrupt::Interrupts;
 use super::nodes::{check_positional, note_unused_options};
 use super::outcome::write_junit;
@@ -28,17 +27,12 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
     }
     args.args.splice(..0, args.positional.drain(..));
 
-    let runner = Runner {
-        args: &args,
-        own: OwnNode { other: args.nodes.own(), ..own },
-        interrupts: Interrupts::new()?,
-        starts: RefCell::default(),
-    };
+    let interrupts = Interrupts::new()?;
     note_unused_options();
 
     // The JUnit file is also written after an error.
     let mut cases = Vec::new();
-    let status = runner.run_all(&mut cases);
+    let status = run_all(&args, own, &interrupts, &mut cases);
     if let Some(path) = &args.junit {
         let suite = if args.plan.is_some() { "plan" } else { args.load.workload.name() };
         write_junit(path, suite, &cases)?;

@@ -11,12 +11,13 @@ use crate::cli::options::plan_file;
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::{invalid, print_note};
+use crate::cli::tested::Tested;
 use crate::workbench::checker::Verdict;
 use crate::workbench::traced;
 
 const RESULTS_MEBIBYTES_MAX: usize = 16;
 
-/// The starts of [descriptions](OwnNode::describe) of messenger's nodes.
+/// The starts of [descriptions](Tested::describe) of messenger's nodes.
 const OWN_NODES: [&str; 2] = ["messenger's ", "a node for "];
 
 /// The end of the description of a node that ran in this process.
@@ -25,44 +26,32 @@ const SIMULATED: &str = ", in virtual time";
 /// The end of the description of one of messenger's nodes in real time.
 const BIN_HINT: &str = " (use --bin to test yours)";
 
-/// A test that is about to run the plan of `--plan`.
-pub(super) struct Replay<'a> {
-    pub(super) plan: &'a Path,
-    pub(super) origin: Option<&'a Origin>,
-    /// The [description](OwnNode::describe) of the nodes that it tests.
-    pub(super) tested: &'a str,
-    /// Whether the command line selects the nodes.
-    pub(super) selects_nodes: bool,
-    pub(super) is_virtual: bool,
-}
-
-impl Replay<'_> {
-    /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
-    pub(super) fn check(&self, own: OwnNode<'_>) -> io::Result<()> {
-        let is_default = !self.selects_nodes && own.only.is_none();
-        let Some(origin) = self.origin else {
-            if is_default {
-                print_note(&"no report beside the plan names its program: use --bin to test yours");
-            }
-            return Ok(());
-        };
-
-        let (nodes, was_virtual) = split_description(&origin.program);
-        if is_default && !OWN_NODES.iter().any(|start| nodes.starts_with(start)) {
-            return Err(invalid(format!(
-                "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-                origin.command_for(self.plan, own)
-            )));
+/// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
+pub(super) fn check(plan: &Path, origin: Option<&Origin>, tested: &Tested<'_>) -> io::Result<()> {
+    let is_selected = tested.bin.is_some() || tested.own.choice.option().is_some();
+    let is_default = !is_selected && tested.is_built_in();
+    let Some(origin) = origin else {
+        if is_default {
+            print_note(&"no report beside the plan names its program: use --bin to test yours");
         }
+        return Ok(());
+    };
 
-        if !self.selects_nodes && nodes != split_description(self.tested).0 {
-            print_note(&format_args!("the report of this plan is a test of {nodes}"));
-        }
-        if was_virtual && !self.is_virtual {
-            print_note(&"the test of this plan ran in virtual time: add --sim to repeat it exactly");
-        }
-        Ok(())
+    let (nodes, was_virtual) = split_description(&origin.program);
+    if is_default && !OWN_NODES.iter().any(|start| nodes.starts_with(start)) {
+        return Err(invalid(format!(
+            "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
+            origin.command_for(plan, tested.own)
+        )));
     }
+
+    if !is_selected && nodes != tested.name() {
+        print_note(&format_args!("the report of this plan is a test of {nodes}"));
+    }
+    if was_virtual && !tested.is_virtual {
+        print_note(&"the test of this plan ran in virtual time: add --sim to repeat it exactly");
+    }
+    Ok(())
 }
 
 /// The members of `results.json` that say what was tested, and with which verdict.

@@ -1,6 +1,5 @@
 //! Runs tests, writes their reports and prints their results.
 
-use std::cell::RefCell;
 use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -8,83 +7,100 @@ use std::{io, iter};
 
 use super::args::TestArgs;
 use super::progress::Progress;
-use super::replay::{Origin, Replay};
+use super::replay::{self, Origin};
+use crate::cli::faults::check_faults;
 use crate::cli::interrupt::{Guard, Interrupts};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
-use crate::cli::slow_start::{Starts, Stopwatch};
 use crate::cli::terminal::{
     NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
 };
+use crate::cli::tested::Tested;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
-use crate::workbench::processes::{self, Ending, Program, interrupted};
+use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::processes::{Ending, interrupted};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::{self, Report, last_line};
-use crate::workbench::traced;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
-pub(super) struct Runner<'a> {
-    pub(super) args: &'a TestArgs,
-    pub(super) own: OwnNode<'a>,
-    pub(super) interrupts: Interrupts,
-    pub(super) starts: RefCell<Starts>,
+/// Runs tests until one is not valid, and returns the last exit status. Adds each test to `cases`.
+pub(super) fn run_all(
+    args: &TestArgs,
+    own: OwnNode<'_>,
+    interrupts: &Interrupts,
+    cases: &mut Vec<Case>,
+) -> io::Result<u8> {
+    // The plan is read once, because each test changes `store/latest`.
+    let first = args.to_plan(own.workloads, fastrand::u64(..1 << 32))?;
+    let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..own };
+    let tested = Tested {
+        bin: args.bin.as_deref(),
+        own: own.for_test(first.workload.name(), &first.settings),
+        args: &args.args,
+        workload: first.workload,
+        is_virtual: args.sim,
+        shows_stderr: args.logging.log_stderr,
+    };
+
+    let origin = args.plan.as_deref().and_then(Origin::read);
+    if let Some(plan) = &args.plan {
+        replay::check(plan, origin.as_ref(), &tested)?;
+    }
+    check_faults(&first.settings, tested.driver())?;
+    first.settings.check().map_err(|error| invalid(error.to_string()))?;
+    tested.check()?;
+
+    // The repetition of an unknown test is no regression test, so it keeps its verdict.
+    let is_regression_test = !origin.is_some_and(|origin| origin.is_unknown());
+    let planned_operations = first.operations.as_ref().map(Vec::len).filter(|_| is_regression_test);
+    let subject = tested.subject(&first.settings)?;
+    let runner = Runner { args, tested, subject, planned_operations, interrupts };
+
+    for (number, mut plan) in (0..args.test_count).zip(iter::repeat(first)) {
+        plan.settings.seed = plan.settings.seed.wrapping_add(number);
+
+        let status = runner.run_one(plan, cases)?;
+        if status != 0 {
+            return Ok(status);
+        }
+    }
+    Ok(0)
+}
+
+struct Runner<'a> {
+    args: &'a TestArgs,
+    tested: Tested<'a>,
+    subject: Subject<'a>,
+    /// The number of operations of the plan, if the tests are regression tests.
+    planned_operations: Option<usize>,
+    interrupts: &'a Interrupts,
 }
 
 impl Runner<'_> {
-    /// Runs tests until one is not valid, and returns the last exit status. Adds each test to `cases`.
-    pub(super) fn run_all(&self, cases: &mut Vec<Case>) -> io::Result<u8> {
-        // The plan is read once, because each test changes `store/latest`.
-        let first = self.args.to_plan(self.own.workloads, fastrand::u64(..1 << 32))?;
-        let origin = self.args.plan.as_deref().and_then(Origin::read);
-        self.check_replay(&first, origin.as_ref())?;
-
-        // The repetition of an unknown test is no regression test, so it keeps its verdict.
-        let is_regression_test = !origin.is_some_and(|origin| origin.is_unknown());
-        let planned_operations = first.operations.as_ref().map(Vec::len).filter(|_| is_regression_test);
-
-        for (number, mut plan) in (0..self.args.test_count).zip(iter::repeat(first)) {
-            plan.settings.seed = plan.settings.seed.wrapping_add(number);
-
-            let status = self.run_one(plan, planned_operations, cases)?;
-            if status != 0 {
-                return Ok(status);
-            }
-        }
-        Ok(0)
-    }
-
     /// Runs one test, and returns its exit status.
-    fn run_one(
-        &self,
-        plan: Plan,
-        planned_operations: Option<usize>,
-        cases: &mut Vec<Case>,
-    ) -> io::Result<u8> {
+    fn run_one(&self, plan: Plan, cases: &mut Vec<Case>) -> io::Result<u8> {
         let args = self.args;
         let started = Instant::now();
         let workload = plan.workload;
-        args.driver().check(&plan.settings)?;
         let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
-        self.check_nodes(workload.name())?;
 
-        let own = self.own.for_test(workload.name(), world.settings());
-        let tested = self.describe_nodes(own, workload.name());
+        let tested = self.tested.describe();
         if !args.json {
             print_styled(&heading(&world, &tested))?;
         }
 
         let folder = create_folder(&args.store, workload)?;
         link(&args.store, "current", &folder);
-        let ending = self.run_nodes(own, &mut world, &folder)?;
+        let ending = self.run_nodes(&mut world, &folder)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let guard = self.exit_on_signal(&folder)?;
         let recorded = report::write_recordings(&world, &folder);
-        let results = Results::of_command(&world, planned_operations);
+        let results = Results::of_command(&world, self.planned_operations);
         let command = command_line(std::env::args_os(), world.settings().seed);
         let report = Report {
             cut_short: ending.cut_short.as_deref(),
@@ -114,102 +130,33 @@ impl Runner<'_> {
             return Ok(NO_VERDICT);
         }
         if !args.json {
-            print_styled(&footer(&report, &folder, &self.own.command()))?;
+            print_styled(&footer(&report, &folder, &self.tested.own.command()))?;
         }
 
         let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
     }
 
-    fn describe_nodes(&self, own: OwnNode<'_>, workload: &str) -> String {
-        let args = self.args;
-        own.describe(args.bin.as_deref(), &args.args, workload, args.planted, args.sim)
-    }
-
-    /// Compares the options with the report that the plan of `--plan` belongs to.
-    fn check_replay(&self, plan: &Plan, origin: Option<&Origin>) -> io::Result<()> {
-        let args = self.args;
-        let Some(path) = &args.plan else { return Ok(()) };
-
-        let workload = plan.workload.name();
-        let replay = Replay {
-            plan: path,
-            origin,
-            tested: &self.describe_nodes(self.own.for_test(workload, &plan.settings), workload),
-            selects_nodes: args.bin.is_some() || args.planted || self.own.other.is_some(),
-            is_virtual: args.sim,
+    /// Runs the nodes of a test. Shows the progress of processes.
+    fn run_nodes(&self, world: &mut World, folder: &Path) -> io::Result<Ending> {
+        let [data, logs] = ["data", "node-logs"].map(|name| folder.join(name));
+        let time_limit = world.settings().time_limit;
+        let run = |world: &mut World, progress: &mut Progress| {
+            self.subject.run(world, &data, &logs, |world, now| progress.update(world, now))
         };
-        replay.check(self.own)
-    }
 
-    /// Checks that the options select nodes that can run this workload.
-    fn check_nodes(&self, workload: &str) -> io::Result<()> {
-        let args = self.args;
-        args.nodes.check_own(args.bin.is_some() || args.planted)?;
-
-        if args.bin.is_none() {
-            self.own.check(workload, args.planted)?;
-            if args.sim && !args.args.is_empty() {
-                return Err(invalid("with --sim, arguments for the nodes need --bin"));
+        let ending = match self.subject.driver() {
+            Driver::Simulated => self.subject.run(world, &data, &logs, |_, _| {}),
+            Driver::Traced => {
+                world.event_log().is_exact = true;
+                Progress::new(time_limit).with_lines(|progress| run(world, progress))
             }
-        } else if args.sim {
-            traced::check()
-                .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
-        }
-        Ok(())
-    }
-
-    /// Runs the nodes of a test, in this process or as processes.
-    fn run_nodes(&self, own: OwnNode<'_>, world: &mut World, folder: &Path) -> io::Result<Ending> {
-        if self.args.sim && self.args.bin.is_none() {
-            world.event_log().shows_stderr = self.args.logging.log_stderr;
-            own.simulate(world, self.args.planted);
-            return Ok(Ending::default());
-        }
-
-        let program = self.program(own, world, folder)?;
-        let mut progress = Progress::new(world.settings().time_limit);
-        if self.args.sim {
-            world.event_log().is_exact = true;
-            let mut stopwatch = Stopwatch::start();
-            let ending = progress.with_lines(|progress| {
-                traced::run(world, &program, |world, now| {
-                    stopwatch.update(world);
-                    progress.update(world, now);
-                })
-            });
-            drop(progress);
-
-            if let Some(hint) = self.starts.borrow_mut().add(&stopwatch, &program) {
-                print_note(&hint);
-            }
-            ending
-        } else {
-            self.interrupts
-                .suspend(|| processes::run(world, &program, |world, now| progress.update(world, now)))
-        }
-    }
-
-    /// Returns the program of `--bin`, or this program with the arguments that make it a node.
-    fn program(&self, own: OwnNode<'_>, world: &World, folder: &Path) -> io::Result<Program> {
-        let mut args = Vec::new();
-        let path = if let Some(path) = &self.args.bin {
-            path.clone()
-        } else {
-            args.extend(own.arguments(world.workload().name()));
-            args.push("--answer-within".into());
-            args.push(format!("{}ms", world.answer_within().as_millis()).into());
-            std::env::current_exe()?
+            Driver::RealTime => self.interrupts.suspend(|| run(world, &mut Progress::new(time_limit))),
         };
-        args.extend_from_slice(&self.args.args);
-
-        Ok(Program {
-            path,
-            args,
-            data: folder.join("data"),
-            logs: folder.join("node-logs"),
-            shows_stderr: self.args.logging.log_stderr,
-        })
+        if let Some(hint) = self.subject.take_start_hint() {
+            print_note(&hint);
+        }
+        ending
     }
 
     /// While the guard exists, a signal prints the folder of the recordings and ends the process.

@@ -22,10 +22,14 @@ mod program;
 pub(crate) mod running;
 mod scripted;
 pub mod simulation;
+#[cfg(all(unix, feature = "cli"))]
+mod slow_start;
 #[cfg(unix)]
 pub(crate) mod stderr;
 #[cfg(unix)]
 mod storage;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod subject;
 #[cfg(unix)]
 #[cfg_attr(
     not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),

@@ -392,13 +392,18 @@ impl World {
 
     /// Time in which a node has to respond: a little less than the clients' timeout.
     pub const fn answer_within(&self) -> Duration {
-        Duration::from_micros(self.clients.timeout.as_micros() / 100 * 95)
+        answer_within(self.clients.timeout)
     }
 
     /// The limit that ended the operations early, if there is one, and the time.
     pub fn cut_short(&self) -> Option<(&str, Instant)> {
         self.clients.operations.cut_short.as_ref().map(|(limit, at)| (&**limit, *at))
     }
+}
+
+/// Returns the time in which a node has to respond to clients with this timeout.
+pub(crate) const fn answer_within(timeout: Duration) -> Duration {
+    Duration::from_micros(timeout.as_micros() / 100 * 95)
 }
 
 impl Plan {

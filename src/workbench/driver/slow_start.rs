@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{env, iter};
 
-use crate::workbench::processes::Program;
+use super::program::Program;
 use crate::workbench::world::World;
 
 /// Minimum time of all starts for a hint.
@@ -28,10 +28,11 @@ const LAUNCHERS: &[(&[&str], &str)] = &[
 
 /// The real time of tests, and the part of it until all nodes had responded to `init`.
 #[derive(Default)]
-pub(super) struct Starts {
+pub(crate) struct Starts {
     starting: Duration,
     total: Duration,
     has_hinted: bool,
+    hint: Option<String>,
 }
 
 /// Measures one test.
@@ -53,18 +54,24 @@ impl Stopwatch {
 }
 
 impl Starts {
-    /// Adds a test that has ended. Returns the hint, at most once.
-    pub(super) fn add(&mut self, test: &Stopwatch, program: &Program) -> Option<String> {
+    /// Adds a test that has ended.
+    pub(super) fn add(&mut self, test: &Stopwatch, program: &Program) {
         let total = test.started.elapsed();
         self.total += total;
         self.starting += test.starting.unwrap_or(total);
         if self.has_hinted || self.starting < STARTS_MIN || 2 * self.starting < self.total {
-            return None;
+            return;
         }
 
         self.has_hinted = true;
         let percent = 100.0 * self.starting.div_duration_f64(self.total);
-        Some(format!("starting the nodes takes {percent:.0} % of the time: {}", advice(program)?))
+        self.hint = advice(program)
+            .map(|advice| format!("starting the nodes takes {percent:.0} % of the time: {advice}"));
+    }
+
+    /// Returns the hint, at most once.
+    pub(super) const fn take_hint(&mut self) -> Option<String> {
+        self.hint.take()
     }
 }
 
@@ -138,12 +145,15 @@ mod tests {
     fn the_hint_comes_once_and_only_if_starts_dominate() {
         let (data, logs) = Default::default();
         let program = Program { path: "npx".into(), args: Vec::new(), data, logs, shows_stderr: false };
-        let test = |starting| Stopwatch { started: Instant::now(), starting: Some(starting) };
+        let hints_after = |starts: &mut Starts, starting| {
+            starts.add(&Stopwatch { started: Instant::now(), starting: Some(starting) }, &program);
+            starts.take_hint().is_some()
+        };
 
         let mut starts = Starts { total: 100 * STARTS_MIN, ..Starts::default() };
-        assert!(starts.add(&test(STARTS_MIN), &program).is_none());
-        assert!(starts.add(&test(90 * STARTS_MIN), &program).is_some());
-        assert!(starts.add(&test(STARTS_MIN), &program).is_none());
-        assert!(Starts::default().add(&test(STARTS_MIN / 2), &program).is_none());
+        assert!(!hints_after(&mut starts, STARTS_MIN));
+        assert!(hints_after(&mut starts, 90 * STARTS_MIN));
+        assert!(!hints_after(&mut starts, STARTS_MIN));
+        assert!(!hints_after(&mut Starts::default(), STARTS_MIN / 2));
     }
 }

@@ -1,0 +1,128 @@
+//! The nodes of a test, with the driver that runs them.
+
+use std::ffi::OsString;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use super::processes::{self, Ending};
+use super::program::Program;
+use super::slow_start::{Starts, Stopwatch};
+use super::traced;
+use crate::time::Instant;
+use crate::workbench::environment::fault::{Fault, Needs};
+use crate::workbench::world::World;
+
+/// The nodes to test. `test` and `explore` run each of their tests through this type.
+pub(crate) enum Subject<'a> {
+    /// Nodes of this program, in virtual time. The closure runs them until the test is over.
+    Simulated(Box<dyn Fn(&mut World) + Sync + 'a>),
+    /// A program in virtual time.
+    Traced(Executable, Mutex<Starts>),
+    /// A program in real time.
+    RealTime(Executable),
+}
+
+/// A program and its arguments.
+pub(crate) struct Executable {
+    pub(crate) path: PathBuf,
+    pub(crate) args: Vec<OsString>,
+    /// Whether the stderr of its processes is also shown.
+    pub(crate) shows_stderr: bool,
+}
+
+/// The kind of a [`Subject`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Driver {
+    Simulated,
+    Traced,
+    RealTime,
+}
+
+impl Subject<'_> {
+    pub(crate) const fn driver(&self) -> Driver {
+        match self {
+            Self::Simulated(_) => Driver::Simulated,
+            Self::Traced(..) => Driver::Traced,
+            Self::RealTime(_) => Driver::RealTime,
+        }
+    }
+
+    /// Runs a test. Processes keep their data folders below `data`, and their stderr in `logs`, which must exist.
+    ///
+    /// `each_turn` is called while processes run, with the time of the test.
+    ///
+    /// # Errors
+    /// If a node cannot be started at the beginning. A later error is in [`Ending::cut_short`].
+    pub(crate) fn run(
+        &self,
+        world: &mut World,
+        data: &Path,
+        logs: &Path,
+        mut each_turn: impl FnMut(&World, Instant),
+    ) -> io::Result<Ending> {
+        match self {
+            Self::Simulated(simulate) => {
+                simulate(world);
+                Ok(Ending::default())
+            }
+            Self::Traced(executable, starts) => {
+                let program = executable.program(data, logs);
+                let mut stopwatch = Stopwatch::start();
+                let ending = traced::run(world, &program, |world, now| {
+                    stopwatch.update(world);
+                    each_turn(world, now);
+                });
+                starts.lock().expect("no thread panicked").add(&stopwatch, &program);
+                ending
+            }
+            Self::RealTime(executable) => processes::run(world, &executable.program(data, logs), each_turn),
+        }
+    }
+
+    /// Returns a hint, at most once, if a launcher has taken most of the time of the tests so far.
+    pub(crate) fn take_start_hint(&self) -> Option<String> {
+        let Self::Traced(_, starts) = self else { return None };
+        starts.lock().expect("no thread panicked").take_hint()
+    }
+}
+
+impl Executable {
+    fn program(&self, data: &Path, logs: &Path) -> Program {
+        Program {
+            path: self.path.clone(),
+            args: self.args.clone(),
+            data: data.to_owned(),
+            logs: logs.to_owned(),
+            shows_stderr: self.shows_stderr,
+        }
+    }
+}
+
+impl Driver {
+    pub(crate) const fn new(is_virtual: bool, has_program: bool) -> Self {
+        match (is_virtual, has_program) {
+            (false, _) => Self::RealTime,
+            (true, false) => Self::Simulated,
+            (true, true) => Self::Traced,
+        }
+    }
+
+    /// Whether tests run in virtual time. Then a plan always gives the same test.
+    pub(crate) const fn is_virtual(self) -> bool {
+        !matches!(self, Self::RealTime)
+    }
+
+    /// Whether the nodes are processes, which have files and can keep them from one test to the next.
+    pub(crate) const fn has_processes(self) -> bool {
+        !matches!(self, Self::Simulated)
+    }
+
+    pub(crate) const fn can_inject(self, fault: Fault) -> bool {
+        match fault.kind().group.needs() {
+            Needs::Nothing => true,
+            Needs::VirtualTime => self.is_virtual(),
+            Needs::Tracer => matches!(self, Self::Traced),
+        }
+    }
+}
