@@ -191,6 +191,11 @@ impl Concurrency {
     pub(super) const fn clients(self, nodes: usize) -> usize {
         if self.is_per_node { self.clients * nodes } else { self.clients }
     }
+
+    /// The number of clients for each node, if the number of clients depends on the nodes.
+    pub(super) fn per_node(self) -> Option<usize> {
+        self.is_per_node.then_some(self.clients)
+    }
 }
 
 /// Parses a name from a list. `--help` and shell completions show the list.

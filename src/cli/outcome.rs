@@ -19,6 +19,9 @@ use crate::workbench::verdict::{Results, effects};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
+/// The start of the line of a summary that has the command that repeats the test.
+pub(super) const COMMAND_LABEL: &str = "  repeat with: ";
+
 /// The start of the line after a summary that has the path of the report.
 pub(super) const REPORT_LABEL: &str = "  report: ";
 
@@ -101,7 +104,7 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
         && is_repeatable
         && results.verdict != Verdict::Valid
     {
-        text.push(format_args!("  repeat with: {command}"));
+        text.push(format_args!("{COMMAND_LABEL}{command}"));
     }
     text
 }

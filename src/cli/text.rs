@@ -38,11 +38,6 @@ impl Text {
         let _ = writeln!(self.0, "{}", printable_with_tabs(&line.to_string()));
     }
 
-    /// Returns the rest of the last line that starts with `prefix`.
-    pub(super) fn after(&self, prefix: &str) -> Option<&str> {
-        self.0.lines().rev().find_map(|line| line.strip_prefix(prefix))
-    }
-
     pub(super) fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }

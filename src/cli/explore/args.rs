@@ -3,16 +3,17 @@
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
+use std::thread;
 
 use clap::{ArgAction, Args, value_parser};
 
-use super::shard::Shard;
 use crate::args::seconds;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
 use crate::cli::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::text::Text;
 use crate::time::Duration;
+use crate::workbench::explore::search::{Options, Shard};
 
 /// The number of seeds if no option limits the search.
 const DEFAULT_SEEDS: u64 = 1_000;
@@ -62,7 +63,7 @@ pub(crate) struct ExploreArgs {
     pub(super) shard: Shard,
     /// Number of tests that run in parallel [default: the number of processors]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..=1024))]
-    pub(super) jobs: Option<u16>,
+    jobs: Option<u16>,
     /// Print the result of each seed as JSON, one seed per line
     #[arg(long)]
     pub(super) json: bool,
@@ -119,8 +120,24 @@ impl ExploreArgs {
         self.nodes.is_given() || self.plan.is_some()
     }
 
-    pub(super) fn seeds_max(&self) -> u64 {
-        self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { DEFAULT_SEEDS })
+    /// The number of tests that run in parallel.
+    pub(super) fn jobs(&self) -> usize {
+        self.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from)
+    }
+
+    /// `default_seed` is the first seed if no option sets one.
+    pub(super) fn search_options(&self, default_seed: u64) -> Options {
+        Options {
+            first_seed: self.first_seed.unwrap_or(default_seed),
+            shard: self.shard,
+            seeds_max: self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { DEFAULT_SEEDS }),
+            time_max: self.time.map(Into::into),
+            jobs: self.jobs(),
+            keeps_going: self.keep_going,
+            checks_determinism: self.check_determinism,
+            // These outputs name the report of each failure.
+            reports_simulated_failures: self.json || self.summary.is_some(),
+        }
     }
 }
 

@@ -8,11 +8,11 @@ use std::{fs, io};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::counts::{fault_list, sometimes_lines};
-use super::summary::{self, Summary, Totals};
-use super::unknown::conclude;
+use super::lines;
+use super::summary::{self, Summary};
 use crate::cli::terminal::{invalid, print, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
+use crate::workbench::explore::search::Findings;
 use crate::workbench::text::format::{counted, with_path};
 
 #[derive(Args)]
@@ -41,7 +41,7 @@ struct Merged {
     parts: u64,
     /// The shards that have a summary, by their part.
     shards: BTreeMap<u64, Source>,
-    totals: Totals,
+    findings: Findings,
 }
 
 struct Source {
@@ -91,12 +91,12 @@ impl Merged {
             search: search.clone(),
             parts: shard.parts,
             shards: BTreeMap::new(),
-            totals: Totals::default(),
+            findings: Findings::default(),
         }
     }
 
     fn add(&mut self, file: PathBuf, summary: Summary) -> io::Result<()> {
-        let Summary { search, shard, error, totals, .. } = summary;
+        let Summary { search, shard, error, findings, .. } = summary;
         if search != self.search || shard.parts != self.parts {
             return Err(invalid(format!(
                 "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
@@ -113,7 +113,7 @@ impl Merged {
         }
 
         self.shards.insert(shard.part, Source { file, error });
-        self.totals.add(totals);
+        self.findings.add_shard(findings);
         Ok(())
     }
 
@@ -135,33 +135,31 @@ impl Merged {
 
     /// Returns the verdict, and the lines that state it.
     fn conclude(&self) -> (Verdict, Vec<String>) {
-        let Totals { seeds, ref failures, unknown, harmless_unknown, .. } = self.totals;
-        if failures.count() > 0 {
-            let verdict = if failures.has_confirmed() { Verdict::Invalid } else { Verdict::Unknown };
-            return (verdict, failures.lines(seeds));
+        let findings = &self.findings;
+        if findings.failures.count() > 0 {
+            return (findings.verdict(), lines::failures(findings));
         }
         if self.missing().is_some() || self.unfinished().next().is_some() {
             let line = "no seed failed, but the result is UNKNOWN: the search is not complete";
             return (Verdict::Unknown, vec![line.to_owned()]);
         }
-
-        let (verdict, line) = conclude(seeds, unknown, harmless_unknown);
-        (verdict, vec![line])
+        (findings.verdict(), vec![lines::no_failure(findings)])
     }
 
     /// Returns the lines before the verdict.
     fn lines(&self) -> Vec<String> {
-        let Totals { seeds, unknown, unknown_reasons, messages, faults, sometimes, .. } = &self.totals;
+        let Findings { seeds, unknown, messages, faults, .. } = &self.findings;
         let mut lines = vec![
             format!("explore {}: {} of {} shards", self.search, self.shards.len(), self.parts),
             format!(
-                "{}, {unknown} unknown, {messages} messages; faults: {}",
+                "{}, {} unknown, {messages} messages; faults: {}",
                 counted(*seeds, "seed"),
-                fault_list(faults)
+                unknown.count(),
+                lines::fault_list(faults)
             ),
         ];
-        lines.extend(sometimes_lines(sometimes));
-        lines.extend(unknown_reasons.lines(*unknown));
+        lines.extend(lines::sometimes(&self.findings));
+        lines.extend(lines::unknown(unknown));
 
         lines.extend(self.missing().map(|parts| format!("missing shards: {parts}")));
         lines.extend(self.unfinished().map(|(part, error)| format!("unfinished shard {part}: {error}")));
@@ -169,7 +167,7 @@ impl Merged {
     }
 
     fn json(&self, verdict: Verdict) -> Value {
-        let mut json = json!(self.totals);
+        let mut json = json!(self.findings);
         json["verdict"] = verdict.name().into();
         json["search"] = json!(self.search);
         json["shards"] = self.parts.into();
@@ -189,7 +187,7 @@ mod tests {
         let missing = |parts, present: &[u64]| {
             let shards =
                 present.iter().map(|&part| (part, Source { file: PathBuf::new(), error: None })).collect();
-            Merged { search: String::new(), parts, shards, totals: Totals::default() }.missing()
+            Merged { search: String::new(), parts, shards, findings: Findings::default() }.missing()
         };
         assert_eq!(missing(2, &[1, 2]), None);
         assert_eq!(missing(9, &[2, 3, 6]).unwrap(), "1,4-5,7-9");

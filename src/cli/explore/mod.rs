@@ -1,45 +1,35 @@
 //! `messenger explore`: runs many seeds until one fails, and reduces the failed test.
 
 mod args;
-mod counts;
 mod coverage;
-mod data_folder;
-mod failures;
+mod lines;
 pub(super) mod merge;
-mod recovery;
-mod reduce;
-mod references;
-mod search;
+mod output;
+mod reduction;
 mod seeds;
-mod shard;
 mod summary;
 mod task;
-mod tested;
-mod unknown;
 
 use std::io;
 use std::process::ExitCode;
-use std::sync::Mutex;
 use std::time::Instant as Clock;
-
-use indicatif::{ProgressBar, ProgressStyle};
 
 pub(super) use self::args::ExploreArgs;
 use self::args::{print_line, print_text};
-use self::failures::Findings;
-use self::reduce::{Reduced, reduce};
-use self::references::References;
-use self::search::{Found, Search};
-use self::seeds::Seeds;
+use self::output::Output;
+use self::reduction::reduce_and_print;
 use self::summary::Stage;
-use self::tested::Tested;
 use super::nodes::{check_positional, note_unused_options};
 use super::options::read_plan;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
+use super::progress::with_progress_lines;
 use super::terminal::{invalid, verdict_status};
+use super::tested::Tested;
+use super::text::Text;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
+use crate::workbench::explore::search::{Coverage, DIFFERENCE, Findings, Found, Runner, search};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
@@ -92,7 +82,7 @@ fn explore(
     plan: Option<Plan>,
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
-    let mut nodes = super::tested::Tested {
+    let tested = Tested {
         bin: args.bin.as_deref(),
         own,
         args: &args.args,
@@ -100,62 +90,70 @@ fn explore(
         is_virtual: args.bin.is_none() || is_virtual(args)?,
         shows_stderr: args.logging.log_stderr,
     };
-    nodes.check()?;
-    let mut seeds = Seeds::new(args, nodes.driver(), plan)?;
-    nodes.own = own.for_test(args.load.workload.name(), seeds.fixed());
-    let subject = nodes.subject(seeds.fixed())?;
-    seeds.complete_faults(args, &subject)?;
+    tested.check()?;
+    let mut seeds = seeds::from_options(args, tested.driver(), plan)?;
+    let tested = Tested { own: own.for_test(tested.workload.name(), &seeds.swarm.fixed), ..tested };
+    let subject = tested.subject(&seeds.swarm.fixed)?;
+    let runner = Runner::new(&subject, &args.store);
+    let data_folder = seeds::complete_faults(args, &runner, &mut seeds.swarm)?;
 
-    let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
-    let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
-    let tested =
-        Tested { args, nodes, subject, is_virtual: nodes.is_virtual, stopped: Mutex::default(), progress };
-    let found = Search::new(&tested, seeds, findings).run()?;
-    if found.is_empty() {
-        let (verdict, reason) = findings.counts.unknown.conclude(findings.counts.seeds);
-        return Ok(Conclusion { verdict, reason });
+    let output = Output::new(args, tested, &subject);
+    let options = args.search_options(seeds.swarm.fixed.seed);
+    let found = with_progress_lines(&output.progress, || search(&runner, &seeds, options, &output, findings));
+    output.progress.finish_and_clear();
+    let found = found?;
+
+    let mut text = vec![lines::counts(findings, output.started.elapsed())];
+    text.extend(lines::sometimes(findings));
+    if found.is_empty() || args.keep_going {
+        text.extend(lines::unknown(&findings.unknown));
+        text.extend(lines::slow(&findings.slow));
+    }
+    if !found.is_empty() {
+        print_text(args, &Text::from_iter(text))?;
+        return explain(&runner, &output, found, findings);
     }
 
+    let reason = lines::no_failure(findings);
+    text.push(reason.clone());
+    text.extend(coverage::lines(&Coverage::new(&seeds.swarm.fixed, findings), tested.driver(), data_folder));
+    print_text(args, &Text::from_iter(text))?;
+    Ok(Conclusion { verdict: findings.verdict(), reason })
+}
+
+/// Prints each difference, and reduces each failed test.
+fn explain(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    found: Vec<Found<Text>>,
+    findings: &mut Findings,
+) -> io::Result<Conclusion> {
+    let args = output.args;
     let mut verdict = Verdict::Unknown;
     let mut reasons = Vec::new();
     for found in found {
-        let conclusion = explain(&tested, found, findings)?;
-        if conclusion.verdict == Verdict::Invalid {
-            verdict = Verdict::Invalid;
+        match found {
+            Found::Difference { seed, difference } => {
+                let reason = format!("seed {seed}: {DIFFERENCE}: {difference}");
+                print_text(args, &reason.lines().collect())?;
+                if runner.driver().has_processes() {
+                    print_line(args, UNCONTROLLED)?;
+                }
+                verdict = Verdict::Invalid;
+                reasons.push(reason);
+            }
+            Found::Failure { failure, summary } => {
+                verdict =
+                    verdict.max(reduce_and_print(runner, output, &failure, summary, &mut findings.failures)?);
+                reasons.push(format!("seed {} failed: {}", failure.plan.settings.seed, failure.signature));
+            }
         }
-        reasons.push(conclusion.reason);
     }
 
     if args.keep_going {
-        print_text(args, &findings.failures.lines(findings.counts.seeds).into_iter().collect())?;
+        print_text(args, &Text::from_iter(lines::failures(findings)))?;
     }
     Ok(Conclusion { verdict, reason: reasons.join("\n") })
-}
-
-/// Prints a difference, or reduces a failed test and prints its summary.
-fn explain(tested: &Tested<'_>, found: Found, findings: &mut Findings) -> io::Result<Conclusion> {
-    let args = tested.args;
-    match found {
-        Found::Difference(reason) => {
-            print_text(args, &reason.lines().collect())?;
-            if args.bin.is_some() {
-                print_line(args, UNCONTROLLED)?;
-            }
-            Ok(Conclusion { verdict: Verdict::Invalid, reason })
-        }
-        Found::Failure { failure, summary } => {
-            let kind = failure.signature.clone();
-            let reason = format!("seed {} failed: {kind}", failure.plan.settings.seed);
-            let Reduced { verdict, summary } = reduce(tested, *failure, summary)?;
-
-            findings.failures.set_references(&kind, References::of(&summary));
-            if verdict == Verdict::Unknown {
-                findings.failures.set_unconfirmed(&kind);
-            }
-            print_text(args, &summary)?;
-            Ok(Conclusion { verdict, reason })
-        }
-    }
 }
 
 fn junit_outcome(conclusion: &io::Result<Conclusion>) -> CaseOutcome {

@@ -1,6 +1,5 @@
 //! `--summary`: the result of one shard, as a file for `messenger merge`.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
 use std::{fs, io};
@@ -9,13 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::args::ExploreArgs;
-use super::counts::Sometimes;
-use super::failures::{Failures, Findings};
-use super::shard::Shard;
-use super::unknown::Groups;
 use crate::cli::input::read_text;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::invalid;
+use crate::workbench::explore::search::{Findings, Shard};
 use crate::workbench::text::format::with_path;
 
 const VERSION: u32 = 1;
@@ -36,21 +32,7 @@ pub(super) struct Summary {
     /// Why the shard is not complete.
     pub(super) error: Option<String>,
     #[serde(flatten)]
-    pub(super) totals: Totals,
-}
-
-/// The sums of one shard, or of several.
-#[derive(Default, Deserialize, Serialize)]
-pub(super) struct Totals {
-    pub(super) seeds: usize,
-    #[serde(flatten)]
-    pub(super) failures: Failures,
-    pub(super) unknown: usize,
-    pub(super) harmless_unknown: usize,
-    pub(super) unknown_reasons: Groups,
-    pub(super) messages: u64,
-    pub(super) faults: BTreeMap<String, usize>,
-    pub(super) sometimes: BTreeMap<String, Sometimes>,
+    pub(super) findings: Findings,
 }
 
 /// How far a search has come.
@@ -59,38 +41,6 @@ pub(super) enum Stage<'a> {
     Running,
     Failed(&'a io::Error),
     Complete,
-}
-
-impl Totals {
-    fn of(Findings { counts, failures }: &Findings) -> Self {
-        Self {
-            seeds: counts.seeds,
-            failures: failures.clone(),
-            unknown: counts.unknown.count(),
-            harmless_unknown: counts.unknown.harmless(),
-            unknown_reasons: counts.unknown.groups.clone(),
-            messages: counts.messages,
-            faults: counts.faults.iter().map(|(&fault, &count)| (fault.to_owned(), count)).collect(),
-            sometimes: counts.sometimes.clone(),
-        }
-    }
-
-    pub(super) fn add(&mut self, other: Self) {
-        self.seeds = self.seeds.saturating_add(other.seeds);
-        self.failures.merge(other.failures);
-        self.unknown = self.unknown.saturating_add(other.unknown);
-        self.harmless_unknown = self.harmless_unknown.saturating_add(other.harmless_unknown);
-        self.unknown_reasons.merge(other.unknown_reasons);
-        self.messages = self.messages.saturating_add(other.messages);
-
-        for (fault, count) in other.faults {
-            let sum = self.faults.entry(fault).or_default();
-            *sum = sum.saturating_add(count);
-        }
-        for (text, sometimes) in other.sometimes {
-            self.sometimes.entry(text).or_default().add(sometimes);
-        }
-    }
 }
 
 /// Writes the file of `--summary`, if this option is set.
@@ -103,8 +53,7 @@ pub(super) fn write(args: &ExploreArgs, findings: &Findings, stage: Stage<'_>) -
     };
 
     let search = common_options(std::env::args_os().skip(2));
-    let summary =
-        Summary { version: VERSION, search, shard: args.shard, error, totals: Totals::of(findings) };
+    let summary = Summary { version: VERSION, search, shard: args.shard, error, findings: findings.clone() };
     replace(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
 }
 

@@ -1,16 +1,13 @@
 //! Groups the failed seeds by their kind of failure.
 
 use std::cmp::Reverse;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::counts::Counts;
 use super::references::References;
-use crate::workbench::text::format::counted;
 
 /// The kind of failure of a seed that `--check-determinism` rejects.
-pub(super) const DIFFERENCE: &str = "two runs differ";
+pub(crate) const DIFFERENCE: &str = "two runs differ";
 
 /// Maximum kinds that are listed and reduced. Seeds of further kinds are only counted.
 const KINDS_MAX: usize = 20;
@@ -18,45 +15,29 @@ const KINDS_MAX: usize = 20;
 /// Maximum seeds that are listed for a kind.
 const SEEDS_MAX: usize = 10;
 
-/// What a search has found so far.
-#[derive(Default)]
-pub(super) struct Findings {
-    pub(super) counts: Counts,
-    pub(super) failures: Failures,
-}
-
+/// The seeds that have failed.
 #[derive(Clone, Default, Deserialize, Serialize)]
-pub(super) struct Failures {
+pub(crate) struct Failures {
     failed: usize,
     #[serde(rename = "failures")]
-    kinds: Vec<Kind>,
+    kinds: Vec<FailureGroup>,
 }
 
 /// Seeds whose tests have the same [signature](crate::workbench::explore::signature).
 #[derive(Clone, Deserialize, Serialize)]
-struct Kind {
-    failure: String,
-    count: usize,
+pub(crate) struct FailureGroup {
+    pub(crate) failure: String,
+    pub(crate) count: usize,
     /// The lowest seeds.
-    seeds: Vec<u64>,
+    pub(crate) seeds: Vec<u64>,
     /// Whether a test of this kind was run again, and did not fail.
-    is_unconfirmed: bool,
+    pub(crate) is_unconfirmed: bool,
     #[serde(flatten)]
-    references: References,
-}
-
-impl Findings {
-    /// Returns the line that shows the progress.
-    pub(super) fn line(&self, elapsed: Duration) -> String {
-        match self.failures.failed {
-            0 => self.counts.line(elapsed),
-            failed => format!("{failed} failed of {}", self.counts.line(elapsed)),
-        }
-    }
+    pub(crate) references: References,
 }
 
 impl Failures {
-    pub(super) const fn count(&self) -> usize {
+    pub(crate) const fn count(&self) -> usize {
         self.failed
     }
 
@@ -69,7 +50,7 @@ impl Failures {
     pub(super) fn add(&mut self, failure: &str, seed: u64) -> Option<usize> {
         self.failed += 1;
         let references = References::default();
-        self.add_kind(Kind {
+        self.add_kind(FailureGroup {
             failure: failure.to_owned(),
             count: 1,
             seeds: vec![seed],
@@ -79,14 +60,14 @@ impl Failures {
     }
 
     /// Adds the failures of another shard.
-    pub(super) fn merge(&mut self, other: Self) {
+    pub(super) fn add_shard(&mut self, other: Self) {
         self.failed = self.failed.saturating_add(other.failed);
         for kind in other.kinds {
             self.add_kind(kind);
         }
     }
 
-    fn add_kind(&mut self, added: Kind) -> Option<usize> {
+    fn add_kind(&mut self, added: FailureGroup) -> Option<usize> {
         let Some(kind) = self.kind(&added.failure) else {
             let count = (self.kinds.len() < KINDS_MAX).then_some(added.count)?;
             self.kinds.push(added);
@@ -106,47 +87,31 @@ impl Failures {
         Some(kind.count)
     }
 
-    fn kind(&mut self, failure: &str) -> Option<&mut Kind> {
+    fn kind(&mut self, failure: &str) -> Option<&mut FailureGroup> {
         self.kinds.iter_mut().find(|kind| kind.failure == failure)
     }
 
-    pub(super) fn set_references(&mut self, failure: &str, references: References) {
+    pub(crate) fn set_references(&mut self, failure: &str, references: References) {
         if let Some(kind) = self.kind(failure) {
             kind.references = references;
         }
     }
 
-    pub(super) fn set_unconfirmed(&mut self, failure: &str) {
+    pub(crate) fn set_unconfirmed(&mut self, failure: &str) {
         if let Some(kind) = self.kind(failure) {
             kind.is_unconfirmed = true;
         }
     }
 
-    /// Lists the kinds, the most frequent first. `seeds` is the number of all seeds.
-    pub(super) fn lines(&self, seeds: usize) -> Vec<String> {
+    /// The kinds, the most frequent first.
+    pub(crate) fn by_frequency(&self) -> Vec<&FailureGroup> {
         let mut kinds: Vec<_> = self.kinds.iter().collect();
         kinds.sort_by_key(|kind| (Reverse(kind.count), &kind.seeds));
-
-        let mut lines = vec![format!("{} of {} failed", self.failed, counted(seeds, "seed"))];
-        for Kind { failure, count, seeds, is_unconfirmed, references } in kinds {
-            let remark = if *is_unconfirmed { " (the test did not fail again)" } else { "" };
-            let listed: Vec<_> = seeds.iter().map(u64::to_string).collect();
-            let more = if *count > seeds.len() { ", …" } else { "" };
-            lines.push(format!(
-                "  {failure}{remark}: {} ({}{more})",
-                counted(*count, "seed"),
-                listed.join(", ")
-            ));
-            lines.extend(references.lines());
-        }
-        if self.unlisted() > 0 {
-            lines.push(format!("  other kinds: {}", counted(self.unlisted(), "seed")));
-        }
-        lines
+        kinds
     }
 
     /// The number of failed seeds whose kind had no room.
-    fn unlisted(&self) -> usize {
+    pub(crate) fn unlisted(&self) -> usize {
         self.kinds.iter().fold(self.failed, |rest, kind| rest.saturating_sub(kind.count))
     }
 }
@@ -161,10 +126,7 @@ mod tests {
         let counts: Vec<_> =
             (0..=SEEDS_MAX as u64).rev().filter_map(|seed| failures.add("lost", seed)).collect();
         assert!(counts.into_iter().eq(1..=SEEDS_MAX + 1));
-        assert_eq!(
-            failures.lines(20),
-            ["11 of 20 seeds failed", "  lost: 11 seeds (0, 1, 2, 3, 4, 5, 6, 7, 8, 9, …)"]
-        );
+        assert_eq!(failures.kinds[0].seeds, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
     }
 
     #[test]
@@ -173,7 +135,7 @@ mod tests {
         for number in 1..=KINDS_MAX + 2 {
             assert_eq!(failures.add(&number.to_string(), 0).is_some(), number <= KINDS_MAX);
         }
-        assert_eq!(failures.lines(50)[KINDS_MAX + 1..], ["  other kinds: 2 seeds"]);
+        assert_eq!(failures.unlisted(), 2);
     }
 
     #[test]
@@ -188,8 +150,9 @@ mod tests {
         merged.set_unconfirmed("lost");
         assert!(!merged.has_confirmed());
 
-        merged.merge(shard(2));
+        merged.add_shard(shard(2));
         assert!(merged.has_confirmed());
-        assert_eq!(merged.lines(9)[1..], ["  lost: 2 seeds (1, 2)", "    report: 2"]);
+        assert_eq!(merged.kinds[0].seeds, [1, 2]);
+        assert_eq!(merged.kinds[0].references.report.as_deref(), Some("2"));
     }
 }

@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::{fs, io};
 
-use super::args::ExploreArgs;
+use super::runner::Runner;
 use crate::time::Duration;
-use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::text::format::with_path;
+use crate::workbench::explore::Swarm;
 use crate::workbench::world::World;
 
+/// Whether the nodes left files in their data folders.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum DataFolder {
+pub(crate) enum DataFolder {
     Used,
     Empty,
     Unchecked,
@@ -19,24 +20,15 @@ pub(super) enum DataFolder {
 
 impl DataFolder {
     /// Runs a short test without faults. It is the same for all seeds and shards, so that they agree on the result.
-    pub(super) fn check(args: &ExploreArgs, subject: &Subject<'_>, fixed: &Settings) -> io::Result<Self> {
-        if !subject.driver().has_processes() {
+    pub(crate) fn check(runner: &Runner<'_>, swarm: &Swarm) -> io::Result<Self> {
+        if !runner.driver().has_processes() {
             return Ok(Self::Unchecked);
         }
-        let settings = short_test(subject.driver(), fixed);
-        let mut world = World::new(args.load.workload, settings).map_err(io::Error::other)?;
 
-        let logs = args.store.join(format!("explore-{}", std::process::id()));
-        fs::create_dir_all(&logs).map_err(with_path(&logs))?;
-        let data = logs.join("data");
-        let ending = subject.run(&mut world, &data, &logs, |_, _| {});
-
-        let is_used = has_files(&data);
-        let _ = fs::remove_dir_all(&logs);
-        match ending?.cut_short {
-            Some(reason) => Err(io::Error::other(reason)),
-            None => Ok(if is_used { Self::Used } else { Self::Empty }),
-        }
+        let settings = short_test(runner.driver(), &swarm.fixed);
+        let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
+        let output = runner.run_processes(&mut world)?;
+        Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
     }
 }
 

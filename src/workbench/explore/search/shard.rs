@@ -1,4 +1,4 @@
-//! `--shard`: the part of the seeds that one machine runs.
+//! The part of the seeds that one machine runs.
 
 use std::fmt;
 
@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 /// One of several disjoint parts of the seeds.
 #[derive(Clone, Copy, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
-pub(super) struct Shard {
+pub(crate) struct Shard {
     /// From 1 to `parts`.
-    pub(super) part: u64,
-    pub(super) parts: u64,
+    pub(crate) part: u64,
+    pub(crate) parts: u64,
 }
 
 impl Shard {
-    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         const EXPECTED: &str = "expected PART/PARTS, such as 3/16; the first part is 1";
 
         let (part, parts) = text.split_once('/').ok_or(EXPECTED)?;
@@ -25,7 +25,7 @@ impl Shard {
     }
 
     /// Returns the seed with this index in the part. From seed 0, part 3 of 16 has the seeds 2, 18, 34 and so on.
-    pub(super) const fn seed(self, first_seed: u64, index: u64) -> u64 {
+    pub(crate) const fn seed(self, first_seed: u64, index: u64) -> u64 {
         first_seed.wrapping_add(index.wrapping_mul(self.parts)).wrapping_add(self.part - 1)
     }
 }

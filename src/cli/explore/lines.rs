@@ -1,0 +1,155 @@
+//! The findings of a search as lines for the terminal.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
+use crate::workbench::checker::Verdict;
+use crate::workbench::environment::fault::Time;
+use crate::workbench::explore::search::{
+    FailureGroup, Findings, LONG_RECOVERY, References, SlowSeeds, Sometimes, UnknownGroup, UnknownSeeds,
+};
+use crate::workbench::text::format::counted;
+
+/// Returns the line that counts seeds, messages and faults.
+pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
+    let Findings { seeds, unknown, messages, simulated, faults, .. } = findings;
+    let elapsed = elapsed.as_secs_f64();
+    #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+    let rate = *seeds as f64 / elapsed.max(0.001);
+    let decimals = if rate < 10.0 { 2 } else { 0 };
+
+    let unknown = match unknown.count() {
+        0 => String::new(),
+        count => format!(", {count} unknown"),
+    };
+    let faults = fault_list(faults);
+
+    format!(
+        "{}{unknown}, {rate:.decimals$} a second, {:.0} s simulated in {elapsed:.1} s, {messages} messages; faults: {faults}",
+        counted(*seeds, "seed"),
+        simulated.as_secs_f64(),
+    )
+}
+
+/// Returns the line that shows the progress.
+pub(super) fn progress(findings: &Findings, elapsed: Duration) -> String {
+    match findings.failures.count() {
+        0 => counts(findings, elapsed),
+        failed => format!("{failed} failed of {}", counts(findings, elapsed)),
+    }
+}
+
+/// Returns `3 loss, 1 pause`, or `none`.
+pub(super) fn fault_list(faults: &BTreeMap<String, usize>) -> String {
+    let faults: Vec<_> = faults.iter().map(|(fault, count)| format!("{count} {fault}")).collect();
+    if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
+}
+
+/// Returns a line for each text of `sometimes!`.
+pub(super) fn sometimes(findings: &Findings) -> impl Iterator<Item = String> {
+    findings.sometimes.iter().map(|(text, Sometimes { checked, occurred })| match occurred {
+        0 => format!("  NEVER: {text} (checked in {checked} seeds)"),
+        _ => format!("  sometimes: {text} (in {occurred} of {checked} seeds)"),
+    })
+}
+
+/// Lists the kinds of failures, the most frequent first.
+pub(super) fn failures(findings: &Findings) -> Vec<String> {
+    let failures = &findings.failures;
+    let mut lines = vec![format!("{} of {} failed", failures.count(), counted(findings.seeds, "seed"))];
+    for FailureGroup { failure, count, seeds, is_unconfirmed, references } in failures.by_frequency() {
+        let remark = if *is_unconfirmed { " (the test did not fail again)" } else { "" };
+        let listed = seeds.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+        let more = if *count > seeds.len() { ", …" } else { "" };
+        lines.push(format!("  {failure}{remark}: {} ({listed}{more})", counted(*count, "seed")));
+        lines.extend(below_entry(references));
+    }
+    if failures.unlisted() > 0 {
+        lines.push(format!("  other kinds: {}", counted(failures.unlisted(), "seed")));
+    }
+    lines
+}
+
+/// Lists the reasons why seeds are unknown, the most frequent first.
+pub(super) fn unknown(unknown: &UnknownSeeds) -> Vec<String> {
+    let mut lines = Vec::new();
+    for UnknownGroup { count, seed, reason, references, .. } in unknown.by_frequency() {
+        let like = if *count > 1 { format!(" and {} more", count - 1) } else { String::new() };
+        lines.push(format!("  unknown: seed {seed}{like}: {reason}"));
+        lines.extend(below_entry(references));
+    }
+    if unknown.unlisted() > 0 {
+        lines.push(format!("  unknown: {} for other reasons", counted(unknown.unlisted(), "seed")));
+    }
+    lines
+}
+
+/// Returns the lines that follow an entry of a list.
+fn below_entry(references: &References) -> impl Iterator<Item = String> {
+    let labelled = [(COMMAND_LABEL, &references.command), (REPORT_LABEL, &references.report)];
+    labelled.into_iter().filter_map(|(label, text)| Some(format!("  {label}{}", text.as_ref()?)))
+}
+
+/// Returns the line about seeds that passed only with a long recovery, if there are any.
+pub(super) fn slow(slow: &SlowSeeds) -> Option<String> {
+    let (seed, recovery) = slow.example?;
+    Some(format!(
+        "  slow to recover: {} (such as seed {seed}) lacked values {} after the faults, which `test` fails, but \
+         passed with {}",
+        counted(slow.count, "seed"),
+        Time(recovery),
+        Time(LONG_RECOVERY),
+    ))
+}
+
+/// Returns the line that states the verdict of a search in which no seed failed.
+pub(super) fn no_failure(findings: &Findings) -> String {
+    let (seeds, unknown) = (findings.seeds, findings.unknown.count());
+    if findings.verdict() == Verdict::Valid {
+        format!("no seed failed: {} of {seeds} are valid", seeds - unknown)
+    } else {
+        format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn findings() -> Findings {
+        let failure = |name: &str, count: usize, seeds: &[u64]| json!({"failure": name, "count": count, "seeds": seeds, "is_unconfirmed": count == 1, "report": name});
+        let unknown = |reason: &str, count: usize| json!({"count": count, "seed": count, "reason": reason});
+        let findings = json!({
+            "seeds": 50, "messages": 0, "faults": {}, "sometimes": {},
+            "failed": 6, "failures": [failure("crash", 1, &[7]), failure("lost", 3, &[1, 2])],
+            "unknown": 5, "harmless_unknown": 0, "unknown_reasons": [unknown("no read", 1), unknown("no cas", 2)],
+        });
+        serde_json::from_value(findings).unwrap()
+    }
+
+    #[test]
+    fn the_most_frequent_failure_is_first_and_unlisted_seeds_are_counted() {
+        let expected = [
+            "6 of 50 seeds failed",
+            "  lost: 3 seeds (1, 2, …)",
+            "    report: lost",
+            "  crash (the test did not fail again): 1 seed (7)",
+            "    report: crash",
+            "  other kinds: 2 seeds",
+        ];
+        assert_eq!(failures(&findings()), expected);
+    }
+
+    #[test]
+    fn the_most_frequent_reason_is_first_and_unlisted_seeds_are_counted() {
+        let expected = [
+            "  unknown: seed 2 and 1 more: no cas",
+            "  unknown: seed 1: no read",
+            "  unknown: 2 seeds for other reasons",
+        ];
+        assert_eq!(unknown(&findings().unknown), expected);
+    }
+}

@@ -1,0 +1,111 @@
+//! What a running search writes: reports, a line of JSON for each seed, and its progress.
+
+use std::io;
+use std::time::Instant;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
+
+use super::args::ExploreArgs;
+use super::lines;
+use super::summary::{self, Stage};
+use crate::cli::outcome::{self, create_folder, publish};
+use crate::cli::terminal::{print, print_note};
+use crate::cli::tested::Tested;
+use crate::cli::text::Text;
+use crate::workbench::driver::subject::Subject;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run};
+use crate::workbench::report::Report;
+
+pub(super) struct Output<'a> {
+    pub(super) args: &'a ExploreArgs,
+    tested: Tested<'a>,
+    subject: &'a Subject<'a>,
+    pub(super) progress: ProgressBar,
+    pub(super) started: Instant,
+}
+
+impl<'a> Output<'a> {
+    pub(super) fn new(args: &'a ExploreArgs, tested: Tested<'a>, subject: &'a Subject<'a>) -> Self {
+        let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
+        let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
+        Self { args, tested, subject, progress, started: Instant::now() }
+    }
+
+    /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
+    pub(super) fn report(&self, run: &Run) -> io::Result<(References, Text)> {
+        let (store, workload) = (&self.args.store, self.tested.workload);
+        let folder = create_folder(store, workload)?;
+        let command = self.tested.command_for(&folder.join("plan.json"));
+        let description = self.tested.describe();
+
+        let report = Report { command: Some(&command), ..run.report(&description) };
+        run.copy_logs(&folder.join("node-logs"))?;
+        report.write(&folder)?;
+        publish(store, workload, &folder);
+
+        let mut summary = outcome::summary(&report, true);
+        for line in outcome::references(&report, &folder, &self.tested.own.command()) {
+            summary.push(line);
+        }
+        let page = folder.join("index.html").display().to_string();
+        Ok((References { command: Some(command), report: Some(page) }, summary))
+    }
+
+    /// Prints a hint if a launcher has taken most of the time.
+    pub(super) fn note_slow_start(&self) {
+        if let Some(hint) = self.subject.take_start_hint() {
+            self.progress.suspend(|| print_note(&hint));
+        }
+    }
+}
+
+impl Observer for Output<'_> {
+    type Summary = Text;
+
+    fn write_report(&self, run: &Run) -> (References, Text) {
+        self.report(run).unwrap_or_else(|error| (References::default(), Text::from_line(error)))
+    }
+
+    fn on_seed(&self, seed: &EndedSeed<'_>, findings: &Findings) -> io::Result<()> {
+        self.note_slow_start();
+        self.progress.set_message(lines::progress(findings, self.started.elapsed()));
+        if self.args.json {
+            print(format!("{}\n", json(seed)).as_bytes())?;
+        }
+        if seed.is_new_failure {
+            // A scheduler can kill a long search, and its failures must not be lost then.
+            summary::write(self.args, findings, Stage::Running)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the object that `--json` prints for a seed.
+fn json(seed: &EndedSeed<'_>) -> serde_json::Value {
+    let EndedSeed { tried, difference, references, .. } = seed;
+    let Settings { nodes, workers, rate, latency, faults, fault_interval, .. } = &tried.settings;
+    json!({
+        "seed": tried.seed,
+        "verdict": tried.verdict.name(),
+        "failure": tried.failure.as_ref().map(|failure| &failure.signature),
+        "difference": difference,
+        "report": references.report,
+        "settings": {
+            "nodes": nodes,
+            "workers": workers,
+            "rate": rate,
+            "latency_us": latency.mean.as_micros(),
+            "latency_dist": latency.spread.name(),
+            "nemesis": faults.iter().map(|fault| fault.name()).collect::<Vec<_>>(),
+            "nemesis_interval_us": fault_interval.as_micros(),
+        },
+        "simulated_us": tried.simulated.as_micros(),
+        "operations": tried.operations,
+        "messages": tried.messages,
+        "faults": tried.faults,
+        "effects": tried.effects,
+        "sometimes": tried.sometimes,
+    })
+}

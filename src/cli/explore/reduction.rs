@@ -1,0 +1,114 @@
+//! Prints the reduction of a failed test.
+
+use std::io;
+use std::time::Duration;
+
+use super::args::{print_line, print_text};
+use super::output::Output;
+use crate::cli::progress::with_progress_lines;
+use crate::cli::text::Text;
+use crate::workbench::checker::Verdict;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::FoundFailure;
+use crate::workbench::explore::search::{Failures, Reduction, ReductionLimits, Runner, reduce};
+use crate::workbench::explore::shrink::Shrunk;
+use crate::workbench::text::format::counted;
+use crate::workbench::world::plan::Plan;
+
+/// Maximum number of remaining faults that are listed.
+const LISTED_MAX: usize = 10;
+
+/// Reduces a failed test, writes its report and prints its summary. Updates its kind in `failures`.
+///
+/// If the test does not fail again, prints `first_summary`, and returns the verdict unknown.
+pub(super) fn reduce_and_print(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    failure: &FoundFailure,
+    first_summary: Option<Text>,
+    failures: &mut Failures,
+) -> io::Result<Verdict> {
+    let args = output.args;
+    let seed = failure.plan.settings.seed;
+    let limits =
+        ReductionLimits { time: args.shrink.into(), jobs: args.jobs(), keeps_nodes: args.has_fixed_nodes() };
+
+    output.progress.set_message(format!("seed {seed} fails; reducing its test"));
+    let reduction = with_progress_lines(&output.progress, || reduce(runner, failure, limits))?;
+    output.note_slow_start();
+
+    let run = match reduction {
+        Reduction::Reduced { run, shrunk, took } => {
+            print_text(args, &describe(&failure.plan, &shrunk, took))?;
+            run
+        }
+        Reduction::OnlySlow(run) => {
+            let line =
+                format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
+            print_line(args, &line)?;
+            run
+        }
+        Reduction::NotRepeated => {
+            failures.set_unconfirmed(&failure.signature);
+            let line =
+                format!("seed {seed} failed once and did not fail again. The report shows that failure.");
+            print_line(args, &line)?;
+            print_text(args, &first_summary.unwrap_or_default())?;
+            return Ok(Verdict::Unknown);
+        }
+    };
+
+    let (references, summary) = output.report(&run)?;
+    failures.set_references(&failure.signature, references);
+    print_text(args, &summary)?;
+    Ok(Verdict::Invalid)
+}
+
+/// Returns the lines that compare a plan with its reduced form.
+fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
+    let Shrunk { tries, is_minimal, .. } = *shrunk;
+    let [before, after] = [plan, &shrunk.plan].map(size);
+    let remark = match (is_minimal, before == after) {
+        (true, _) => "",
+        (false, true) => "; --shrink reached its time limit before it could remove anything",
+        (false, false) => "; stopped at the time limit of --shrink",
+    };
+
+    let (seed, seconds) = (plan.settings.seed, took.as_secs_f64());
+    let sizes = [
+        format!("seed {seed} fails; reduced in {seconds:.1} s and {tries} tests{remark}"),
+        format!("  before: {before}"),
+        format!("  after:  {after}"),
+    ];
+    sizes.into_iter().chain(remaining_faults(shrunk)).collect()
+}
+
+/// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
+fn size(plan: &Plan) -> String {
+    let Settings { nodes, workers, planned_faults, time_limit, .. } = &plan.settings;
+    let operations = plan.operations.as_ref().map_or(0, Vec::len);
+
+    let counts =
+        [(*nodes, "node"), (*workers, "client"), (operations, "operation"), (planned_faults.len(), "fault")];
+    let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
+    format!("{counts}, {:.3} s", time_limit.as_secs_f64())
+}
+
+/// Lists the faults of a reduced plan, as `--fault` takes them.
+fn remaining_faults(shrunk: &Shrunk) -> Vec<String> {
+    let faults = &shrunk.plan.settings.planned_faults;
+    let heading = if faults.is_empty() {
+        "  the test fails without a fault"
+    } else if shrunk.is_minimal {
+        "  each of these faults is necessary for this test to fail:"
+    } else {
+        "  these faults remain, and the test may fail with fewer:"
+    };
+
+    let mut lines = vec![heading.to_owned()];
+    lines.extend(faults.iter().take(LISTED_MAX).map(|fault| format!("    {fault}")));
+    if faults.len() > LISTED_MAX {
+        lines.push(format!("    and {} more in plan.json", faults.len() - LISTED_MAX));
+    }
+    lines
+}

@@ -1,0 +1,60 @@
+//! Sorts the kinds of faults by what a search has shown about them.
+
+use super::findings::Findings;
+use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::environment::settings::Settings;
+
+/// Each kind of fault is in one of the lists.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Coverage {
+    /// The kinds that had an effect in a seed.
+    pub(crate) tried: Vec<Fault>,
+    /// The kinds that were injected, and never had an effect.
+    pub(crate) ineffective: Vec<Fault>,
+    /// The kinds that the settings have, and that no seed has injected.
+    pub(crate) missed: Vec<Fault>,
+    /// The kinds that the settings do not have.
+    pub(crate) disabled: Vec<Fault>,
+    /// Why faults of the network have missed the traffic between the nodes, if they have.
+    pub(crate) idle_network: Option<IdleNetwork>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IdleNetwork {
+    /// The nodes connect to each other by sockets.
+    Sockets,
+    /// No node has sent a message to another node.
+    NoMessages,
+}
+
+impl Coverage {
+    /// `fixed` are the settings of the search, before a seed draws some of them.
+    pub(crate) fn new(fixed: &Settings, findings: &Findings) -> Self {
+        let was_injected = |fault: Fault| findings.faults.contains_key(fault.name());
+        // A power loss is also a kill.
+        let has_killed = Fault::EVERY.iter().any(|&fault| fault.kills() && was_injected(fault));
+
+        let mut coverage = Self::default();
+        for &kind in Fault::EVERY {
+            let list = if findings.effective.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
+                &mut coverage.tried
+            } else if was_injected(kind) {
+                &mut coverage.ineffective
+            } else if fixed.has_fault(|fault| fault == kind) {
+                &mut coverage.missed
+            } else {
+                &mut coverage.disabled
+            };
+            list.push(kind);
+        }
+
+        if Group::Network.faults().any(was_injected) {
+            if findings.has_connected_nodes {
+                coverage.idle_network = Some(IdleNetwork::Sockets);
+            } else if !findings.has_messages_between_nodes {
+                coverage.idle_network = Some(IdleNetwork::NoMessages);
+            }
+        }
+        coverage
+    }
+}

@@ -1,0 +1,104 @@
+//! The sums of the results of all seeds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::failures::Failures;
+use super::recovery::SlowSeeds;
+use super::unknown::UnknownSeeds;
+use crate::workbench::checker::Verdict;
+use crate::workbench::explore::Tried;
+
+/// What one shard or several have found. The serialized fields are those of `explore --summary`.
+#[derive(Clone, Default, Deserialize, Serialize)]
+pub(crate) struct Findings {
+    pub(crate) seeds: usize,
+    #[serde(flatten)]
+    pub(crate) failures: Failures,
+    #[serde(flatten)]
+    pub(crate) unknown: UnknownSeeds,
+    pub(crate) messages: u64,
+    /// The number of injected faults of each kind.
+    pub(crate) faults: BTreeMap<String, usize>,
+    /// The counts for each text of `sometimes!`.
+    pub(crate) sometimes: BTreeMap<String, Sometimes>,
+
+    /// The virtual time of all tests.
+    #[serde(skip)]
+    pub(crate) simulated: Duration,
+    #[serde(skip)]
+    pub(crate) slow: SlowSeeds,
+    /// The kinds of faults that had an effect in any seed.
+    #[serde(skip)]
+    pub(super) effective: BTreeSet<&'static str>,
+    /// Whether nodes connected to each other by sockets in any seed.
+    #[serde(skip)]
+    pub(super) has_connected_nodes: bool,
+    #[serde(skip)]
+    pub(super) has_messages_between_nodes: bool,
+}
+
+/// The number of seeds that checked a condition, and the number of seeds in which it was true.
+#[derive(Clone, Copy, Default, Deserialize, Serialize)]
+pub(crate) struct Sometimes {
+    pub(crate) checked: u64,
+    pub(crate) occurred: u64,
+}
+
+impl Findings {
+    /// Adds the counts of a seed. Its failure, or its reason to be unknown, is added separately.
+    pub(super) fn add_counts(&mut self, tried: &Tried) {
+        self.seeds += 1;
+        self.messages += tried.messages;
+        self.simulated += Duration::from(tried.simulated);
+
+        self.has_connected_nodes |= tried.has_connected_nodes;
+        self.has_messages_between_nodes |= tried.has_messages_between_nodes;
+        self.effective
+            .extend(tried.effects.iter().filter(|&(_, &effect)| effect > 0).map(|(fault, _)| fault));
+        for (&fault, &count) in &tried.faults {
+            self.add_faults(fault.to_owned(), count);
+        }
+        for (text, &occurred) in &tried.sometimes {
+            self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
+        }
+    }
+
+    /// Adds the summary of another shard. The sums saturate, because its numbers come from a file.
+    pub(crate) fn add_shard(&mut self, shard: Self) {
+        self.seeds = self.seeds.saturating_add(shard.seeds);
+        self.failures.add_shard(shard.failures);
+        self.unknown.add_shard(shard.unknown);
+        self.messages = self.messages.saturating_add(shard.messages);
+        for (fault, count) in shard.faults {
+            self.add_faults(fault, count);
+        }
+        for (text, sometimes) in shard.sometimes {
+            self.add_sometimes(text, sometimes);
+        }
+    }
+
+    fn add_faults(&mut self, fault: String, count: usize) {
+        let sum = self.faults.entry(fault).or_default();
+        *sum = sum.saturating_add(count);
+    }
+
+    fn add_sometimes(&mut self, text: String, added: Sometimes) {
+        let sum = self.sometimes.entry(text).or_default();
+        sum.checked = sum.checked.saturating_add(added.checked);
+        sum.occurred = sum.occurred.saturating_add(added.occurred);
+    }
+
+    /// The verdict of a complete search.
+    pub(crate) fn verdict(&self) -> Verdict {
+        if self.failures.has_confirmed() {
+            Verdict::Invalid
+        } else if self.failures.count() > 0 || self.unknown.are_too_many(self.seeds) {
+            Verdict::Unknown
+        } else {
+            Verdict::Valid
+        }
+    }
+}

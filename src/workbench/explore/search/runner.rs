@@ -1,0 +1,155 @@
+//! Runs the plans of a search, and keeps the stderr of their nodes for a report.
+
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fs, io};
+
+use crate::workbench::driver::processes::Ending;
+use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::explore::run_plan;
+use crate::workbench::report::Report;
+use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::Results;
+use crate::workbench::world::World;
+use crate::workbench::world::plan::Plan;
+
+/// Runs tests on any thread. The first error of a test stops the search.
+pub(crate) struct Runner<'a> {
+    subject: &'a Subject<'a>,
+    /// The folder in which each test of processes has a temporary folder.
+    store: &'a Path,
+    /// Why the search stopped early: a signal, or a program that cannot be started.
+    stopped: Mutex<Option<io::Error>>,
+}
+
+/// A completed test.
+pub(crate) struct Run {
+    pub(crate) world: World,
+    pub(crate) results: Results,
+    /// Simulated nodes have no output.
+    output: Option<Output>,
+}
+
+/// What the processes of a test have left.
+pub(super) struct Output {
+    ending: Ending,
+    folder: Scratch,
+}
+
+/// A folder that is deleted when this value is dropped.
+struct Scratch(PathBuf);
+
+impl<'a> Runner<'a> {
+    pub(crate) const fn new(subject: &'a Subject<'a>, store: &'a Path) -> Self {
+        Self { subject, store, stopped: Mutex::new(None) }
+    }
+
+    pub(crate) const fn driver(&self) -> Driver {
+        self.subject.driver()
+    }
+
+    /// Runs the nodes until the test is over, and discards their output.
+    pub(super) fn drive(&self, world: &mut World) {
+        self.run_nodes(world);
+    }
+
+    pub(super) fn run(&self, plan: Plan) -> Run {
+        self.run_prepared(plan, |_| {})
+    }
+
+    /// Like [`run`](Self::run), but slower: stderr has its exact place among the messages.
+    pub(super) fn run_for_report(&self, plan: Plan) -> Run {
+        self.run_prepared(plan, |world| world.event_log().is_exact = true)
+    }
+
+    fn run_prepared(&self, plan: Plan, prepare: fn(&mut World)) -> Run {
+        let output = Cell::new(None);
+        let (world, results) = run_plan(plan, |world| {
+            prepare(world);
+            output.set(self.run_nodes(world));
+        });
+        Run { world, results, output: output.take() }
+    }
+
+    fn run_nodes(&self, world: &mut World) -> Option<Output> {
+        if let Subject::Simulated(simulate) = self.subject {
+            simulate(world);
+            return None;
+        }
+        self.run_processes(world).map_err(|error| self.stop(error)).ok()
+    }
+
+    /// Runs the nodes in a temporary folder. A test that was cut short is an error.
+    pub(super) fn run_processes(&self, world: &mut World) -> io::Result<Output> {
+        let folder = Scratch::create(self.store)?;
+        let ending = self.subject.run(world, &folder.data(), &folder.0, |_, _| {})?;
+        match ending.cut_short {
+            Some(reason) => Err(io::Error::other(reason)),
+            None => Ok(Output { ending, folder }),
+        }
+    }
+
+    /// Stops the search with this error, unless an earlier error has stopped it.
+    pub(super) fn stop(&self, error: io::Error) {
+        self.stopped.lock().expect("no thread panicked").get_or_insert(error);
+    }
+
+    /// Takes the error that has stopped the search, if there is one.
+    pub(super) fn check_stopped(&self) -> io::Result<()> {
+        self.stopped.lock().expect("no thread panicked").take().map_or(Ok(()), Err)
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stopped.lock().expect("no thread panicked").is_some()
+    }
+}
+
+impl Run {
+    /// Returns the report of this test. `program` describes its nodes.
+    pub(crate) fn report<'a>(&'a self, program: &'a str) -> Report<'a> {
+        let report = Report::new(&self.world, &self.results, program);
+        let Some(Output { ending, .. }) = &self.output else { return report };
+        Report { hints: &ending.hints, last_words: &ending.last_words, ..report }
+    }
+
+    /// Copies the stderr of each process into an existing folder.
+    pub(crate) fn copy_logs(&self, to: &Path) -> io::Result<()> {
+        let Some(Output { folder, .. }) = &self.output else { return Ok(()) };
+        for name in self.world.settings().node_numbers().map(|node| format!("n{node}.log")) {
+            let copy = to.join(&name);
+            fs::copy(folder.0.join(name), &copy).map_err(with_path(&copy))?;
+        }
+        Ok(())
+    }
+}
+
+impl Output {
+    /// The folder that contains the data folders of the nodes.
+    pub(super) fn data(&self) -> PathBuf {
+        self.folder.data()
+    }
+}
+
+impl Scratch {
+    fn create(store: &Path) -> io::Result<Self> {
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+
+        // The names have a fixed length, because the length of a path can change a program's allocations.
+        let number = COUNT.fetch_add(1, Ordering::Relaxed);
+        let path = store.join(format!("explore-{}-{number:010}", std::process::id()));
+        fs::create_dir_all(&path).map_err(with_path(&path))?;
+        Ok(Self(path))
+    }
+
+    fn data(&self) -> PathBuf {
+        self.0.join("data")
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}

@@ -1,0 +1,85 @@
+//! The test of each seed: the settings that are fixed, and the settings that the seed draws.
+
+use super::data_folder::DataFolder;
+use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::environment::network::Distribution;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::{Drawn, Swarm};
+use crate::workbench::world::plan::{Plan, PlannedOperation};
+
+pub(crate) const NOTHING_DRAWN: Drawn = Drawn {
+    nodes: false,
+    workers: false,
+    rate: false,
+    latency: false,
+    faults: &[],
+    subset_of_faults: false,
+    pace: false,
+    time_limit: false,
+};
+
+/// Makes the plan of each seed.
+pub(crate) struct Seeds {
+    pub(crate) swarm: Swarm,
+    /// The operations of all seeds. If this is `None`, each seed draws its own.
+    pub(crate) operations: Option<Vec<PlannedOperation>>,
+    /// Replaces the number of clients, also if the number of nodes is drawn.
+    pub(crate) clients_per_node: Option<usize>,
+    /// Replaces the distribution of latencies, also if their mean is drawn.
+    pub(crate) latency_spread: Option<Distribution>,
+}
+
+impl Seeds {
+    pub(super) fn plan(&self, seed: u64) -> Plan {
+        Plan {
+            workload: self.swarm.workload,
+            settings: self.settings(seed),
+            operations: self.operations.clone(),
+        }
+    }
+
+    /// Returns a swarm that has only the settings of this seed.
+    pub(super) fn swarm_of(&self, seed: u64) -> Swarm {
+        Swarm { workload: self.swarm.workload, fixed: self.settings(seed), drawn: NOTHING_DRAWN }
+    }
+
+    pub(crate) fn settings(&self, seed: u64) -> Settings {
+        // The clients depend on the nodes, so the nodes come first.
+        let mut swarm = self.swarm.clone();
+        swarm.fixed.nodes = swarm.settings(seed).nodes.max(nodes_in_faults(&swarm.fixed));
+        swarm.drawn.nodes = false;
+
+        let mut settings = swarm.settings(seed);
+        if let Some(clients) = self.clients_per_node {
+            settings.workers = clients * settings.nodes;
+        }
+        if let Some(spread) = self.latency_spread {
+            settings.latency.spread = spread;
+        }
+        settings
+    }
+}
+
+/// Returns the kinds of faults of a search for which the user has selected none.
+///
+/// `stops_nodes` adds the kinds during which a correct node is unavailable.
+pub(crate) fn default_faults(driver: Driver, data_folder: DataFolder, stops_nodes: bool) -> Vec<Fault> {
+    let mut faults: Vec<_> = Group::Network.faults().collect();
+    if stops_nodes {
+        faults.push(Fault::Pause);
+        faults.extend(driver.can_inject(Fault::Stall).then_some(Fault::Stall));
+        // A kill would make each node without a disk lose its values.
+        faults.extend((data_folder == DataFolder::Used).then_some(Fault::Kill));
+    }
+    faults
+}
+
+/// Returns the smallest number of nodes that includes the nodes of all planned faults, at most that of the settings.
+pub(crate) fn nodes_in_faults(settings: &Settings) -> usize {
+    let Settings { nodes, first_node, ref planned_faults, .. } = *settings;
+    let is_enough = |&count: &usize| {
+        planned_faults.iter().all(|fault| fault.node_outside(&(first_node..first_node + count)).is_none())
+    };
+    (0..nodes).find(is_enough).unwrap_or(nodes)
+}

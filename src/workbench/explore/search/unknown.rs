@@ -1,0 +1,191 @@
+//! Groups the seeds whose verdict is unknown by their reason, and decides whether they are too many.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::references::References;
+use crate::workbench::checker::Verdict;
+use crate::workbench::verdict::{Reason, Results};
+use crate::workbench::world::{World, is_served};
+
+/// Maximum reasons that get a report. Seeds with further reasons are only counted.
+const GROUPS_MAX: usize = 10;
+
+/// The seeds whose verdict is unknown.
+#[derive(Clone, Default, Deserialize, Serialize)]
+pub(crate) struct UnknownSeeds {
+    #[serde(rename = "unknown")]
+    count: usize,
+    /// The number of seeds that lack only successes which other seeds have. Faults often keep a correct node from any success.
+    #[serde(rename = "harmless_unknown")]
+    harmless: usize,
+    #[serde(rename = "unknown_reasons")]
+    groups: Vec<UnknownGroup>,
+    /// The number of seeds that lack only a success of these kinds of operations: see [`lacks_only_successes`].
+    #[serde(skip)]
+    without_success: BTreeMap<Vec<String>, usize>,
+    /// The kinds of operations that succeeded in any seed.
+    #[serde(skip)]
+    succeeded: BTreeSet<String>,
+}
+
+/// Seeds that are unknown for the same reason.
+#[derive(Clone, Deserialize, Serialize)]
+pub(crate) struct UnknownGroup {
+    pub(crate) count: usize,
+    /// The seed that has a report.
+    pub(crate) seed: u64,
+    /// The first sentence of that report.
+    pub(crate) reason: String,
+    #[serde(flatten)]
+    pub(crate) references: References,
+}
+
+impl UnknownSeeds {
+    pub(crate) const fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Adds a test with any verdict. Returns whether it is unknown for a new reason, and so needs a report.
+    pub(super) fn add(&mut self, world: &World, results: &Results) -> bool {
+        let is_unknown = results.verdict == Verdict::Unknown;
+        if is_unknown && lacks_only_successes(world, results) {
+            let kinds = results.stats.without_success.keys().cloned().collect();
+            *self.without_success.entry(kinds).or_default() += 1;
+        }
+        let succeeded = results.stats.kinds.iter().filter(|(_, counts)| counts.ok > 0);
+        self.add_successes(succeeded.map(|(kind, _)| kind.clone()));
+        if !is_unknown {
+            return false;
+        }
+
+        let reason = results.explain().into_iter().next().unwrap_or_default();
+        self.add_reason(world.settings().seed, reason)
+    }
+
+    /// Adds kinds of operations that have succeeded, and counts the harmless seeds again.
+    fn add_successes(&mut self, kinds: impl IntoIterator<Item = String>) {
+        self.succeeded.extend(kinds);
+        let is_covered = |kinds: &[String]| kinds.iter().all(|kind| self.succeeded.contains(kind));
+        let covered = self.without_success.iter().filter(|(kinds, _)| is_covered(kinds));
+        self.harmless = covered.map(|(_, count)| count).sum();
+    }
+
+    fn add_reason(&mut self, seed: u64, reason: String) -> bool {
+        self.count += 1;
+        self.add_group(UnknownGroup { count: 1, seed, reason, references: References::default() })
+    }
+
+    /// Adds seeds to the group with their reason. Returns whether they are a new group.
+    fn add_group(&mut self, added: UnknownGroup) -> bool {
+        let wanted = pattern(&added.reason);
+        if let Some(group) = self.groups.iter_mut().find(|group| pattern(&group.reason) == wanted) {
+            group.count = group.count.saturating_add(added.count);
+            return false;
+        }
+
+        let has_room = self.groups.len() < GROUPS_MAX;
+        if has_room {
+            self.groups.push(added);
+        }
+        has_room
+    }
+
+    pub(super) fn add_shard(&mut self, shard: Self) {
+        self.count = self.count.saturating_add(shard.count);
+        self.harmless = self.harmless.saturating_add(shard.harmless);
+        for group in shard.groups {
+            self.add_group(group);
+        }
+    }
+
+    /// Sets the references of the group that this seed has started.
+    pub(super) fn set_references(&mut self, seed: u64, references: References) {
+        if let Some(group) = self.groups.iter_mut().find(|group| group.seed == seed) {
+            group.references = references;
+        }
+    }
+
+    /// The groups, the largest first.
+    pub(crate) fn by_frequency(&self) -> Vec<&UnknownGroup> {
+        let mut groups: Vec<_> = self.groups.iter().collect();
+        groups.sort_by_key(|group| (Reverse(group.count), group.seed));
+        groups
+    }
+
+    /// The number of seeds whose reason had no room.
+    pub(crate) fn unlisted(&self) -> usize {
+        self.groups.iter().fold(self.count, |rest, group| rest.saturating_sub(group.count))
+    }
+
+    /// Whether all of the search's seeds are unknown, or more than half of them without the harmless ones.
+    pub(super) const fn are_too_many(&self, seeds: usize) -> bool {
+        self.count >= seeds || self.count.saturating_sub(self.harmless) > seeds / 2
+    }
+}
+
+/// Whether a test is unknown only because a kind of operation never succeeded, although the nodes served requests at its end.
+fn lacks_only_successes(world: &World, results: &Results) -> bool {
+    let concerns_results = |reason: &Reason| {
+        matches!(
+            reason,
+            Reason::NotObserved(_) | Reason::NothingChecked | Reason::Undecided | Reason::RealTime
+        )
+    };
+    results.reasons.iter().any(|reason| matches!(reason, Reason::NotObserved(_)))
+        && results.reasons.iter().all(concerns_results)
+        && world
+            .history()
+            .iter()
+            .any(|invocation| (invocation.is_probe || invocation.is_final) && is_served(invocation))
+}
+
+/// Returns a reason without its times, nodes and counts, and without the plurals that depend on the counts.
+fn pattern(reason: &str) -> String {
+    let words = reason.split(' ').filter(|word| !word.contains(|c: char| c.is_ascii_digit()));
+    let stems = words.map(|word| word.trim_end_matches([',', ';', ':', '.']).trim_end_matches('s'));
+    stems.collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reasons_that_differ_in_nodes_times_and_counts_are_one_group() {
+        let mut unknown = UnknownSeeds::default();
+        assert!(unknown.add_reason(3, "n1 missed 1 read at 2.000 s".to_owned()));
+        assert!(unknown.add_reason(4, "n1 missed 1 write at 2.000 s".to_owned()));
+        assert!(!unknown.add_reason(5, "n0 n2 missed 20 writes at 0.500 s".to_owned()));
+        let groups: Vec<_> = unknown.by_frequency().iter().map(|group| (group.seed, group.count)).collect();
+        assert_eq!(groups, [(4, 2), (3, 1)]);
+    }
+
+    #[test]
+    fn reasons_above_the_limit_are_only_counted() {
+        let mut unknown = UnknownSeeds::default();
+        for length in 1..=GROUPS_MAX + 2 {
+            assert_eq!(unknown.add_reason(0, "x".repeat(length)), length <= GROUPS_MAX);
+        }
+        assert_eq!(unknown.unlisted(), 2);
+    }
+
+    #[test]
+    fn a_search_is_unknown_if_most_seeds_are() {
+        let unknown = UnknownSeeds { count: 6, ..UnknownSeeds::default() };
+        assert!(unknown.are_too_many(11));
+        assert!(!unknown.are_too_many(12));
+    }
+
+    #[test]
+    fn seeds_without_a_success_are_harmless_if_another_seed_has_it() {
+        let without_success = BTreeMap::from([(vec!["cas".to_owned()], 6)]);
+        let mut unknown = UnknownSeeds { count: 6, without_success, ..UnknownSeeds::default() };
+        assert!(unknown.are_too_many(7));
+        unknown.add_successes(["cas".to_owned()]);
+        assert!(!unknown.are_too_many(7));
+        assert!(unknown.are_too_many(6));
+    }
+}
