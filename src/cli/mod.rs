@@ -9,7 +9,6 @@ mod grade;
 mod help;
 mod input;
 mod interrupt;
-mod lines;
 mod logs;
 mod new;
 mod node;

@@ -6,13 +6,13 @@ use clap::Args;
 use log::warn;
 
 use super::args::LogArgs;
-use super::lines::{Event, read_lines};
 use crate::args::size;
 use crate::json::parser::Parser;
 use crate::reactor;
 use crate::wire::envelope::{SchemaError, UncheckedEnvelope};
 use crate::wire::lines::Line;
 use crate::workbench::text::format::printable;
+use crate::workbench::text::lines::{Event, read_lines};
 
 #[derive(Args)]
 pub(super) struct ParseArgs {

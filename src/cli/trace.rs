@@ -8,9 +8,9 @@ use clap::Args;
 use log::warn;
 
 use super::args::LogArgs;
-use super::lines::{Event, read_lines};
 use crate::reactor;
 use crate::workbench::text::format::with_path;
+use crate::workbench::text::lines::{Event, read_lines};
 use crate::workbench::text::text_file;
 use crate::workbench::trace::recording::Recording;
 use crate::workbench::trace::svg::diagram;

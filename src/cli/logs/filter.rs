@@ -5,10 +5,10 @@ use std::io;
 
 use clap::Args;
 
-use super::log::{Log, is_client};
 use crate::args::seconds;
 use crate::cli::terminal::{invalid, print_note};
 use crate::time::Duration;
+use crate::workbench::events::log::{Log, is_client};
 use crate::workbench::events::record::{Kind, Record};
 use crate::workbench::text::format;
 

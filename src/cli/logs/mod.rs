@@ -1,10 +1,6 @@
 //! `messenger logs`: prints the operations, messages, faults and stderr of a report in one order.
 
-mod causes;
-mod files;
 mod filter;
-mod log;
-mod merge;
 mod print;
 
 use std::io::{self, BufWriter};
@@ -13,10 +9,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use self::filter::Filter;
-use self::log::Log;
 use self::print::Bodies;
 use super::terminal::{invalid, print_note};
+use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind};
+use crate::workbench::events::{causes, files, released};
 use crate::workbench::text::format::counted;
 
 #[derive(Args)]
@@ -107,7 +104,7 @@ fn read(folder: &Path) -> io::Result<Log> {
         "this report has no {}: events of the same time can be out of order, and stderr is listed last, without times",
         record::FILE
     ));
-    let records = merge::records(folder, &messages, &results.faults)?;
+    let records = released::records(folder, &messages, &results.faults)?;
     Ok(Log::new(records, messages, results.wrong_operations))
 }
 

@@ -7,9 +7,9 @@ use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::log::{Log, Message};
 use crate::json::text::beginning;
 use crate::time::Duration;
+use crate::workbench::events::log::{Log, Message};
 use crate::workbench::events::record::{Kind, Record};
 use crate::workbench::text::format::{printable, seconds};
 

@@ -1,6 +1,14 @@
 //! The operations, messages, faults and lines of stderr of a finished test, in one order.
 
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod causes;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod files;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod log;
 pub(crate) mod record;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod released;
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,8 @@
 
 pub(crate) mod chart;
 pub(crate) mod format;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod lines;
 pub(crate) mod stack_trace;
 pub(crate) mod svg;
 pub(crate) mod text_file;

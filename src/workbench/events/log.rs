@@ -3,31 +3,31 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::record::{Kind, Record};
 use crate::json::value::Value;
-use crate::workbench::events::record::{Kind, Record};
 
-pub(super) struct Log {
-    pub(super) records: Vec<Record>,
+pub(crate) struct Log {
+    pub(crate) records: Vec<Record>,
     messages: Vec<Message>,
     /// The numbers of the operations that the verdict is about.
-    pub(super) wrong: Vec<usize>,
+    pub(crate) wrong: Vec<usize>,
 }
 
 /// A line of `journal.jsonl`.
 #[derive(Deserialize)]
-pub(super) struct Message {
-    pub(super) sent_us: u64,
-    pub(super) received_us: Vec<u64>,
+pub(crate) struct Message {
+    pub(crate) sent_us: u64,
+    pub(crate) received_us: Vec<u64>,
     /// The cause, if the message or a copy was dropped.
-    pub(super) dropped: Option<String>,
-    pub(super) src: String,
-    pub(super) dest: String,
-    pub(super) body: Box<RawValue>,
+    pub(crate) dropped: Option<String>,
+    pub(crate) src: String,
+    pub(crate) dest: String,
+    pub(crate) body: Box<RawValue>,
 }
 
 impl Log {
     /// Gives each event of a message its node and its type. The messages must exist.
-    pub(super) fn new(mut records: Vec<Record>, messages: Vec<Message>, wrong: Vec<usize>) -> Self {
+    pub(crate) fn new(mut records: Vec<Record>, messages: Vec<Message>, wrong: Vec<usize>) -> Self {
         for record in &mut records {
             record.version = None;
             if let Some(message) = record.message.map(|id| &messages[id]) {
@@ -39,25 +39,25 @@ impl Log {
         Self { records, messages, wrong }
     }
 
-    pub(super) fn message(&self, record: &Record) -> Option<&Message> {
+    pub(crate) fn message(&self, record: &Record) -> Option<&Message> {
         self.messages.get(record.message?)
     }
 
     /// Whether an event is the completion of an operation that the verdict is about.
-    pub(super) fn is_wrong(&self, record: &Record) -> bool {
+    pub(crate) fn is_wrong(&self, record: &Record) -> bool {
         record.event != Kind::Invoke && record.operation.is_some_and(|number| self.wrong.contains(&number))
     }
 }
 
 impl Message {
     /// The `type` of the body, if it is a string.
-    pub(super) fn kind(&self) -> Option<String> {
+    pub(crate) fn kind(&self) -> Option<String> {
         let mut members = Value::of_checked(self.body.get()).as_object()?;
         let (_, kind) = members.find(|(key, _)| key.as_str().as_deref() == Some("type"))?;
         Some(kind.as_str()?.into_owned())
     }
 }
 
-pub(super) fn is_client(name: &str) -> bool {
+pub(crate) fn is_client(name: &str) -> bool {
     name.starts_with('c')
 }

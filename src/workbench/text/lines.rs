@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use crate::wire::lines::{Line, LineBuffer, NextLine};
 
 /// An event of [`read_lines`]. Lines are numbered from 1.
-pub(super) enum Event<'a> {
+pub(crate) enum Event<'a> {
     Line {
         number: u64,
         line: Line<'a>,
@@ -28,7 +28,7 @@ impl<'a> Event<'a> {
 }
 
 /// Reads `input` to its end, and calls `handle` with each event. `max_line` is in bytes.
-pub(super) fn read_lines(
+pub(crate) fn read_lines(
     mut input: impl Read,
     max_line: usize,
     mut handle: impl FnMut(Event<'_>) -> io::Result<()>,

@@ -8,11 +8,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::log::Message;
-use crate::cli::lines::{Event, read_lines};
-use crate::workbench::events::record::{self, Record};
+use super::record::{self, Record};
 use crate::workbench::text::format::{thousands, with_path};
+use crate::workbench::text::lines::{Event, read_lines};
 
-pub(super) const JOURNAL: &str = "journal.jsonl";
+pub(crate) const JOURNAL: &str = "journal.jsonl";
 
 /// The newest version of each file that this program reads.
 const VERSION: u32 = 1;
@@ -29,18 +29,18 @@ const LINES_MAX: usize = 4_000_000;
 /// The parts of `results.json` that belong to the events.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Results {
-    pub(super) faults: Vec<Fault>,
-    pub(super) wrong_operations: Vec<usize>,
+pub(crate) struct Results {
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) wrong_operations: Vec<usize>,
 }
 
 #[derive(Deserialize)]
-pub(super) struct Fault {
+pub(crate) struct Fault {
     #[serde(rename = "fault")]
-    pub(super) name: String,
-    pub(super) target: String,
-    pub(super) from_us: u64,
-    pub(super) to_us: Option<u64>,
+    pub(crate) name: String,
+    pub(crate) target: String,
+    pub(crate) from_us: u64,
+    pub(crate) to_us: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -48,12 +48,12 @@ struct Version {
     version: Option<u32>,
 }
 
-pub(super) fn read_journal(folder: &Path) -> io::Result<Vec<Message>> {
+pub(crate) fn read_journal(folder: &Path) -> io::Result<Vec<Message>> {
     read_json_lines(&folder.join(JOURNAL))
 }
 
 /// Reads `events.jsonl`, and checks that the journal has its messages.
-pub(super) fn read_events(folder: &Path, message_count: usize) -> io::Result<Vec<Record>> {
+pub(crate) fn read_events(folder: &Path, message_count: usize) -> io::Result<Vec<Record>> {
     let path = folder.join(record::FILE);
     let records: Vec<Record> = read_json_lines(&path)?;
     for (number, record) in (1..).zip(&records) {
@@ -64,7 +64,7 @@ pub(super) fn read_events(folder: &Path, message_count: usize) -> io::Result<Vec
     Ok(records)
 }
 
-pub(super) fn read_results(folder: &Path) -> io::Result<Results> {
+pub(crate) fn read_results(folder: &Path) -> io::Result<Results> {
     let path = folder.join("results.json");
     if !path.exists() {
         return Ok(Results::default());
@@ -74,7 +74,7 @@ pub(super) fn read_results(folder: &Path) -> io::Result<Results> {
     read().map_err(with_path(&path))
 }
 
-pub(super) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Vec<T>> {
+pub(crate) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Vec<T>> {
     let mut items = Vec::new();
     for_each_line(path, |number, line| {
         if number == 1
@@ -94,7 +94,7 @@ pub(super) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Ve
 }
 
 /// Calls `on_line` with the number and the bytes of each line.
-pub(super) fn for_each_line(
+pub(crate) fn for_each_line(
     path: &Path,
     mut on_line: impl FnMut(u64, &[u8]) -> io::Result<()>,
 ) -> io::Result<()> {

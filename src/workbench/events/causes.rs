@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::Log;
-use crate::workbench::events::record::{Kind, Record};
+use super::record::{Kind, Record};
 
 /// Returns these operations and the events that can have affected them, in order.
 ///
 /// An event can affect the later events of its node, and through a message those of the receiver. A drop counts as an
 /// event of the receiver, and a fault of the network affects all nodes.
-pub(super) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a Record> {
+pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a Record> {
     let mut past = Past { log, nodes: BTreeSet::new(), messages: BTreeSet::new(), waiting: BTreeMap::new() };
 
     let is_target = |record: &Record| record.operation.is_some_and(|number| operations.contains(&number));

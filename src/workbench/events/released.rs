@@ -9,9 +9,9 @@ use serde_json::value::RawValue;
 
 use super::files::{Fault, for_each_line, read_json_lines};
 use super::log::{Message, is_client};
+use super::record::{Kind, Record, VALUE_MAX};
 use crate::json::text::beginning;
 use crate::workbench::environment::journal::Address;
-use crate::workbench::events::record::{Kind, Record, VALUE_MAX};
 
 /// The place of an event among the events of the same time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,7 @@ struct HistoryLine {
     error: Option<String>,
 }
 
-pub(super) fn records(folder: &Path, messages: &[Message], faults: &[Fault]) -> io::Result<Vec<Record>> {
+pub(crate) fn records(folder: &Path, messages: &[Message], faults: &[Fault]) -> io::Result<Vec<Record>> {
     let history = read_json_lines(&folder.join("history.jsonl"))?;
     let mut placed = operation_records(history, messages);
     placed.extend(messages.iter().enumerate().flat_map(|(id, message)| message_records(id, message)));
