@@ -5,11 +5,15 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::{env, io};
 
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
 use super::own_node::OwnNode;
 use super::shell::{quoted, quoted_command};
 use super::terminal::invalid;
 use crate::workbench::driver::subject::{Driver, Executable, Subject};
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::report::Report;
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::answer_within;
@@ -24,6 +28,16 @@ pub(super) struct Tested<'a> {
     pub(super) workload: &'static dyn Workload,
     pub(super) is_virtual: bool,
     pub(super) shows_stderr: bool,
+}
+
+/// The field `subject` of `results.json`.
+#[derive(Deserialize, Serialize)]
+pub(super) struct SubjectRecord {
+    /// See [`Tested::name`].
+    pub(super) name: String,
+    /// See [`Tested::is_built_in`].
+    pub(super) is_built_in: bool,
+    pub(super) is_virtual: bool,
 }
 
 impl<'a> Tested<'a> {
@@ -96,6 +110,15 @@ impl<'a> Tested<'a> {
     /// Whether the nodes are those of `messenger`, and not a user's.
     pub(super) const fn is_built_in(&self) -> bool {
         self.bin.is_none() && self.own.only.is_none()
+    }
+
+    /// Returns the contents of `results.json` for a test of these nodes.
+    pub(super) fn results(&self, report: &Report<'_>) -> Value {
+        let subject =
+            SubjectRecord { name: self.name(), is_built_in: self.is_built_in(), is_virtual: self.is_virtual };
+        let mut results = report.json();
+        results["subject"] = json!(subject);
+        results
     }
 
     /// Returns the command that runs a plan with these nodes, quoted for a shell.

@@ -16,7 +16,7 @@ use crate::cli::text::Text;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run};
-use crate::workbench::report::Report;
+use crate::workbench::report::{Report, write_recordings};
 
 pub(super) struct Output<'a> {
     pub(super) args: &'a ExploreArgs,
@@ -42,7 +42,8 @@ impl<'a> Output<'a> {
 
         let report = Report { command: Some(&command), ..run.report(&description) };
         run.copy_logs(&folder.join("node-logs"))?;
-        report.write(&folder)?;
+        write_recordings(&run.world, &folder)
+            .and(report.write_with_results(&folder, &self.tested.results(&report)))?;
         publish(store, workload, &folder);
 
         let mut summary = outcome::summary(&report, true);

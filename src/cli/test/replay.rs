@@ -11,20 +11,10 @@ use crate::cli::options::plan_file;
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::{invalid, print_note};
-use crate::cli::tested::Tested;
+use crate::cli::tested::{SubjectRecord, Tested};
 use crate::workbench::checker::Verdict;
-use crate::workbench::traced;
 
 const RESULTS_MEBIBYTES_MAX: usize = 16;
-
-/// The starts of [descriptions](Tested::describe) of messenger's nodes.
-const OWN_NODES: [&str; 2] = ["messenger's ", "a node for "];
-
-/// The end of the description of a node that ran in this process.
-const SIMULATED: &str = ", in virtual time";
-
-/// The end of the description of one of messenger's nodes in real time.
-const BIN_HINT: &str = " (use --bin to test yours)";
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 pub(super) fn check(plan: &Path, origin: Option<&Origin>, tested: &Tested<'_>) -> io::Result<()> {
@@ -37,28 +27,36 @@ pub(super) fn check(plan: &Path, origin: Option<&Origin>, tested: &Tested<'_>) -
         return Ok(());
     };
 
-    let (nodes, was_virtual) = split_description(&origin.program);
-    if is_default && !OWN_NODES.iter().any(|start| nodes.starts_with(start)) {
+    let SubjectRecord { name: nodes, is_built_in, is_virtual: was_virtual } = &origin.subject;
+    if is_default && !is_built_in {
         return Err(invalid(format!(
             "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
             origin.command_for(plan, tested.own)
         )));
     }
 
-    if !is_selected && nodes != tested.name() {
+    if !is_selected && *nodes != tested.name() {
         print_note(&format_args!("the report of this plan is a test of {nodes}"));
     }
-    if was_virtual && !tested.is_virtual {
+    if *was_virtual && !tested.is_virtual {
         print_note(&"the test of this plan ran in virtual time: add --sim to repeat it exactly");
     }
     Ok(())
 }
 
-/// The members of `results.json` that say what was tested, and with which verdict.
-#[derive(Deserialize)]
+/// What the report of a plan has tested, and with which verdict.
 pub(super) struct Origin {
     verdict: String,
+    subject: SubjectRecord,
+    command: Option<String>,
+}
+
+/// The fields of `results.json` that an [`Origin`] needs.
+#[derive(Deserialize)]
+struct Fields {
+    verdict: String,
     program: String,
+    subject: Option<SubjectRecord>,
     command: Option<String>,
 }
 
@@ -70,7 +68,9 @@ impl Origin {
         if !plan.ends_with("plan.json") || !results.is_file() {
             return None;
         }
-        serde_json::from_str(&read_text(&results, RESULTS_MEBIBYTES_MAX).ok()?).ok()
+        let text = read_text(&results, RESULTS_MEBIBYTES_MAX).ok()?;
+        let Fields { verdict, program, subject, command } = serde_json::from_str(&text).ok()?;
+        Some(Self { verdict, subject: subject.unwrap_or_else(|| released_subject(&program)), command })
     }
 
     pub(super) fn is_unknown(&self) -> bool {
@@ -80,8 +80,7 @@ impl Origin {
     /// Returns the command that tests the program with a plan. Each word of the file is quoted again, so a shell runs no
     /// other command.
     fn command_for(&self, plan: &Path, own: OwnNode<'_>) -> String {
-        let (nodes, was_virtual) = split_description(&self.program);
-        let sim = if was_virtual { " --sim" } else { "" };
+        let sim = if self.subject.is_virtual { " --sim" } else { "" };
         let test = format!("test --plan {}{sim}", quoted(plan.as_os_str()));
 
         // A `NodeProgram` tests itself.
@@ -91,7 +90,7 @@ impl Origin {
             return format!("{program} {test}");
         }
 
-        let mut words = quoted_words(nodes);
+        let mut words = quoted_words(&self.subject.name);
         if words.len() > 1 {
             words.insert(1, "--".to_owned());
         }
@@ -99,16 +98,42 @@ impl Origin {
     }
 }
 
-/// Returns the nodes of a description, and whether they ran in virtual time.
-fn split_description(description: &str) -> (&str, bool) {
-    let program = description.strip_suffix(traced::NOTE).and_then(|rest| rest.strip_suffix(", "));
-    match program.or_else(|| description.strip_suffix(SIMULATED)) {
-        Some(nodes) => (nodes, true),
-        None => (description.strip_suffix(BIN_HINT).unwrap_or(description), false),
+/// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.
+fn released_subject(program: &str) -> SubjectRecord {
+    const TRACED: &str = ", in virtual time: computing takes no time, so only the network causes latency";
+
+    let simulated = program.strip_suffix(TRACED).or_else(|| program.strip_suffix(", in virtual time"));
+    let name = simulated.or_else(|| program.strip_suffix(" (use --bin to test yours)")).unwrap_or(program);
+    SubjectRecord {
+        name: name.to_owned(),
+        is_built_in: name.starts_with("messenger's ") || name.starts_with("a node for "),
+        is_virtual: simulated.is_some(),
     }
 }
 
 fn quoted_words(command: &str) -> Vec<String> {
     let words = shlex::split(command).unwrap_or_else(|| vec![command.to_owned()]);
     words.iter().map(|word| quoted(OsStr::new(word))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_subject_of_a_released_report_is_in_its_description() {
+        let read = |program| {
+            let SubjectRecord { name, is_built_in, is_virtual } = released_subject(program);
+            (name, is_built_in, is_virtual)
+        };
+        let own = "messenger's own node for echo";
+        let traced = "./node, in virtual time: computing takes no time, so only the network causes latency";
+        assert_eq!(read("./node -v"), ("./node -v".to_owned(), false, false));
+        assert_eq!(read(traced), ("./node".to_owned(), false, true));
+        assert_eq!(read("messenger's own node for echo, in virtual time"), (own.to_owned(), true, true));
+        assert_eq!(
+            read("messenger's own node for echo (use --bin to test yours)"),
+            (own.to_owned(), true, false)
+        );
+    }
 }

@@ -112,7 +112,8 @@ impl Runner<'_> {
 
         // An error of stdout is returned later, because it must not prevent the report.
         let shown = if args.json { Ok(()) } else { print_styled(&summary(&report, args.sim)) };
-        let written = recorded.and(report.write_judged(&folder));
+        let json = self.tested.results(&report);
+        let written = recorded.and(report.write_with_results(&folder, &json));
         drop(guard);
 
         cases.push(junit_case(&report, started.elapsed()));
@@ -122,7 +123,7 @@ impl Runner<'_> {
 
         let page = folder.join("index.html");
         if args.json {
-            print_json(&report, &page)?;
+            print_json(json, &page)?;
         }
         shown?;
         if let Err(error) = written {
@@ -199,8 +200,7 @@ fn footer(report: &Report<'_>, folder: &Path, command: &str) -> Text {
     text
 }
 
-fn print_json(report: &Report<'_>, page: &Path) -> io::Result<()> {
-    let mut json = report.json();
+fn print_json(mut json: serde_json::Value, page: &Path) -> io::Result<()> {
     json["report"] = page.to_string_lossy().into();
     print(format!("{json}\n").as_bytes())
 }

@@ -3,6 +3,7 @@
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
+use crate::workbench::verdict::why::Why;
 use crate::workbench::world::World;
 
 /// A finished test with its results.
@@ -32,12 +33,17 @@ impl<'a> Report<'a> {
 
     /// The verdict's reasons and notes, the most severe first.
     pub fn explain(&self) -> Vec<String> {
+        self.explain_with(&self.results.why)
+    }
+
+    /// Like [`explain`](Self::explain), with only these causes.
+    pub(super) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
         if let Some(reason) = self.cut_short {
             return vec![format!("the test ended early and has no verdict: {reason}")];
         }
 
         let mut sentences = Vec::from_iter(self.explain_starvation());
-        sentences.extend(self.results.explain());
+        sentences.extend(self.results.explain_with(causes));
         sentences.extend_from_slice(self.hints);
         sentences
     }

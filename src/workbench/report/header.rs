@@ -89,13 +89,11 @@ fn failure_section(report: &Report<'_>, failure: &Failure) -> Markup {
 /// Shows the most important error, its causes, the wrong operations, and all other sentences.
 fn reason_section(report: &Report<'_>) -> Markup {
     let causes = &report.results.why;
-    let mut sentences = report.explain().into_iter();
+    let mut sentences = report.explain_with(&[]).into_iter();
     let first = sentences.next().unwrap_or_else(|| "The results are wrong.".to_owned());
 
     // The causes without links come first in the list.
-    let cause_sentences: Vec<String> = causes.iter().map(|why| format!("why: {}", why.sentence)).collect();
-    let mut others: Vec<String> = cause_sentences.iter().skip(CAUSES_MAX).cloned().collect();
-    others.extend(sentences.filter(|sentence| !cause_sentences.contains(sentence)));
+    let others: Vec<String> = causes.iter().skip(CAUSES_MAX).map(Why::line).chain(sentences).collect();
     let (visible, folded) = others.split_at(others.len().min(SENTENCES_MAX));
 
     html! {
@@ -128,7 +126,7 @@ fn lead(sentence: &str) -> Markup {
 fn cause(why: &Why) -> Markup {
     html! {
         p.why {
-            "why: " (printable(&why.sentence))
+            (printable(&why.line()))
             @for id in &why.messages {
                 " " a href={ "#msg=" (id) } { "message " (id) }
             }

@@ -77,9 +77,13 @@ impl Report<'_> {
     /// # Errors
     /// See [`write`](Self::write).
     pub fn write_judged(&self, folder: &Path) -> io::Result<()> {
-        let results = self.json();
+        self.write_with_results(folder, &self.json())
+    }
+
+    /// Like [`write_judged`](Self::write_judged). `results` is [`json`](Self::json), with any further fields.
+    pub(crate) fn write_with_results(&self, folder: &Path, results: &serde_json::Value) -> io::Result<()> {
         let json = format!("{results:#}\n");
-        let edn = edn::results(&results);
+        let edn = edn::results(results);
         let log = self.jepsen_log(&edn);
 
         let pictures = Pictures::new(self);

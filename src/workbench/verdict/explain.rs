@@ -1,5 +1,6 @@
 //! The results of a test as sentences.
 
+use super::why::Why;
 use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
 use crate::workbench::checker::{Verdict, kafka};
@@ -10,6 +11,11 @@ use crate::workbench::world::{Failure, UnexpectedReplies};
 impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
+        self.explain_with(&self.why)
+    }
+
+    /// Like [`explain`](Self::explain), with only these causes.
+    pub(crate) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
         let mut sentences = Vec::new();
         let is_unknown = self.verdict == Verdict::Unknown && self.failure.is_none();
         if is_unknown {
@@ -22,14 +28,14 @@ impl Results {
 
         if self.failure.is_some() {
             self.explain_swapped(&mut sentences);
-            sentences.extend(self.describe_causes());
+            sentences.extend(causes.iter().map(Why::line));
             sentences.extend_from_slice(&self.losses);
             sentences.extend_from_slice(&self.errors);
             // The test is incomplete, so the results of the checkers are not reliable.
             return sentences;
         }
 
-        self.explain_finding(&mut sentences);
+        self.explain_finding(causes, &mut sentences);
         sentences.extend_from_slice(&self.losses);
         self.explain_stats(&mut sentences);
 
@@ -166,7 +172,7 @@ impl Results {
     }
 
     /// Adds the sentences of the workload's checker, and the causes of its anomalies.
-    fn explain_finding(&self, sentences: &mut Vec<String>) {
+    fn explain_finding(&self, causes: &[Why], sentences: &mut Vec<String>) {
         if self.is_isolated && self.finding.verdict() == Verdict::Invalid {
             sentences.push(
                 "no node sent a message to another node, so each node has only the values that its own clients wrote"
@@ -181,12 +187,8 @@ impl Results {
         // The list of anomalies can be long, so the causes follow its first sentence.
         let mut anomalies = self.describe_anomalies().into_iter();
         sentences.extend(anomalies.next());
-        sentences.extend(self.describe_causes());
+        sentences.extend(causes.iter().map(Why::line));
         sentences.extend(anomalies);
-    }
-
-    fn describe_causes(&self) -> impl Iterator<Item = String> {
-        self.why.iter().map(|why| format!("why: {}", why.sentence))
     }
 
     /// Adds the kinds of operations without enough successes, and the errors.
@@ -206,12 +208,9 @@ impl Results {
 
     /// The sentences of the workload's checker. They say that Maelstrom passes the test only if all its checks do.
     fn describe_anomalies(&self) -> Vec<String> {
-        let mut sentences = self.finding.explain();
-        if !self.is_run_valid() {
-            for sentence in &mut sentences {
-                sentence.truncate(sentence.rfind(UNREPORTED).unwrap_or(sentence.len()));
-            }
-        }
+        let finding = &self.finding;
+        let mut sentences =
+            if self.is_run_valid() { finding.explain() } else { finding.explain_without_maelstrom() };
         if self.has_only_wrong_commits()
             && let Some(first) = sentences.first_mut()
         {

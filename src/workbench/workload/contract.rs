@@ -224,6 +224,12 @@ pub trait Finding: fmt::Debug {
     /// Explanations, the most severe first.
     fn explain(&self) -> Vec<String>;
 
+    /// Like [`explain`](Self::explain), but no sentence says that Maelstrom would pass the test.
+    #[doc(hidden)]
+    fn explain_without_maelstrom(&self) -> Vec<String> {
+        self.explain()
+    }
+
     /// Why the verdict is unknown, if it is.
     #[doc(hidden)]
     fn unknown_cause(&self) -> UnknownCause {

@@ -93,6 +93,10 @@ impl Finding for set_full::SetFullResults {
         self.explain()
     }
 
+    fn explain_without_maelstrom(&self) -> Vec<String> {
+        self.sentences(false)
+    }
+
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         // Beside a lost value, a stale read is not what is wrong.
         let missing = if self.lost.listed.is_empty() { &self.stale.listed } else { &self.lost.listed };

@@ -456,36 +456,34 @@ impl Read<'_> {
 impl SetFullResults {
     /// Explains the verdict.
     pub fn explain(&self) -> Vec<String> {
-        let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no read shows an added value");
+        self.sentences(self.is_valid_in_maelstrom)
+    }
 
-        sentences.extend(self.explain_class(
-            &self.lost,
-            Missing::explain,
-            "the last read that was invoked shows it",
-        ));
-        sentences.extend(self.explain_class(&self.denied, Denied::explain, "it ignores refused values"));
-        sentences.extend(self.explain_class(
-            &self.unexpected,
-            Unexpected::explain,
-            "it checks only whether added values are present",
-        ));
+    /// With `has_remarks`, the first sentence of each class of anomalies says why Maelstrom does not report it.
+    pub(crate) fn sentences(&self, has_remarks: bool) -> Vec<String> {
+        let remark = |reason| has_remarks.then_some(reason);
+        let lost = remark("the last read that was invoked shows it");
+        let denied = remark("it ignores refused values");
+        let unexpected = remark("it checks only whether added values are present");
+
+        let mut sentences = unchecked(self.verdict == Verdict::Unknown, "no read shows an added value");
+        sentences.extend(self.explain_class(&self.lost, Missing::explain, lost));
+        sentences.extend(self.explain_class(&self.denied, Denied::explain, denied));
+        sentences.extend(self.explain_class(&self.unexpected, Unexpected::explain, unexpected));
         self.duplicated.explain(&mut sentences, |duplicate| duplicate.explain(&self.names));
         sentences
     }
 
-    /// Explains the elements of one class. If Maelstrom passes the history, the first sentence ends with `reason`.
     fn explain_class<T>(
         &self,
         findings: &Findings<T>,
         explain: fn(&T, &Names) -> String,
-        reason: &str,
+        remark: Option<&str>,
     ) -> Vec<String> {
         let mut sentences = Vec::new();
         findings.explain(&mut sentences, |finding| explain(finding, &self.names));
-        if self.is_valid_in_maelstrom
-            && let Some(first) = sentences.first_mut()
-        {
-            first.extend([UNREPORTED, reason]);
+        if let (Some(first), Some(remark)) = (sentences.first_mut(), remark) {
+            first.extend([UNREPORTED, remark]);
         }
         sentences
     }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::references::References;
 use crate::workbench::checker::Verdict;
+use crate::workbench::explore::signature::Signature;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
@@ -39,8 +40,20 @@ pub(crate) struct UnknownGroup {
     pub(crate) seed: u64,
     /// The first sentence of that report.
     pub(crate) reason: String,
+    /// See [`cause`]. The summaries of released versions lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cause: Option<String>,
     #[serde(flatten)]
     pub(crate) references: References,
+}
+
+impl UnknownGroup {
+    fn has_cause_of(&self, other: &Self) -> bool {
+        match (&self.cause, &other.cause) {
+            (Some(own), Some(other)) => own == other,
+            _ => pattern(&self.reason) == pattern(&other.reason),
+        }
+    }
 }
 
 impl UnknownSeeds {
@@ -62,7 +75,7 @@ impl UnknownSeeds {
         }
 
         let reason = results.explain().into_iter().next().unwrap_or_default();
-        self.add_reason(world.settings().seed, reason)
+        self.add_seed(world.settings().seed, cause(results), reason)
     }
 
     /// Adds kinds of operations that have succeeded, and counts the harmless seeds again.
@@ -73,15 +86,20 @@ impl UnknownSeeds {
         self.harmless = covered.map(|(_, count)| count).sum();
     }
 
-    fn add_reason(&mut self, seed: u64, reason: String) -> bool {
+    fn add_seed(&mut self, seed: u64, cause: String, reason: String) -> bool {
         self.count += 1;
-        self.add_group(UnknownGroup { count: 1, seed, reason, references: References::default() })
+        self.add_group(UnknownGroup {
+            count: 1,
+            seed,
+            reason,
+            cause: Some(cause),
+            references: References::default(),
+        })
     }
 
     /// Adds seeds to the group with their reason. Returns whether they are a new group.
     fn add_group(&mut self, added: UnknownGroup) -> bool {
-        let wanted = pattern(&added.reason);
-        if let Some(group) = self.groups.iter_mut().find(|group| pattern(&group.reason) == wanted) {
+        if let Some(group) = self.groups.iter_mut().find(|group| group.has_cause_of(&added)) {
             group.count = group.count.saturating_add(added.count);
             return false;
         }
@@ -142,7 +160,36 @@ fn lacks_only_successes(world: &World, results: &Results) -> bool {
             .any(|invocation| (invocation.is_probe || invocation.is_final) && is_served(invocation))
 }
 
-/// Returns a reason without its times, nodes and counts, and without the plurals that depend on the counts.
+/// Names the reason that the report of an unknown test states first, without nodes, times and counts.
+fn cause(results: &Results) -> String {
+    let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
+    match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
+        Some(Reason::Ended(_)) => {
+            let kind = results.failure.as_ref().map(|failure| Signature::Failure(&failure.kind).to_string());
+            kind.unwrap_or_default()
+        }
+        Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
+        Some(Reason::Unread(kind)) => format!("no final {kind}"),
+        Some(Reason::NotObserved(kind)) => format!("no successful {kind}"),
+        Some(Reason::Undecided) => "undecided".to_owned(),
+        Some(Reason::NothingChecked) => "nothing checked".to_owned(),
+        Some(Reason::RealTime) => "wait in real time".to_owned(),
+        Some(Reason::BusyMachine) => "busy machine".to_owned(),
+        Some(Reason::PowerLossNotApplied) => "power loss not applied".to_owned(),
+        // A test with one of these is not unknown.
+        Some(
+            Reason::ProtocolError
+            | Reason::Unresponsive
+            | Reason::NoRecovery
+            | Reason::Anomaly
+            | Reason::NoSuccess(_)
+            | Reason::Unavailable,
+        )
+        | None => String::new(),
+    }
+}
+
+/// Returns a sentence without its times, nodes, counts and plurals. It groups the seeds of summaries without causes.
 fn pattern(reason: &str) -> String {
     let words = reason.split(' ').filter(|word| !word.contains(|c: char| c.is_ascii_digit()));
     let stems = words.map(|word| word.trim_end_matches([',', ';', ':', '.']).trim_end_matches('s'));
@@ -151,23 +198,45 @@ fn pattern(reason: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
+    /// The first seed and the size of each group.
+    fn groups(unknown: &UnknownSeeds) -> Vec<(u64, usize)> {
+        unknown.by_frequency().iter().map(|group| (group.seed, group.count)).collect()
+    }
+
     #[test]
-    fn reasons_that_differ_in_nodes_times_and_counts_are_one_group() {
+    fn seeds_are_grouped_by_their_cause_and_not_by_their_sentence() {
         let mut unknown = UnknownSeeds::default();
-        assert!(unknown.add_reason(3, "n1 missed 1 read at 2.000 s".to_owned()));
-        assert!(unknown.add_reason(4, "n1 missed 1 write at 2.000 s".to_owned()));
-        assert!(!unknown.add_reason(5, "n0 n2 missed 20 writes at 0.500 s".to_owned()));
-        let groups: Vec<_> = unknown.by_frequency().iter().map(|group| (group.seed, group.count)).collect();
-        assert_eq!(groups, [(4, 2), (3, 1)]);
+        assert!(unknown.add_seed(3, "no final read".to_owned(), "n1 missed 1 read".to_owned()));
+        assert!(unknown.add_seed(4, "undecided".to_owned(), "n1 missed 1 read".to_owned()));
+        assert!(!unknown.add_seed(5, "undecided".to_owned(), "the search reached its limit".to_owned()));
+        assert_eq!(groups(&unknown), [(4, 2), (3, 1)]);
+    }
+
+    #[test]
+    fn released_summaries_are_grouped_without_nodes_times_and_counts() {
+        let mut unknown = UnknownSeeds::default();
+        let reasons = [
+            "n1 missed 1 read at 2.000 s",
+            "n1 missed 1 write at 2.000 s",
+            "n0 n2 missed 20 writes at 0.500 s",
+        ];
+        for (seed, reason) in (3..).zip(reasons) {
+            let group = json!({"count": 1, "seed": seed, "reason": reason});
+            let shard = json!({"unknown": 1, "harmless_unknown": 0, "unknown_reasons": [group]});
+            unknown.add_shard(serde_json::from_value(shard).unwrap());
+        }
+        assert_eq!(groups(&unknown), [(4, 2), (3, 1)]);
     }
 
     #[test]
     fn reasons_above_the_limit_are_only_counted() {
         let mut unknown = UnknownSeeds::default();
         for length in 1..=GROUPS_MAX + 2 {
-            assert_eq!(unknown.add_reason(0, "x".repeat(length)), length <= GROUPS_MAX);
+            assert_eq!(unknown.add_seed(0, "x".repeat(length), String::new()), length <= GROUPS_MAX);
         }
         assert_eq!(unknown.unlisted(), 2);
     }
