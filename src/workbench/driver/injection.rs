@@ -8,7 +8,7 @@ use super::simulation::node_seed;
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Loss};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::tracer::{Faults, Node, Scope, TracedWrites};
+use crate::workbench::tracer::{Faults, FilterScope, Node, TracedWrites};
 use crate::workbench::world::World;
 
 /// The faults of the nodes that do not run. A running node has its own.
@@ -68,7 +68,7 @@ pub(super) fn update(node: &mut Node, number: usize, world: &World) {
 }
 
 /// Returns the calls that the tracer has to see in a test.
-pub(super) fn scope(world: &World) -> Scope {
+pub(super) fn scope(world: &World) -> FilterScope {
     let settings = world.settings();
     let writes = if settings.has_fault(|fault| fault == Fault::Stall) {
         TracedWrites::All
@@ -81,5 +81,5 @@ pub(super) fn scope(world: &World) -> Scope {
     let counts_writes = settings.planned_faults.iter().any(|planned| planned.action.is_armed())
         || (settings.search.kills_between_writes && settings.faults.contains(&Fault::Kill));
     let changes_files = settings.has_fault(Fault::needs_files);
-    Scope { writes, has_disk_faults: counts_writes || changes_files }
+    FilterScope { writes, has_disk_faults: counts_writes || changes_files }
 }

@@ -21,7 +21,7 @@ use crate::wire::lines::{LineBuffer, NextLine};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
-use crate::workbench::tracer::{Scope, Tracer, sleeper};
+use crate::workbench::tracer::{FilterScope, Tracer, sleeper};
 use crate::workbench::verdict::lacks_responses;
 use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
@@ -49,7 +49,7 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut tracer = Tracer::new(1, 0, Scope::default())?;
+    let mut tracer = Tracer::new(1, 0, FilterScope::default())?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))

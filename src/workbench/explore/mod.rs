@@ -71,16 +71,16 @@ pub fn explained(world: &World, results: &Results) -> Vec<Plan> {
     let all = &results.why[..];
     let first = all.get(..1).unwrap_or_default();
     let plans = [
-        explained_by(world, first, Scope::Narrow),
-        explained_by(world, first, Scope::Wide),
-        explained_by(world, all, Scope::Wide),
+        explained_by(world, first, PlanScope::Narrow),
+        explained_by(world, first, PlanScope::Wide),
+        explained_by(world, all, PlanScope::Wide),
     ];
     plans.into_iter().flatten().collect()
 }
 
 /// The faults and nodes that a plan keeps for the messages that an explanation names.
 #[derive(Clone, Copy)]
-enum Scope {
+enum PlanScope {
     /// The faults that dropped these messages, and the nodes of these messages and of the named operations.
     Narrow,
     /// The faults that were active when these messages were sent, and all nodes.
@@ -88,7 +88,7 @@ enum Scope {
 }
 
 /// Returns the plan of a failed test with only the operations that these reasons name. `None` if they name none.
-fn explained_by(world: &World, reasons: &[Why], scope: Scope) -> Option<Plan> {
+fn explained_by(world: &World, reasons: &[Why], scope: PlanScope) -> Option<Plan> {
     let ids: Vec<u64> = reasons.iter().flat_map(|why| &why.messages).copied().collect();
     let messages: Vec<&Entry> =
         world.journal().entries().iter().filter(|entry| ids.contains(&entry.id)).collect();
@@ -106,14 +106,14 @@ fn explained_by(world: &World, reasons: &[Why], scope: Scope) -> Option<Plan> {
 
     let windows = world.faults().iter().enumerate();
     let mut is_needed = windows.map(|(index, window)| match scope {
-        Scope::Narrow => messages.iter().any(|entry| entry.fault == Some(index)),
-        Scope::Wide => messages.iter().any(|entry| is_active(window, entry.sent)),
+        PlanScope::Narrow => messages.iter().any(|entry| entry.fault == Some(index)),
+        PlanScope::Wide => messages.iter().any(|entry| is_active(window, entry.sent)),
     });
     plan.settings.planned_faults.retain(|_| is_needed.next() == Some(true));
 
     match scope {
-        Scope::Narrow => without_unused_nodes(plan, &messages),
-        Scope::Wide => Some(plan),
+        PlanScope::Narrow => without_unused_nodes(plan, &messages),
+        PlanScope::Wide => Some(plan),
     }
 }
 

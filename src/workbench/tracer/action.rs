@@ -1,7 +1,7 @@
 //! The tracer's reactions to a system call.
 
 use super::arch::Call;
-use super::thread::{NEVER, Resume, Wait};
+use super::threads::thread::{NEVER, Resume, Wait};
 
 #[allow(clippy::large_enum_variant, reason = "it lives for one call")]
 pub(super) enum Action {

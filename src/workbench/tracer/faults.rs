@@ -6,9 +6,9 @@ use std::{io, mem};
 
 use fastrand::Rng;
 
-use super::boot::Boot;
 use super::disk::Disk;
-use super::memory::MICROSECOND;
+use super::ptrace::memory::MICROSECOND;
+use super::time::boot::Boot;
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Action, Crash, Fault, Loss, Skew};
 use crate::workbench::environment::nemesis::DiskEffect;

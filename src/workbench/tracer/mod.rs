@@ -11,69 +11,35 @@
 
 mod action;
 mod arch;
-mod awaited;
-mod blocked;
-mod boot;
-mod busy;
-mod clock;
-mod condition;
-mod connections;
-mod control;
-mod descriptors;
 mod disk;
-mod effort;
-mod epoch;
-mod events;
-mod exec;
 mod faults;
-mod fifo;
-mod file_times;
-mod filter;
-mod go_environment;
-mod hardware_random;
-mod identity;
+mod files;
+mod go;
 mod ids;
-mod inject;
-mod jobs;
 mod launch;
-mod lookups;
-mod memory;
-mod monitor;
 mod node;
-mod outside;
-mod paths;
-mod pipes;
-mod processor;
-mod procfs;
-mod realtime;
-mod schedule;
+mod ptrace;
 mod signals;
-mod skew;
-mod stack;
-mod stop;
 mod syscalls;
-mod thread;
-mod ticker;
-mod timers;
-mod vdso;
+mod threads;
+mod time;
 
 use std::io;
 use std::process::Command;
 
-use nix::sys::ptrace;
 use nix::unistd::Pid;
 
-pub(crate) use self::connections::are_connected;
-use self::epoch::Epochs;
 pub(crate) use self::faults::Faults;
-use self::filter::filter;
-pub(crate) use self::filter::{Scope, TracedWrites};
+pub(crate) use self::files::connections::are_connected;
 use self::ids::Ids;
 pub(crate) use self::launch::stub::sleeper;
 pub(crate) use self::node::Node;
-use self::processor::Processor;
-use self::stop::{Stop, try_wait, wait};
-use self::ticker::Ticker;
+use self::ptrace::filter::filter;
+pub(crate) use self::ptrace::filter::{FilterScope, TracedWrites};
+use self::ptrace::processor::Processor;
+use self::ptrace::stop::{Stop, try_wait, wait};
+use self::ptrace::ticker::Ticker;
+use self::time::epoch::Epochs;
 use crate::time::{Duration, Instant};
 
 /// Up to this number of nodes, a wait for any thread costs less than an additional system call.
@@ -103,7 +69,7 @@ pub(crate) struct Tracer {
 }
 
 impl Tracer {
-    pub(crate) fn new(nodes: usize, seed: u64, scope: Scope) -> io::Result<Self> {
+    pub(crate) fn new(nodes: usize, seed: u64, scope: FilterScope) -> io::Result<Self> {
         let processor = Processor::take();
         Ok(Self {
             nodes: (0..nodes).map(|_| None).collect(),
@@ -194,7 +160,7 @@ impl Tracer {
     }
 
     fn handle_tick(&mut self, running_node: usize) -> io::Result<()> {
-        ptrace::cont(self.ticker.tid, None)?;
+        nix::sys::ptrace::cont(self.ticker.tid, None)?;
         if let Some(node) = &mut self.nodes[running_node] {
             node.handle_tick()?;
             if node.effort.is_endless() {

@@ -10,19 +10,19 @@ use nix::sys::ptrace;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::connections::Connections;
-use super::descriptors::Descriptors;
-use super::effort::Effort;
-use super::epoch::Epochs;
 use super::faults::Faults;
-use super::file_times::FileTimes;
+use super::files::connections::Connections;
+use super::files::descriptors::Descriptors;
+use super::files::pipes::Pipes;
+use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
 use super::launch::launch;
-use super::pipes::Pipes;
-use super::stop::{Stop, new_child, wait};
-use super::thread::{Resume, State, Thread};
-use super::timers::Timers;
-use super::vdso::ClockPage;
+use super::ptrace::stop::{Stop, new_child, wait};
+use super::threads::effort::Effort;
+use super::threads::thread::{Resume, State, Thread};
+use super::time::epoch::Epochs;
+use super::time::timers::Timers;
+use super::time::vdso::ClockPage;
 
 /// See the [module](self).
 pub(crate) struct Node {
@@ -43,7 +43,7 @@ pub(crate) struct Node {
     /// Threads that stopped before their parent reported them.
     pub(super) early: Vec<Pid>,
     pub(super) ready: VecDeque<Pid>,
-    /// Number of [changes](super::blocked) so far.
+    /// Number of [changes](super::threads::blocked) so far.
     pub(super) changes: u64,
     /// Whether stdin may have unread bytes.
     pub(super) has_input: bool,

@@ -10,8 +10,8 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 use seccompiler::{TargetArch, sock_filter};
 
-use crate::workbench::tracer::memory::{self, SECOND};
-use crate::workbench::tracer::stop::run_to_edge;
+use crate::workbench::tracer::ptrace::memory::{self, SECOND};
+use crate::workbench::tracer::ptrace::stop::run_to_edge;
 
 /// This processor in a seccomp filter.
 pub(crate) const TARGET: TargetArch = TargetArch::aarch64;

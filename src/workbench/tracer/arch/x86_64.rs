@@ -7,8 +7,8 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 use seccompiler::{TargetArch, sock_filter};
 
-use crate::workbench::tracer::memory;
-use crate::workbench::tracer::stop::run_to_edge;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::stop::run_to_edge;
 
 /// This processor in a seccomp filter.
 pub(crate) const TARGET: TargetArch = TargetArch::x86_64;

@@ -3,6 +3,9 @@
 //! The set-up runs system calls in the stub. So no code of this crate runs in the new process, and any program that
 //! uses the library can start nodes.
 
+mod exec;
+mod hardware_random;
+mod stack;
 pub(super) mod stub;
 
 use std::env;
@@ -19,9 +22,9 @@ use nix::unistd::Pid;
 use rustix::fs::{Access, access};
 
 use super::arch::{Call, EXEC_RESETS_CLOCK_TRAP, to_arg};
-use super::inject::run_call;
-use super::memory;
-use super::stop::{Stop, run_to_edge, wait};
+use super::ptrace::inject::run_call;
+use super::ptrace::memory;
+use super::ptrace::stop::{Stop, run_to_edge, wait};
 
 /// The folders in which the C library looks for a program if `PATH` is not set.
 const DEFAULT_PATH: &str =

@@ -4,7 +4,7 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::Call;
-use crate::workbench::tracer::memory;
+use crate::workbench::tracer::ptrace::memory;
 
 pub(super) fn getcpu(tid: Pid, call: &Call) -> Action {
     let [processor, numa_node, ..] = call.args();

@@ -11,9 +11,10 @@ use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::disk::{Change, Unfinished};
 use crate::workbench::tracer::faults::Space;
+use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{NEVER, Resume};
-use crate::workbench::tracer::{memory, paths};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::threads::thread::{NEVER, Resume};
 
 impl Node {
     /// Notes a call that is about to change the data folder. Returns the action if a fault changes the call.

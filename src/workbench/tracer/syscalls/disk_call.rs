@@ -9,11 +9,12 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::{self, Call, int};
-use crate::workbench::tracer::condition::Condition;
 use crate::workbench::tracer::disk::{Change, PAGE_BYTES, WHOLE_FILE};
 use crate::workbench::tracer::faults::Faults;
-use crate::workbench::tracer::procfs::{Mapping, OpenFile, file_name, shared_mappings};
-use crate::workbench::tracer::{memory, paths};
+use crate::workbench::tracer::files::paths;
+use crate::workbench::tracer::ptrace::condition::Condition;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::{Mapping, OpenFile, file_name, shared_mappings};
 
 /// Maximum symbolic links that Linux follows in one path.
 const LINKS_MAX: usize = 40;

@@ -1,4 +1,4 @@
-//! Calls that change a file or folder. Afterwards, its [times](crate::workbench::tracer::file_times) are the node's.
+//! Calls that change a file or folder. Afterwards, its [times](crate::workbench::tracer::files::times) are the node's.
 
 use std::path::Path;
 
@@ -7,12 +7,12 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int};
-use crate::workbench::tracer::condition::Condition;
-use crate::workbench::tracer::descriptors::File;
-use crate::workbench::tracer::file_times::Phase;
+use crate::workbench::tracer::files::descriptors::File;
+use crate::workbench::tracer::files::paths;
+use crate::workbench::tracer::files::times::Phase;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::paths;
-use crate::workbench::tracer::procfs::file_name;
+use crate::workbench::tracer::ptrace::condition::Condition;
+use crate::workbench::tracer::ptrace::procfs::file_name;
 
 /// Stdout and stderr. A short write to them does not stop the thread, even if a shell has redirected it to a file.
 const OUTPUTS: [i32; 2] = [libc::STDOUT_FILENO, libc::STDERR_FILENO];

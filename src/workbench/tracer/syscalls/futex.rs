@@ -5,11 +5,12 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, uint};
-use crate::workbench::tracer::epoch::Clock;
+use crate::workbench::tracer::go::monitor;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::shared_location;
-use crate::workbench::tracer::thread::{FutexWait, Resume, State, Wait};
-use crate::workbench::tracer::{memory, monitor};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::shared_location;
+use crate::workbench::tracer::threads::thread::{FutexWait, Resume, State, Wait};
+use crate::workbench::tracer::time::epoch::Clock;
 
 /// The bit set that matches every waiter.
 const ALL_BITS: u32 = u32::MAX;

@@ -5,12 +5,13 @@ use nix::libc;
 use super::status::read_status;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::descriptors::File;
+use crate::workbench::tracer::files::descriptors::File;
+use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::{OpenFile, timerfd_clock};
-use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
-use crate::workbench::tracer::timers::TimerId;
-use crate::workbench::tracer::{memory, paths};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::{OpenFile, timerfd_clock};
+use crate::workbench::tracer::threads::thread::{NEVER, Resume, Wait};
+use crate::workbench::tracer::time::timers::TimerId;
 
 impl Node {
     /// Returns what a descriptor of a thread refers to.

@@ -5,8 +5,8 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::Call;
-use crate::workbench::tracer::epoch::Clock;
 use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::time::epoch::Clock;
 
 impl Node {
     pub(super) fn semtimedop(&self, tid: Pid, call: &Call) -> Action {

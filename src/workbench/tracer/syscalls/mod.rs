@@ -28,10 +28,10 @@ use nix::sys::ptrace;
 
 use super::action::Action;
 use super::arch::{self, Call};
-use super::control::restart_code;
-use super::descriptors::Watch;
+use super::files::descriptors::Watch;
 use super::node::Node;
-use super::thread::{ExitStop, NEVER, Position, Resume, Wait};
+use super::ptrace::control::restart_code;
+use super::threads::thread::{ExitStop, NEVER, Position, Resume, Wait};
 
 impl Node {
     /// Handles a thread that is about to make a traced system call.

@@ -5,10 +5,11 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call};
-use crate::workbench::tracer::condition::Condition;
+use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::Thread;
-use crate::workbench::tracer::{memory, paths};
+use crate::workbench::tracer::ptrace::condition::Condition;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::threads::thread::Thread;
 
 /// Maximum bytes of a path with virtual ids, with its final zero. It has to fit into the [scratch](Call::scratch).
 const PROC_PATH_MAX: usize = 128;
@@ -34,7 +35,7 @@ pub(in crate::workbench::tracer) fn traced() -> impl Iterator<Item = (i64, Condi
     [(arch::SYS_READLINK, Condition::Always), (libc::SYS_readlinkat, Condition::Always)].into_iter()
 }
 
-/// The calls that stop a process that [may know an id](crate::workbench::tracer::lookups).
+/// The calls that stop a process that [may know an id](crate::workbench::tracer::ids::lookups).
 pub(in crate::workbench::tracer) fn lookups() -> impl Iterator<Item = (i64, Condition)> {
     LOOKUPS.iter().map(|&(call, _, condition)| (call, condition))
 }

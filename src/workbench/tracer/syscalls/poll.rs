@@ -7,10 +7,10 @@ use smallvec::{SmallVec, smallvec};
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int, to_arg, uint};
-use crate::workbench::tracer::descriptors::{WATCHED_MAX, Watch};
-use crate::workbench::tracer::memory::{self, MILLISECOND};
+use crate::workbench::tracer::files::descriptors::{WATCHED_MAX, Watch};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
+use crate::workbench::tracer::ptrace::memory::{self, MILLISECOND};
+use crate::workbench::tracer::threads::thread::{NEVER, Resume, Wait};
 
 /// A timeout in milliseconds that never ends.
 const NO_TIMEOUT: u64 = to_arg(-1);

@@ -5,9 +5,9 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int, to_arg};
-use crate::workbench::tracer::condition::Condition;
-use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::ptrace::condition::Condition;
+use crate::workbench::tracer::ptrace::memory;
 
 /// Requests of `ioctl` for the foreground group and the session of a terminal.
 const TIOCGPGRP: i32 = 0x540F;

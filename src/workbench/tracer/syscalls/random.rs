@@ -5,9 +5,9 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::memory::{self, Buffer};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::OpenFile;
+use crate::workbench::tracer::ptrace::memory::{self, Buffer};
+use crate::workbench::tracer::ptrace::procfs::OpenFile;
 
 /// Maximum random bytes that one call puts into a buffer. Linux has the same limit.
 const RANDOM_MAX: u64 = 32 * 1024 * 1024 - 1;

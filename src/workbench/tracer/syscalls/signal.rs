@@ -8,10 +8,10 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::identity::has_sender;
-use crate::workbench::tracer::memory;
+use crate::workbench::tracer::ids::identity::has_sender;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::{field, file_name};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::{field, file_name};
 use crate::workbench::tracer::signals::Receiver;
 
 impl Node {

@@ -7,9 +7,9 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, to_arg};
-use crate::workbench::tracer::memory::{self, TIME_BYTES};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::NEVER;
+use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
+use crate::workbench::tracer::threads::thread::NEVER;
 
 const DNS_PORT: u16 = 53;
 

@@ -5,7 +5,7 @@ use nix::libc;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{Resume, Wait};
+use crate::workbench::tracer::threads::thread::{Resume, Wait};
 
 /// The chance that a fault stalls a thread at a call. After a wake-up it is higher, because a system often runs the
 /// woken thread first.

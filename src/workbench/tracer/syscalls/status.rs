@@ -4,9 +4,9 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::Call;
-use crate::workbench::tracer::memory;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::field;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::field;
 
 /// Bytes of the buffer that the kernel leaves free, because virtual ids can have more digits.
 const GROWTH_MAX: u64 = 32;

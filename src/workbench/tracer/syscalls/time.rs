@@ -7,12 +7,12 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{self, Call, int};
-use crate::workbench::tracer::busy::polling_delay;
-use crate::workbench::tracer::epoch::Clock;
-use crate::workbench::tracer::memory::{self, MICROSECOND, MILLISECOND, SECOND};
-use crate::workbench::tracer::monitor;
+use crate::workbench::tracer::go::monitor;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::{NEVER, Resume, Wait};
+use crate::workbench::tracer::ptrace::memory::{self, MICROSECOND, MILLISECOND, SECOND};
+use crate::workbench::tracer::threads::busy::polling_delay;
+use crate::workbench::tracer::threads::thread::{NEVER, Resume, Wait};
+use crate::workbench::tracer::time::epoch::Clock;
 
 /// Minimum length of a sleep, in nanoseconds: the default timer slack of Linux.
 const SLEEP_MIN: u64 = 50 * MICROSECOND;

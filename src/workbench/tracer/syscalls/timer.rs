@@ -5,12 +5,12 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, to_arg, uint};
-use crate::workbench::tracer::epoch::Clock;
-use crate::workbench::tracer::memory::{self, MICROSECOND, SECOND, TIME_BYTES};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::{STANDARD_SIGNAL_MAX, timerfd_clock};
-use crate::workbench::tracer::thread::NEVER;
-use crate::workbench::tracer::timers::{Timer, TimerId};
+use crate::workbench::tracer::ptrace::memory::{self, MICROSECOND, SECOND, TIME_BYTES};
+use crate::workbench::tracer::ptrace::procfs::{STANDARD_SIGNAL_MAX, timerfd_clock};
+use crate::workbench::tracer::threads::thread::NEVER;
+use crate::workbench::tracer::time::epoch::Clock;
+use crate::workbench::tracer::time::timers::{Timer, TimerId};
 
 /// The setting of a timer, in nanoseconds.
 #[derive(Clone, Copy, Default)]

@@ -7,9 +7,9 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
-use crate::workbench::tracer::memory::{self, Buffer};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::thread::NEVER;
+use crate::workbench::tracer::ptrace::memory::{self, Buffer};
+use crate::workbench::tracer::threads::thread::NEVER;
 
 /// Bytes of a `struct iovec`.
 const IOVEC_BYTES: u64 = 16;

@@ -7,9 +7,10 @@ use nix::libc;
 use super::disk_call::Decoder;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::disk::WHOLE_FILE;
+use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::procfs::{OpenFile, shared_mappings};
-use crate::workbench::tracer::{memory, paths};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::{OpenFile, shared_mappings};
 
 /// The operations of a `struct iocb`, as in `linux/aio_abi.h`.
 const PWRITE: u16 = 1;

@@ -1,0 +1,252 @@
+//! The connections of a node, and whether their peers belong to the test.
+//!
+//! A peer outside the test runs in real time. Virtual time does not wait for it, so its responses are late.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::net::{IpAddr, SocketAddr};
+use std::{fmt, fs};
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use crate::workbench::tracer::arch::{Call, int, uint};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::file_name;
+
+/// Maximum number of connections that are kept for a node. The oldest is dropped first.
+const CONNECTIONS_MAX: usize = 256;
+
+/// Bytes of a `sockaddr_un`, the longest of the addresses.
+const ADDRESS_MAX: usize = 110;
+
+/// The sockets that a node has connected, or with which it has sent to an address.
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Connections(VecDeque<Connection>);
+
+pub(in crate::workbench::tracer) struct Connection {
+    fd: i32,
+    inode: u64,
+    pub(in crate::workbench::tracer) peer: Address,
+    /// `None` until the peer is [located](Connections::locate).
+    is_outside: Option<bool>,
+    /// Whether the node has tried to read from the socket.
+    pub(in crate::workbench::tracer) was_read: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum Address {
+    Internet(SocketAddr),
+    /// The path of a Unix socket. An abstract name begins with `@`, as in `/proc/net/unix`.
+    Unix(String),
+}
+
+impl Connections {
+    /// Notes a traced call that names the peer of a socket, or reads from it.
+    pub(in crate::workbench::tracer) fn note_call(&mut self, tid: Pid, call: &Call) {
+        let [socket, second, third, _, fifth, sixth] = call.args();
+        let (address, length) = match call.number() {
+            libc::SYS_connect => (second, third),
+            libc::SYS_sendto => (fifth, sixth),
+            // The header of a message begins with the address and its length.
+            libc::SYS_sendmsg | libc::SYS_sendmmsg => memory::read_words(tid, second).into(),
+            libc::SYS_read | libc::SYS_readv | libc::SYS_recvfrom | libc::SYS_recvmsg => {
+                return self.note_read(int(socket));
+            }
+            _ => return,
+        };
+
+        if let Some(peer) = Address::read(tid, address, length)
+            && let Some(inode) = socket_inode(tid, int(socket))
+        {
+            self.insert(Connection { fd: int(socket), inode, peer, is_outside: None, was_read: false });
+        }
+    }
+
+    fn note_read(&mut self, fd: i32) {
+        if let Some(connection) = self.0.iter_mut().rfind(|connection| connection.fd == fd) {
+            connection.was_read = true;
+        }
+    }
+
+    fn insert(&mut self, mut new: Connection) {
+        for known in self.0.iter().filter(|known| known.peer == new.peer) {
+            if known.inode == new.inode {
+                return;
+            }
+            new.is_outside = known.is_outside;
+        }
+
+        if self.0.len() == CONNECTIONS_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(new);
+    }
+
+    /// The peers that are not [located](Self::locate) yet.
+    pub(super) fn unlocated(&self) -> impl Iterator<Item = &Address> {
+        self.0.iter().filter(|connection| connection.is_outside.is_none()).map(|connection| &connection.peer)
+    }
+
+    /// Decides for each new peer whether it belongs to the test, whose sockets have these addresses.
+    pub(super) fn locate(&mut self, own: &OwnAddresses) {
+        for Connection { peer, is_outside, .. } in &mut self.0 {
+            is_outside.get_or_insert_with(|| !own.contains(peer));
+        }
+        // Many programs try a socket that does not exist. Each outside connection costs calls at each step of time.
+        self.0.retain(|connection| {
+            connection.is_outside == Some(false) || own.inodes.contains(&connection.inode)
+        });
+    }
+
+    /// The connections that leave the test. Some may be closed.
+    pub(in crate::workbench::tracer) fn outside(&self) -> impl Iterator<Item = &Connection> {
+        self.0.iter().filter(|connection| connection.is_outside == Some(true))
+    }
+
+    /// Returns the connection of a descriptor, if it leaves the test.
+    pub(in crate::workbench::tracer) fn find_outside(&self, tid: Pid, fd: i32) -> Option<&Connection> {
+        let inode = socket_inode(tid, fd)?;
+        self.outside().find(|connection| connection.inode == inode)
+    }
+}
+
+impl Address {
+    fn read(tid: Pid, addr: u64, length: u64) -> Option<Self> {
+        if addr == 0 {
+            return None;
+        }
+        let mut bytes = [0; ADDRESS_MAX];
+        let length = memory::read(tid, addr, &mut bytes[..ADDRESS_MAX.min(uint(length) as usize)]);
+        Self::parse(&bytes[..length])
+    }
+
+    /// Parses a `sockaddr_in`, `sockaddr_in6` or `sockaddr_un`.
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        let (family, rest) = bytes.split_first_chunk()?;
+        let ip = match (i32::from(u16::from_ne_bytes(*family)), rest) {
+            (libc::AF_INET, _) => IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?),
+            (libc::AF_INET6, _) => IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?),
+            (libc::AF_UNIX, [0, ..]) => {
+                return Some(Self::Unix(String::from_utf8_lossy(rest).replace('\0', "@")));
+            }
+            (libc::AF_UNIX, _) => {
+                let path = rest.split(|&byte| byte == 0).next()?;
+                return Some(Self::Unix(String::from_utf8_lossy(path).into_owned()));
+            }
+            _ => return None,
+        };
+        Some(Self::Internet(SocketAddr::new(ip, u16::from_be_bytes(*rest.first_chunk()?))))
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Internet(address) => address.fmt(f),
+            Self::Unix(path) => path.fmt(f),
+        }
+    }
+}
+
+/// The addresses to which the processes of a test have bound sockets.
+pub(super) struct OwnAddresses {
+    /// All open sockets.
+    inodes: BTreeSet<u64>,
+    ports: BTreeSet<u16>,
+    /// The last components of paths, because a server and its client can have different working directories.
+    names: BTreeSet<String>,
+}
+
+impl OwnAddresses {
+    pub(in crate::workbench::tracer) fn read(processes: &BTreeSet<Pid>) -> Self {
+        let inodes: BTreeSet<u64> = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
+        let ports = read_ports(&inodes, LOCAL_ADDRESS);
+        let paths = read_column("unix", Columns { inode: 6, address: 7 }, &inodes);
+        Self { inodes, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
+    }
+
+    pub(in crate::workbench::tracer) fn contains(&self, address: &Address) -> bool {
+        match address {
+            Address::Internet(address) => self.ports.contains(&address.port()),
+            Address::Unix(path) => self.names.contains(last_component(path)),
+        }
+    }
+}
+
+/// Whether a process of one node has an open TCP or UDP connection to another node. Each node is a list of process ids.
+pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
+    let read =
+        |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
+    let nodes: Vec<_> = nodes.iter().map(read).collect();
+    nodes.iter().any(|node| {
+        let peers = read_ports(&node.inodes, REMOTE_ADDRESS);
+        peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))
+    })
+}
+
+/// The columns of the addresses in the tables of TCP and UDP.
+const LOCAL_ADDRESS: usize = 1;
+const REMOTE_ADDRESS: usize = 2;
+
+/// Returns the ports of these sockets in one of the columns.
+fn read_ports(inodes: &BTreeSet<u64>, address: usize) -> BTreeSet<u16> {
+    let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();
+    let addresses = tables.flat_map(|table| read_column(table, Columns { inode: 9, address }, inodes));
+    addresses.filter_map(|address| parse_port(&address)).collect()
+}
+
+/// The layout of a table in `/proc/net`.
+#[derive(Clone, Copy)]
+struct Columns {
+    inode: usize,
+    address: usize,
+}
+
+/// Returns the addresses of these sockets from a table in `/proc/net`. A path can have spaces.
+fn read_column(table: &str, columns: Columns, inodes: &BTreeSet<u64>) -> Vec<String> {
+    if inodes.is_empty() {
+        return Vec::new();
+    }
+    let address = |line: &str| {
+        let fields: Vec<&str> = line.split_ascii_whitespace().collect();
+        inodes.get(&fields.get(columns.inode)?.parse().ok()?)?;
+        let end = if columns.address > columns.inode { fields.len() } else { columns.address + 1 };
+        Some(fields.get(columns.address..end)?.join(" "))
+    };
+
+    let text = fs::read(format!("/proc/net/{table}")).unwrap_or_default();
+    String::from_utf8_lossy(&text).lines().filter_map(address).collect()
+}
+
+/// Returns 8080 for `0100007F:1F90`.
+fn parse_port(address: &str) -> Option<u16> {
+    u16::from_str_radix(address.rsplit_once(':')?.1, 16).ok()
+}
+
+fn last_component(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, name)| name)
+}
+
+fn socket_inodes(process: Pid) -> impl Iterator<Item = u64> {
+    let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
+    entries.filter_map(move |entry| socket_inode(process, entry.file_name().to_str()?.parse().ok()?))
+}
+
+fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
+    file_name(tid, fd).to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_connection_is_dropped_at_the_limit() {
+        let mut connections = Connections::default();
+        for inode in 0..=CONNECTIONS_MAX as u64 {
+            let peer = Address::Unix("server".to_owned());
+            connections.insert(Connection { fd: 3, inode, peer, is_outside: None, was_read: false });
+        }
+        assert_eq!((connections.0.len(), connections.0[0].inode), (CONNECTIONS_MAX, 1));
+    }
+}

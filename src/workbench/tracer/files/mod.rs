@@ -1,0 +1,9 @@
+//! Descriptors, paths, pipes and sockets of a node.
+
+pub(super) mod connections;
+pub(super) mod descriptors;
+pub(super) mod fifo;
+mod outside;
+pub(super) mod paths;
+pub(super) mod pipes;
+pub(super) mod times;

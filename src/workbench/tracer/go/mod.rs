@@ -1,0 +1,4 @@
+//! What the runtime of Go needs.
+
+pub(super) mod environment;
+pub(super) mod monitor;

@@ -1,0 +1,50 @@
+//! Conditions under which a system call stops its thread.
+
+use seccompiler::{BackendError, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompRule};
+
+use crate::workbench::tracer::arch::to_arg;
+use crate::workbench::tracer::ids::REAL_MAX;
+
+/// A condition for the `int` argument with index `arg`.
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) enum Condition {
+    Always,
+    /// The argument is a virtual id, or negative.
+    IsVirtual {
+        arg: u8,
+    },
+    OneOf {
+        arg: u8,
+        values: &'static [i32],
+    },
+    Lacks {
+        arg: u8,
+        flag: i32,
+    },
+    /// The argument has at least one of these flags.
+    HasAny {
+        arg: u8,
+        flags: &'static [i32],
+    },
+}
+
+impl Condition {
+    /// Returns rules of which one has to match. A call without rules always matches.
+    pub(super) fn rules(self) -> Result<Vec<SeccompRule>, BackendError> {
+        let rule = |arg, comparison, value| {
+            let condition = SeccompCondition::new(arg, SeccompCmpArgLen::Dword, comparison, to_arg(value))?;
+            SeccompRule::new(vec![condition])
+        };
+        match self {
+            Self::Always => Ok(Vec::new()),
+            Self::IsVirtual { arg } => Ok(vec![rule(arg, SeccompCmpOp::Gt, REAL_MAX)?]),
+            Self::OneOf { arg, values } => {
+                values.iter().map(|&value| rule(arg, SeccompCmpOp::Eq, value)).collect()
+            }
+            Self::Lacks { arg, flag } => Ok(vec![rule(arg, SeccompCmpOp::MaskedEq(to_arg(flag)), 0)?]),
+            Self::HasAny { arg, flags } => {
+                flags.iter().map(|&flag| rule(arg, SeccompCmpOp::MaskedEq(to_arg(flag)), flag)).collect()
+            }
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Reads the properties of a thread from `/proc`. A thread that has exited has no files there.
+
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::ops::Range;
+use std::path::PathBuf;
+
+use nix::libc;
+use nix::unistd::Pid;
+
+/// A thread's state: `R` runs, `S` and `D` wait in the kernel, `t` is stopped by the tracer, `Z` has exited.
+pub(in crate::workbench::tracer) fn state_letter(tid: Pid) -> u8 {
+    let stat = fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
+    let name_end = stat.iter().rposition(|&byte| byte == b')');
+    name_end.and_then(|end| stat.get(end + 2).copied()).unwrap_or(b'X')
+}
+
+/// Returns the number of the call in which a thread waits. State `S` alone is not enough, because some calls check
+/// their condition once more in this state.
+pub(in crate::workbench::tracer) fn blocked_call(tid: Pid) -> Option<i64> {
+    if state_letter(tid) != b'S' {
+        return None;
+    }
+    let call = fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
+    let number = call.split(' ').next()?.parse().ok()?;
+    (state_letter(tid) == b'S').then_some(number)
+}
+
+/// Processor time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
+pub(in crate::workbench::tracer) fn processor_time(tid: Pid) -> u64 {
+    let stat = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
+    stat.split(' ').next().and_then(|time| time.parse().ok()).unwrap_or(0)
+}
+
+/// The name of an open file, such as `/dev/urandom` or `pipe:[123]`.
+pub(in crate::workbench::tracer) fn file_name(tid: Pid, fd: i32) -> PathBuf {
+    fs::read_link(format!("/proc/{tid}/fd/{fd}")).unwrap_or_default()
+}
+
+/// The value of the line that begins with `name`.
+pub(in crate::workbench::tracer) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    text.lines().find_map(|line| line.strip_prefix(name)).map(str::trim_ascii)
+}
+
+/// Whether an open file is non-blocking.
+pub(in crate::workbench::tracer) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
+    OpenFile::read(tid, fd).has(libc::O_NONBLOCK)
+}
+
+/// The state of an open file.
+pub(in crate::workbench::tracer) struct OpenFile {
+    pub(in crate::workbench::tracer) position: u64,
+    flags: i32,
+}
+
+impl OpenFile {
+    pub(in crate::workbench::tracer) fn read(tid: Pid, fd: i32) -> Self {
+        // They are the first two lines, so one short read is enough.
+        let mut info = [0; 64];
+        let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
+        let info = String::from_utf8_lossy(&info[..length.unwrap_or(0)]);
+        Self {
+            position: field(&info, "pos:").and_then(|position| position.parse().ok()).unwrap_or(0),
+            flags: field(&info, "flags:").and_then(|flags| i32::from_str_radix(flags, 8).ok()).unwrap_or(0),
+        }
+    }
+
+    /// Whether the file has a flag such as `O_APPEND`.
+    pub(in crate::workbench::tracer) const fn has(&self, flag: i32) -> bool {
+        self.flags & flag != 0
+    }
+
+    /// Whether a write with these flags of `pwritev2` is durable when it ends. `O_SYNC` includes `O_DSYNC`.
+    pub(in crate::workbench::tracer) const fn is_synchronous(&self, flags: i32) -> bool {
+        self.has(libc::O_DSYNC) || flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0
+    }
+}
+
+/// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.
+pub(in crate::workbench::tracer) fn timerfd_clock(tid: Pid, fd: i32) -> Option<i32> {
+    let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
+    field(&info, "clockid:")?.parse().ok()
+}
+
+/// A byte of a file that processes have mapped into their memory.
+#[derive(PartialEq, Eq)]
+pub(in crate::workbench::tracer) struct Location {
+    device: String,
+    inode: u64,
+    offset: u64,
+}
+
+/// Returns the location of an address, if it is in shared memory.
+pub(in crate::workbench::tracer) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
+    let Mapping { device, inode, bytes, .. } =
+        shared_mappings(process, addr..addr.saturating_add(1)).pop()?;
+    Some(Location { device, inode, offset: bytes.start })
+}
+
+/// A part of a file that a process shares through its memory.
+pub(in crate::workbench::tracer) struct Mapping {
+    device: String,
+    pub(in crate::workbench::tracer) inode: u64,
+    pub(in crate::workbench::tracer) path: PathBuf,
+    pub(in crate::workbench::tracer) bytes: Range<u64>,
+}
+
+/// Returns the parts of files that are at these addresses.
+pub(in crate::workbench::tracer) fn shared_mappings(process: Pid, addresses: Range<u64>) -> Vec<Mapping> {
+    let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
+    let parse = |line: &str| {
+        let fields: Vec<&str> = line.splitn(6, ' ').collect();
+        let [range, permissions, offset, device, inode, path] = fields[..] else { return None };
+        let (start, end) = range.split_once('-').filter(|_| permissions.ends_with('s'))?;
+        let (start, end) = (number(start)?, number(end)?);
+
+        let part = start.max(addresses.start)..end.min(addresses.end);
+        let offset = number(offset).filter(|_| !part.is_empty())?;
+        Some(Mapping {
+            device: device.to_owned(),
+            inode: inode.parse().ok()?,
+            path: path.trim_start().into(),
+            bytes: offset + (part.start - start)..offset + (part.end - start),
+        })
+    };
+
+    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
+}
+
+/// The highest signal that is not a real-time signal.
+pub(in crate::workbench::tracer) const STANDARD_SIGNAL_MAX: i32 = 31;
+
+/// Masks with a bit for each signal.
+pub(in crate::workbench::tracer) struct Signals {
+    /// The pending signals of a thread and its process.
+    pub(in crate::workbench::tracer) pending: u64,
+    /// The signals that the thread blocks.
+    pub(in crate::workbench::tracer) blocked: u64,
+    /// The signals that have a handler.
+    caught: u64,
+    ignored: u64,
+}
+
+pub(in crate::workbench::tracer) const fn signal_bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+impl Signals {
+    pub(in crate::workbench::tracer) const fn has_handler(&self, signal: i32) -> bool {
+        self.caught & signal_bit(signal) != 0
+    }
+
+    pub(in crate::workbench::tracer) const fn is_ignored(&self, signal: i32) -> bool {
+        self.ignored & signal_bit(signal) != 0
+    }
+
+    pub(in crate::workbench::tracer) const fn is_pending(&self, signal: i32) -> bool {
+        self.pending & signal_bit(signal) != 0
+    }
+
+    /// Whether a real-time signal is pending that the thread does not block.
+    pub(in crate::workbench::tracer) const fn has_realtime(&self) -> bool {
+        (self.pending & !self.blocked) >> STANDARD_SIGNAL_MAX != 0
+    }
+
+    /// Whether a signal is pending that the thread does not block.
+    pub(in crate::workbench::tracer) const fn has_deliverable(&self) -> bool {
+        self.pending & !self.blocked != 0
+    }
+}
+
+pub(in crate::workbench::tracer) fn signals(tid: Pid) -> Signals {
+    let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
+    let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
+    Signals {
+        pending: mask("SigPnd:") | mask("ShdPnd:"),
+        blocked: mask("SigBlk:"),
+        caught: mask("SigCgt:"),
+        ignored: mask("SigIgn:"),
+    }
+}

@@ -1,0 +1,116 @@
+//! Calls that would block in the kernel.
+//!
+//! The tracer makes such a call without waiting, and holds its thread if the call cannot succeed. It does not know
+//! what ends the wait. Instead, everything that happens in a node counts as a *change*: input, output, a timer, and any
+//! step of a thread, except a repeated call that still cannot succeed. Before the node is idle, the kernel checks each
+//! blocked call that is older than the latest change. So no wake-up is missed, and no two waits keep each other awake.
+
+use std::io;
+
+use super::thread::{NEVER, Position, Resume, State, Wait};
+use crate::workbench::tracer::files::descriptors::Watch;
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::ptrace::control::EINTR;
+
+impl Node {
+    pub(in crate::workbench::tracer) const fn note_change(&mut self) {
+        self.changes += 1;
+        self.idle_until = None;
+    }
+
+    /// Reads the node's output, which makes room for more. Returns the number of new bytes.
+    pub(in crate::workbench::tracer) fn drain(&mut self) -> usize {
+        let bytes = if self.pipes.has_output { self.pipes.drain() } else { 0 };
+        if bytes > 0 {
+            self.note_change();
+        }
+        bytes
+    }
+
+    /// Whether a thread waits in a call that something outside the node could end.
+    pub(in crate::workbench::tracer) fn has_blocked_call(&self) -> bool {
+        self.blocked_threads().next().is_some()
+    }
+
+    /// Handles a thread whose call was interrupted with this `result`, because it would block.
+    pub(in crate::workbench::tracer) fn block(
+        &mut self,
+        index: usize,
+        result: i64,
+        code: i64,
+        timed_out: i64,
+    ) -> io::Result<()> {
+        let thread = &self.threads[index];
+        let is_first_attempt = !thread.progress.is_repeated;
+        if thread.deadline <= self.clock {
+            return self.complete(index, timed_out);
+        }
+        // A socket that has a timeout does not restart its calls.
+        if result == EINTR && thread.deadline == NEVER && self.set_socket_deadline(index) {
+            let thread = &mut self.threads[index];
+            thread.progress.is_repeated = true;
+            return thread.rewind();
+        }
+        self.threads[index].suspend(code)?;
+
+        // In real time, stdout and stderr are read at once, so a long line is not cut by the line of another thread.
+        if self.is_writing(index) {
+            let bytes = self.drain();
+            if bytes > 0 {
+                self.effort.count_output(bytes);
+                return self.threads[index].repeat();
+            }
+        }
+
+        let thread = &mut self.threads[index];
+        let call = thread.call();
+        if thread.progress.fifo.stand_in(thread.tid, &call) {
+            return thread.repeat();
+        }
+
+        let watch = self.watch(index);
+        // The first attempt can begin something that the second one completes, as with `connect`.
+        let checked = if is_first_attempt && matches!(watch, Watch::Anything) { 0 } else { self.changes };
+        let thread = &mut self.threads[index];
+        thread.progress.watch = watch;
+        thread.progress.checked = checked;
+        thread.hold(Wait::Kernel, thread.deadline, Resume::TimeOut(timed_out));
+        Ok(())
+    }
+
+    /// Makes the first thread ready whose blocked call may succeed. Returns whether there is one.
+    pub(super) fn wake_unblocked(&mut self) -> bool {
+        self.drain();
+        for index in 0..self.threads.len() {
+            if let Some(resume) = self.check_again(index) {
+                self.make_ready(index, resume);
+                return true;
+            }
+        }
+        false
+    }
+
+    fn check_again(&mut self, index: usize) -> Option<Resume> {
+        let thread = &mut self.threads[index];
+        match thread.state {
+            State::Held(Wait::Stdin) if self.has_input => {
+                self.has_input = self.pipes.unread() > 0;
+                self.has_input.then_some(Resume::Continue)
+            }
+            State::Held(Wait::Kernel) if thread.progress.checked != self.changes => {
+                thread.progress.checked = self.changes;
+                if self.timers.has_expired_files() {
+                    Some(Resume::Repeat)
+                } else if !thread.progress.watch.may_succeed() {
+                    None
+                } else if thread.position == Position::Entry {
+                    // No other thread is ready, so this thread gets the events.
+                    Some(Resume::Continue)
+                } else {
+                    Some(Resume::Repeat)
+                }
+            }
+            _ => None,
+        }
+    }
+}

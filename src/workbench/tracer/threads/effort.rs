@@ -1,0 +1,123 @@
+//! Limits for the work of a node at one instant. Without them, a thread that never waits would stop the time.
+//!
+//! Each limit has two sides. Work that ends must not take much longer than in real time, or a correct node misses a
+//! timeout. A loop that never ends must not cost more processor time than in real time.
+
+use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
+
+/// Time for which a thread is held at a limit, in nanoseconds.
+pub(in crate::workbench::tracer) const DELAY: u64 = 10 * MILLISECOND;
+
+/// Maximum calls at one instant, and the maximum of a node that has reached a limit.
+const CALLS_MAX: u32 = 20_000;
+const FURTHER_CALLS_MAX: u32 = 500;
+
+/// Bytes of output through a full pipe that count as one call.
+const BYTES_PER_CALL: usize = 256;
+
+/// Maximum processor time of a thread between two stops, and of a node at one instant, in nanoseconds.
+const BUSY_MAX: u64 = 500 * MILLISECOND;
+const INSTANT_MAX: u64 = 3 * SECOND;
+
+/// Number of [`DELAY`]s in which a thread computes about as fast as in real time. Then its loop counts as endless.
+const FINITE_DELAYS: u32 = 150;
+
+/// Processor time of an endless loop for each delay, in nanoseconds. The delay is longer, too.
+const ENDLESS_MAX: u64 = MILLISECOND / 2;
+const ENDLESS_DELAY: u64 = 8 * DELAY;
+
+/// The work of a node.
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Effort {
+    /// Number of calls since time advanced or a thread was held at a limit.
+    calls: u32,
+    /// Processor time in the same interval, in nanoseconds. Ticks measure it.
+    processor_time: u64,
+    /// How often a thread was held at a limit, since all threads last waited on their own for a [`DELAY`].
+    delays: u32,
+    /// Whether a thread spins or is held at a limit.
+    is_busy: bool,
+    /// When all threads first waited on their own after the latest delay.
+    rests_since: Option<u64>,
+    /// Whether the node has read its stdin. Until then, it may compile or load its program, so the first limits stay.
+    pub(in crate::workbench::tracer) has_started: bool,
+}
+
+impl Effort {
+    pub(in crate::workbench::tracer) fn begin_instant(&mut self, now: u64) {
+        // A shorter wait does not end a loop: a garbage collector suspends busy threads for a moment.
+        if self.rests_since.is_some_and(|since| now >= since + DELAY) {
+            self.delays = 0;
+        }
+        self.reset_counts();
+    }
+
+    const fn reset_counts(&mut self) {
+        self.calls = 0;
+        self.processor_time = 0;
+    }
+
+    /// Notes that all threads wait on their own.
+    pub(in crate::workbench::tracer) fn rest(&mut self, now: u64) {
+        self.is_busy = false;
+        self.rests_since.get_or_insert(now);
+    }
+
+    /// Notes that a thread spins or is held at a limit.
+    pub(super) const fn stay_busy(&mut self) {
+        self.is_busy = true;
+    }
+
+    pub(in crate::workbench::tracer) const fn is_busy(&self) -> bool {
+        self.is_busy
+    }
+
+    /// Counts a call. At a limit, returns the time for which its thread has to be held.
+    pub(in crate::workbench::tracer) const fn count_call(&mut self) -> Option<u64> {
+        self.calls = self.calls.saturating_add(1);
+        let is_at_limit = if self.is_limited() {
+            self.calls > FURTHER_CALLS_MAX || self.processor_time > DELAY
+        } else {
+            self.calls > CALLS_MAX || self.processor_time > INSTANT_MAX
+        };
+        if is_at_limit { Some(self.delay()) } else { None }
+    }
+
+    pub(super) const fn count_output(&mut self, bytes: usize) {
+        self.calls = self.calls.saturating_add((bytes / BYTES_PER_CALL) as u32);
+    }
+
+    pub(super) const fn count_processor_time(&mut self, nanos: u64) {
+        self.processor_time += nanos;
+    }
+
+    /// The processor time that a thread may use between two stops, in nanoseconds.
+    pub(super) const fn busy_max(&self) -> u64 {
+        if self.is_endless() {
+            ENDLESS_MAX
+        } else if self.is_limited() {
+            // The first tick only starts the measurement.
+            DELAY / 2
+        } else {
+            BUSY_MAX
+        }
+    }
+
+    /// Notes that a thread is held at a limit. Returns the time for which it is held.
+    pub(in crate::workbench::tracer) const fn delay(&mut self) -> u64 {
+        self.reset_counts();
+        self.rests_since = None;
+        if self.has_started {
+            self.delays = self.delays.saturating_add(1);
+        }
+        if self.is_endless() { ENDLESS_DELAY } else { DELAY }
+    }
+
+    pub(in crate::workbench::tracer) const fn is_endless(&self) -> bool {
+        self.delays > FINITE_DELAYS
+    }
+
+    const fn is_limited(&self) -> bool {
+        self.delays > 0
+    }
+}

@@ -1,0 +1,9 @@
+//! The threads of a node: their states, their turns, and what they wait for.
+
+mod awaited;
+mod blocked;
+pub(super) mod busy;
+pub(super) mod effort;
+mod schedule;
+mod stops;
+pub(super) mod thread;

@@ -1,0 +1,263 @@
+//! The tracer's reaction to stops of threads, except system calls.
+
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+
+use nix::libc;
+use nix::sys::ptrace;
+use nix::unistd::Pid;
+
+use super::thread::{Resume, State, Thread};
+use crate::workbench::tracer::arch::{CLONE_CHILD_TID, Call, int, to_arg};
+use crate::workbench::tracer::node::{Node, ignore_killed};
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::state_letter;
+use crate::workbench::tracer::ptrace::stop::{Stop, new_child, wait};
+use crate::workbench::tracer::signals::Receiver;
+use crate::workbench::tracer::syscalls::disk_call;
+
+impl Node {
+    pub(in crate::workbench::tracer) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
+        let Some(index) = self.find(tid) else {
+            if !matches!(stop, Stop::Ended(_)) {
+                self.early.push(tid);
+            }
+            return Ok(());
+        };
+
+        self.pipes.has_output = true;
+        self.idle_until = None;
+        ignore_killed(self.react(index, stop))
+    }
+
+    fn react(&mut self, index: usize, stop: Stop) -> io::Result<()> {
+        let tid = self.threads[index].tid;
+        let call = if matches!(stop, Stop::Call) { Some(Call::read(tid)?) } else { None };
+        if let Some(call) = &call
+            && self.pass_optional_stop(index, call)?
+        {
+            return Ok(());
+        }
+
+        let activity = &mut self.threads[index].activity;
+        activity.busy_since = None;
+        // Any stop cancels an interrupt.
+        let interrupted = activity.interrupted.take();
+
+        if matches!(stop, Stop::Call | Stop::Child { .. } | Stop::Interrupted | Stop::Signal(_)) {
+            self.count_reads(index);
+        }
+        if !matches!(stop, Stop::Call | Stop::CallEdge) {
+            self.note_change();
+        }
+
+        match stop {
+            Stop::Call => self.handle_call(index, call.expect("it was read for this stop")),
+            Stop::CallEdge => self.handle_call_edge(index),
+            Stop::Child { is_vfork } => self.handle_child(index, is_vfork),
+            Stop::VforkDone => self.handle_vfork_done(index),
+            Stop::Exec => {
+                // The other threads of the process are gone. The remaining thread has the id of the first thread.
+                self.threads.retain(|thread| thread.process != tid || thread.tid == tid);
+                self.await_vfork(tid)?;
+                self.begin_program(tid)?;
+                ptrace::cont(tid, None).map_err(io::Error::from)
+            }
+            Stop::Interrupted => self.handle_interrupted(index, interrupted),
+            Stop::Signal(signal) => self.handle_signal(index, signal),
+            Stop::Ended(status) => self.handle_end(index, status),
+        }
+    }
+
+    /// Notes a call at which only some [scopes](crate::workbench::tracer::FilterScope) stop. Returns whether its thread was resumed.
+    ///
+    /// Such a stop has no other effect, so a test is the same in each scope without stalls.
+    fn pass_optional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
+        let [fd, _buffer, count, ..] = call.args();
+        if matches!(call.number(), libc::SYS_write | libc::SYS_writev) && int(fd) == libc::STDERR_FILENO {
+            self.pipes.mark();
+        }
+        self.note_unseen_writes(index, call);
+
+        let is_short_output = call.number() == libc::SYS_write
+            && (0..=libc::STDERR_FILENO).contains(&int(fd))
+            && count <= libc::PIPE_BUF as u64;
+        let is_optional =
+            (is_short_output && !self.faults.may_stall) || disk_call::is_traced_only_for_faults(call);
+        if !is_optional || self.is_disk_call(index, call) {
+            return Ok(false);
+        }
+
+        let Thread { tid, progress, activity, .. } = &self.threads[index];
+        if progress.untraced.is_some() || progress.is_repeated {
+            return Ok(false);
+        }
+        // The stop has cancelled the interrupt.
+        if activity.interrupted.is_some() {
+            ptrace::interrupt(*tid)?;
+        }
+        ptrace::cont(*tid, None)?;
+        Ok(true)
+    }
+
+    /// Handles a thread that has started a thread or process.
+    fn handle_child(&mut self, index: usize, is_vfork: bool) -> io::Result<()> {
+        let Thread { tid, process, parent, is_go, .. } = self.threads[index];
+        let child = new_child(tid)?;
+        let args = CloneArgs::read(tid)?;
+        self.await_first_stop(child)?;
+        self.ids.add(child);
+
+        let mut thread = if args.has(libc::CLONE_THREAD) {
+            Thread::new(child, process, parent)
+        } else {
+            if let Some(&page) = self.pages.iter().find(|page| page.process == process) {
+                self.pages.push(page.inherited(child));
+            }
+            self.lookups.inherit(process, child);
+            Thread::new(child, child, process)
+        };
+        if args.has(libc::CLONE_CHILD_CLEARTID) {
+            thread.exit_futex = args.child_tid;
+        }
+        thread.is_go = is_go;
+        self.threads.push(thread);
+        self.make_ready(self.threads.len() - 1, Resume::Continue);
+
+        if is_vfork {
+            self.threads[index].state = State::Vfork(child);
+        } else if !args.has(libc::CLONE_THREAD) {
+            self.show_child(index)?;
+        }
+        Ok(ptrace::cont(tid, None)?)
+    }
+
+    fn handle_vfork_done(&mut self, index: usize) -> io::Result<()> {
+        let process = self.threads[index].process;
+        if let Some(page) = self.pages.iter_mut().find(|page| page.process == process) {
+            page.invalidate();
+        }
+        self.make_ready(index, Resume::Continue);
+        self.show_child(index)
+    }
+
+    /// Waits until a new thread stops, unless it has already stopped.
+    fn await_first_stop(&mut self, child: Pid) -> io::Result<()> {
+        if let Some(index) = self.early.iter().position(|&early| early == child) {
+            self.early.remove(index);
+        } else {
+            wait(Some(child))?;
+        }
+        Ok(())
+    }
+
+    /// Handles the stop of a parent whose `vfork` child has started a program or exited. This stop follows at once.
+    fn await_vfork(&mut self, child: Pid) -> io::Result<()> {
+        let is_parent = |thread: &&Thread| matches!(thread.state, State::Vfork(awaited) if awaited == child);
+        let Some(&Thread { tid: parent, .. }) = self.threads.iter().find(is_parent) else { return Ok(()) };
+        let (_, stop) = wait(Some(parent))?;
+        self.handle_stop(parent, stop)
+    }
+
+    /// Handles a thread that is about to exit, alone or with its whole process.
+    pub(in crate::workbench::tracer) fn begin_exit(
+        &mut self,
+        index: usize,
+        is_process: bool,
+    ) -> io::Result<()> {
+        let Thread { tid, process, .. } = self.threads[index];
+        let mut others =
+            self.threads.iter_mut().filter(|thread| thread.process == process && thread.tid != tid);
+        if is_process {
+            for thread in others {
+                thread.state = State::Running;
+            }
+        } else if tid == process && others.next().is_some() {
+            return self.become_zombie(index);
+        }
+        Ok(ptrace::cont(tid, None)?)
+    }
+
+    /// Lets a main thread exit before the other threads of its process. The kernel reports this exit only after theirs.
+    fn become_zombie(&mut self, index: usize) -> io::Result<()> {
+        let thread = &mut self.threads[index];
+        thread.state = State::Zombie;
+        ptrace::cont(thread.tid, None)?;
+        while !matches!(state_letter(thread.tid), b'Z' | b'X') {
+            std::thread::yield_now();
+        }
+        Ok(())
+    }
+
+    /// Handles a thread that has exited.
+    fn handle_end(&mut self, index: usize, status: ExitStatus) -> io::Result<()> {
+        let Thread { tid, process, parent, exit_futex, .. } = self.threads[index];
+        self.await_vfork(tid)?;
+        self.threads.remove(index);
+
+        if exit_futex != 0 {
+            self.wake_joiners(process, exit_futex);
+        }
+        if tid == process {
+            self.handle_process_end(process, parent, status);
+        }
+
+        // A fatal signal ends all threads of the process. A zombie ends when it is the last thread.
+        let mut others = self.threads.iter_mut().filter(|thread| thread.process == process);
+        if status.signal().is_some() {
+            for thread in others {
+                thread.state = State::Running;
+            }
+        } else if let (Some(last), None) = (others.next(), others.next())
+            && matches!(last.state, State::Zombie)
+        {
+            last.state = State::Running;
+        }
+        Ok(())
+    }
+
+    fn handle_process_end(&mut self, process: Pid, parent: Pid, status: ExitStatus) {
+        self.pages.retain(|page| page.process != process);
+        self.timers.remove(process, |_| true);
+        self.lookups.remove(process);
+        if process == self.main {
+            self.status = Some(status);
+        }
+        if status.signal() == Some(libc::SIGSYS) {
+            self.unsupported =
+                Some("a 32-bit program, or a system call that is forbidden (SIGSYS)".to_owned());
+        }
+        self.note_signal(Receiver::Process(parent));
+    }
+}
+
+/// The arguments of `clone` or `clone3` that the tracer uses. For `fork` and `vfork`, they are 0.
+#[derive(Default)]
+struct CloneArgs {
+    flags: u64,
+    /// The address for `CLONE_CHILD_CLEARTID`.
+    child_tid: u64,
+}
+
+impl CloneArgs {
+    fn read(tid: Pid) -> io::Result<Self> {
+        let call = Call::read(tid)?;
+        Ok(match call.number() {
+            libc::SYS_clone => {
+                let args @ [flags, ..] = call.args();
+                Self { flags, child_tid: args[CLONE_CHILD_TID] }
+            }
+            libc::SYS_clone3 => {
+                let [args, ..] = call.args();
+                let [flags, _pidfd, child_tid] = memory::read_words(tid, args);
+                Self { flags, child_tid }
+            }
+            _ => Self::default(),
+        })
+    }
+
+    const fn has(&self, flag: i32) -> bool {
+        self.flags & to_arg(flag) != 0
+    }
+}

@@ -1,0 +1,230 @@
+//! A thread of a node: its state, and the call that it makes.
+
+use nix::unistd::Pid;
+
+use crate::workbench::tracer::arch::Call;
+use crate::workbench::tracer::disk::Unfinished;
+use crate::workbench::tracer::files::descriptors::Watch;
+use crate::workbench::tracer::files::fifo::FifoEnds;
+
+/// The deadline of a wait without a timeout, and of a timer that is stopped.
+pub(in crate::workbench::tracer) const NEVER: u64 = u64::MAX;
+
+pub(in crate::workbench::tracer) struct Thread {
+    pub(in crate::workbench::tracer) tid: Pid,
+    /// The process that the thread belongs to.
+    pub(in crate::workbench::tracer) process: Pid,
+    /// The parent of that process.
+    pub(in crate::workbench::tracer) parent: Pid,
+    pub(in crate::workbench::tracer) state: State,
+    pub(in crate::workbench::tracer) position: Position,
+    /// The thread's registers at the entry of its latest call.
+    pub(in crate::workbench::tracer) call: Option<Call>,
+    pub(in crate::workbench::tracer) progress: Progress,
+    /// When the thread's wait ends. A repeated call keeps this time.
+    pub(in crate::workbench::tracer) deadline: u64,
+    /// How the thread continues after the deadline.
+    pub(in crate::workbench::tracer) expiry: Resume,
+    pub(in crate::workbench::tracer) signal: PendingSignal,
+    /// Address of a futex that is cleared and woken when the thread exits.
+    pub(super) exit_futex: u64,
+    pub(in crate::workbench::tracer) activity: Activity,
+    /// Whether the thread belongs to a Go program.
+    pub(in crate::workbench::tracer) is_go: bool,
+    /// Whether the thread is the [monitor](crate::workbench::tracer::go::monitor) of a Go program.
+    pub(in crate::workbench::tracer) is_monitor: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) enum State {
+    /// The thread runs, or is about to exit.
+    Running,
+    /// The thread waits for its turn.
+    Ready(Resume),
+    /// The thread waits for this event, its deadline or a signal.
+    Held(Wait),
+    /// The kernel resumes the thread when its child has started a program or exited.
+    Vfork(Pid),
+    /// A signal has [stopped](crate::workbench::tracer::signals::jobs) the thread's process.
+    Stopped,
+    /// A main thread that has exited before other threads of its process.
+    Zombie,
+}
+
+/// Where a thread is stopped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum Position {
+    /// Between two instructions of the program.
+    Program,
+    /// At the entry of its call, which the kernel has not made.
+    Entry,
+    /// At the exit of its call. If the call was interrupted, the kernel repeats it or runs a signal's handler.
+    Exit,
+}
+
+/// How a thread continues in its turn.
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) enum Resume {
+    /// From where it is stopped. At the entry of a call, the kernel makes the call.
+    Continue,
+    /// The tracer handles the call at whose entry the thread is stopped.
+    Dispatch,
+    /// The call returns this result.
+    Return(i64),
+    /// The thread receives its signals, and makes its call again unless a handler ends the call.
+    Repeat,
+    /// The call returns this result, unless it can succeed.
+    TimeOut(i64),
+}
+
+/// What a thread waits for, apart from its deadline and signals.
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) enum Wait {
+    Futex(FutexWait),
+    Sleep,
+    /// The thread spins or is busy. It waits for a later time or for input.
+    Turn,
+    Stdin,
+    /// A fault holds the thread. Only the deadline ends this wait.
+    Stall,
+    /// The call would block in the kernel.
+    Kernel,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) struct FutexWait {
+    pub(in crate::workbench::tracer) addr: u64,
+    pub(in crate::workbench::tracer) bits: u32,
+    /// Whether other processes may wake the futex.
+    pub(in crate::workbench::tracer) is_shared: bool,
+    /// Waiters with lower tickets have waited longer.
+    pub(in crate::workbench::tracer) ticket: u64,
+}
+
+/// The state of a call that takes several stops.
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Progress {
+    /// Whether the thread's next call is a repetition of this one.
+    pub(in crate::workbench::tracer) is_repeated: bool,
+    /// The number of a call that has blocked, but that the filter does not stop.
+    pub(in crate::workbench::tracer) untraced: Option<i64>,
+    /// Why the thread stops at the exit of the call.
+    pub(in crate::workbench::tracer) exit: Option<ExitStop>,
+    /// The code with which the call was last [suspended](Thread::suspend).
+    pub(in crate::workbench::tracer) restart_code: Option<i64>,
+    /// Bytes that earlier attempts have sent or received.
+    pub(in crate::workbench::tracer) transferred: u64,
+    /// Whether the call writes to a regular file.
+    pub(in crate::workbench::tracer) writes_file: bool,
+    pub(in crate::workbench::tracer) reads_boot_id: bool,
+    pub(in crate::workbench::tracer) disk_call: Option<Unfinished>,
+    /// What can end the wait of a call that would block.
+    pub(in crate::workbench::tracer) watch: Watch,
+    /// The number of [changes](super::blocked) at which the call could not succeed.
+    pub(in crate::workbench::tracer) checked: u64,
+    pub(in crate::workbench::tracer) fifo: FifoEnds,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) enum ExitStop {
+    /// The call is made without waiting. After its deadline, it returns this result.
+    Try {
+        timed_out: i64,
+    },
+    Observe,
+}
+
+/// Whether a signal may be pending for a thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum PendingSignal {
+    None,
+    Unchecked,
+    /// A signal is pending, but the thread blocks it during its wait.
+    Blocked,
+}
+
+/// Counts by which the tracer recognises a thread that never waits.
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Activity {
+    /// Number of calls that polled, yielded or read the time, since the thread last waited.
+    pub(super) spins: u32,
+    /// Number of further such calls that do not count, because the node has new input.
+    pub(super) free_spins: u32,
+    /// Number of consecutive short sleeps.
+    pub(in crate::workbench::tracer) short_sleeps: u32,
+    /// The thread's processor time at the latest tick that found it running, in nanoseconds.
+    pub(in crate::workbench::tracer) processor_time: u64,
+    /// The thread's processor time at the first tick after its latest stop, in nanoseconds.
+    pub(super) busy_since: Option<u64>,
+    /// Why a tick interrupted the thread.
+    pub(in crate::workbench::tracer) interrupted: Option<Interrupted>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum Interrupted {
+    /// The thread used much processor time without a stop.
+    Busy,
+    /// The thread waits in the kernel, in the call with this number.
+    Blocked(i64),
+}
+
+impl Thread {
+    /// Returns a running thread.
+    pub(in crate::workbench::tracer) fn new(tid: Pid, process: Pid, parent: Pid) -> Self {
+        Self {
+            tid,
+            process,
+            parent,
+            state: State::Running,
+            position: Position::Program,
+            call: None,
+            progress: Progress::default(),
+            deadline: NEVER,
+            expiry: Resume::Continue,
+            signal: PendingSignal::None,
+            exit_futex: 0,
+            activity: Activity::default(),
+            is_go: false,
+            is_monitor: false,
+        }
+    }
+
+    pub(super) const fn is_running(&self) -> bool {
+        matches!(self.state, State::Running)
+    }
+
+    pub(in crate::workbench::tracer) const fn is_held(&self) -> bool {
+        matches!(self.state, State::Held(_))
+    }
+
+    /// The registers at the entry of the call in which the thread is stopped.
+    pub(in crate::workbench::tracer) const fn call(&self) -> Call {
+        self.call.expect("the thread is in a call")
+    }
+
+    /// Notes the call at whose entry the thread has stopped.
+    pub(in crate::workbench::tracer) fn begin_call(&mut self, call: Call) {
+        let previous = self.call.replace(call);
+        let is_same = previous.is_some_and(|previous| previous.number() == call.number());
+        if !(is_same && self.progress.is_repeated) {
+            self.progress = Progress::default();
+            self.deadline = NEVER;
+        }
+        self.position = Position::Entry;
+    }
+
+    /// Holds the thread until an event or the deadline.
+    pub(in crate::workbench::tracer) fn hold(&mut self, wait: Wait, deadline: u64, expiry: Resume) {
+        self.state = State::Held(wait);
+        self.deadline = deadline;
+        self.expiry = expiry;
+
+        if !matches!(wait, Wait::Turn) {
+            self.activity.spins = 0;
+        }
+        // The call may have a mask of its own.
+        if self.signal == PendingSignal::Blocked {
+            self.signal = PendingSignal::Unchecked;
+        }
+    }
+}

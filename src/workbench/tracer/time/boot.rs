@@ -1,0 +1,36 @@
+//! The boots of a node's machine. A kill keeps the boot, and a power loss begins the next one.
+
+use fastrand::Rng;
+
+use super::epoch::Epochs;
+use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
+
+/// The time from a boot to the start of the node, in nanoseconds.
+const BOOT_TIME: u64 = 10 * SECOND;
+
+#[derive(Clone, Copy, Default)]
+pub(in crate::workbench::tracer) struct Boot {
+    /// The random bits of `boot_id`.
+    pub(in crate::workbench::tracer) id: u128,
+    /// The epoch of the monotonic clock. In their first boot, all nodes have that of the test.
+    monotonic: Option<i64>,
+}
+
+impl Boot {
+    pub(in crate::workbench::tracer) fn first(seed: u64) -> Self {
+        Self { id: Rng::with_seed(!seed).u128(..), monotonic: None }
+    }
+
+    /// Returns the boot after this one, whose node starts at this time of the test.
+    pub(in crate::workbench::tracer) fn next(self, now: u64) -> Self {
+        let mut rng = Rng::with_seed(self.id as u64);
+        // Many programs seed a generator from the time, so no two boots take exactly as long.
+        let uptime = BOOT_TIME + rng.u64(..MILLISECOND);
+        Self { id: rng.u128(..), monotonic: Some(uptime.cast_signed() - now.cast_signed()) }
+    }
+
+    /// Returns the epochs of a node in this boot.
+    pub(in crate::workbench::tracer) fn epochs(self, of_test: Epochs) -> Epochs {
+        Epochs { monotonic: self.monotonic.unwrap_or(of_test.monotonic), ..of_test }
+    }
+}

@@ -1,0 +1,158 @@
+//! The time that a node sees, and the deadlines of its threads and timers. All times are in nanoseconds.
+//!
+//! Each read of a clock takes [`READ_TIME`]. So a later read shows a later time, also in another node.
+
+use std::io;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use super::epoch::Clock;
+use super::timers::{Timer, TimerId};
+use super::vdso::READ_TIME;
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::signals::Receiver;
+use crate::workbench::tracer::threads::thread::{NEVER, Position, Resume, Wait};
+
+impl Node {
+    /// Advances the node's clock by a read, and returns what this clock shows.
+    pub(in crate::workbench::tracer) const fn read_clock(&mut self, clock: Clock) -> u64 {
+        self.clock += READ_TIME;
+        self.processor_clock += READ_TIME;
+        match clock {
+            Clock::Realtime => self.epochs.realtime + self.clock,
+            Clock::Monotonic => self.epochs.monotonic_at(self.clock),
+            Clock::Processor => self.processor_clock,
+        }
+    }
+
+    /// Advances the node's clock by the reads of a stopped thread from its clock page.
+    pub(in crate::workbench::tracer) fn count_reads(&mut self, index: usize) {
+        let thread = &self.threads[index];
+        if let Some(page) = self.pages.iter_mut().find(|page| page.process == thread.process) {
+            let elapsed = page.take_elapsed(thread.tid);
+            self.clock += elapsed;
+            self.processor_clock += elapsed;
+        }
+    }
+
+    /// Writes the time to the clock page of a thread's process.
+    pub(in crate::workbench::tracer) fn show_time(&mut self, index: usize) {
+        let thread = &self.threads[index];
+        if let Some(page) = self.pages.iter_mut().find(|page| page.process == thread.process) {
+            page.show(thread.tid, self.epochs, self.clock);
+        }
+    }
+
+    /// Handles a thread that has read the processor's clock. If it does so in a loop, it has to wait.
+    pub(in crate::workbench::tracer) fn handle_rdtsc(&mut self, index: usize) -> io::Result<()> {
+        self.read_clock(Clock::Monotonic);
+        self.show_time(index);
+
+        let deadline = self.spin(index);
+        let thread = &mut self.threads[index];
+        let Some(deadline) = deadline else { return thread.resume() };
+        thread.position = Position::Program;
+        thread.hold(Wait::Turn, deadline, Resume::Continue);
+        Ok(())
+    }
+
+    /// Converts a timeout to the time of the test.
+    pub(in crate::workbench::tracer) const fn deadline_after(&self, nanos: u64) -> u64 {
+        self.clock.saturating_add(nanos)
+    }
+
+    /// Converts the timeout at an address to the time of the test. A null pointer means no timeout.
+    ///
+    /// Returns `None` if the `timespec` is invalid.
+    pub(in crate::workbench::tracer) fn deadline_after_timespec(&self, tid: Pid, addr: u64) -> Option<u64> {
+        if addr == 0 { Some(NEVER) } else { Some(self.deadline_after(memory::read_timespec(tid, addr)?)) }
+    }
+
+    /// Converts the time of a clock at an address in the same way.
+    pub(in crate::workbench::tracer) fn deadline_at_timespec(
+        &self,
+        tid: Pid,
+        addr: u64,
+        clock: Clock,
+    ) -> Option<u64> {
+        if addr == 0 {
+            Some(NEVER)
+        } else {
+            Some(self.epochs.since_start(clock, memory::read_timespec(tid, addr)?))
+        }
+    }
+
+    /// Time of the node's next timeout, timer or turn. A paused node has no next time.
+    pub(in crate::workbench::tracer) fn next_due(&self) -> Option<u64> {
+        if self.is_paused {
+            return None;
+        }
+        let due = self.idle_until.unwrap_or_else(|| self.earliest_deadline());
+        (due != NEVER).then(|| self.undrifted(due))
+    }
+
+    /// The earliest deadline of the node, or [`NEVER`].
+    pub(in crate::workbench::tracer) fn earliest_deadline(&self) -> u64 {
+        let waits = self.threads.iter().filter(|thread| thread.is_held()).map(|thread| self.due(thread));
+        waits.fold(self.timers.next_due(), u64::min)
+    }
+
+    /// Sets the time, and ends the waits and timers that are due.
+    pub(in crate::workbench::tracer) fn handle_timeout(&mut self, now: u64) {
+        if self.effort.is_busy() && !self.is_paused {
+            self.processor_clock += now.saturating_sub(self.clock);
+        }
+        self.drift_clock(now);
+        self.now = now;
+        self.clock = self.clock.max(now);
+        self.effort.begin_instant(now);
+        if self.is_paused || self.idle_until.is_some_and(|until| until >= now) {
+            return;
+        }
+
+        self.idle_until = None;
+        self.expire_timers(now);
+        self.end_due_waits(now);
+    }
+
+    /// Ends the waits that are due, in the order of their deadlines.
+    fn end_due_waits(&mut self, now: u64) {
+        let mut ended = Vec::new();
+        for (index, thread) in self.threads.iter().enumerate().filter(|(_, thread)| thread.is_held()) {
+            let due = self.due(thread);
+            if due < now {
+                ended.push((due, index));
+            }
+        }
+
+        ended.sort_unstable();
+        for (_, index) in ended {
+            self.end_wait(index);
+        }
+    }
+
+    /// Expires the timers that are due before `now`.
+    pub(in crate::workbench::tracer) fn expire_timers(&mut self, now: u64) {
+        while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now, self.processor_clock + 1)
+        {
+            if let TimerId::File(fd) = id {
+                self.expire_timerfd(process, fd);
+            } else if let Ok(signal) = Signal::try_from(signal) {
+                let _ = kill(process, signal);
+                self.note_signal(Receiver::Process(process));
+                self.wake_receiver();
+            }
+        }
+    }
+
+    fn expire_timerfd(&mut self, process: Pid, fd: i32) {
+        self.note_change();
+        if !self.descriptors.expire_timerfd(process, fd)
+            && !self.timers.expired_files.contains(&(process, fd))
+        {
+            self.timers.expired_files.push((process, fd));
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! The timers of a node's processes. All times are in nanoseconds since the start of the test, or in the
+//! node's processor time.
+
+use nix::unistd::Pid;
+
+use super::epoch::Clock;
+use crate::workbench::tracer::threads::thread::NEVER;
+
+/// Maximum timers of a node.
+const TIMERS_MAX: usize = 65_536;
+
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Timers {
+    timers: Vec<Timer>,
+    /// The `timerfd`s that have expired, but that only a thread of their process can make readable.
+    pub(in crate::workbench::tracer) expired_files: Vec<(Pid, i32)>,
+}
+
+#[derive(Clone, Copy)]
+pub(in crate::workbench::tracer) struct Timer {
+    pub(in crate::workbench::tracer) process: Pid,
+    pub(in crate::workbench::tracer) id: TimerId,
+    pub(in crate::workbench::tracer) clock: Clock,
+    /// The signal that the timer sends, or 0.
+    pub(in crate::workbench::tracer) signal: i32,
+    /// The next expiry, or [`NEVER`].
+    pub(in crate::workbench::tracer) due: u64,
+    /// 0 if the timer expires only once.
+    pub(in crate::workbench::tracer) period: u64,
+    /// Number of expiries since the timer was set or read.
+    pub(in crate::workbench::tracer) expiries: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum TimerId {
+    /// A timer of `alarm` and `setitimer`, such as `ITIMER_REAL`.
+    Interval(i32),
+    /// A timer of `timer_create`, with its number.
+    Posix(i32),
+    /// A `timerfd`, with its descriptor.
+    File(i32),
+}
+
+impl Timer {
+    pub(in crate::workbench::tracer) const fn stopped(
+        process: Pid,
+        id: TimerId,
+        clock: Clock,
+        signal: i32,
+    ) -> Self {
+        Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0 }
+    }
+
+    /// Selects the time that this timer follows.
+    pub(in crate::workbench::tracer) fn time_of(&self, now: u64, processor_time: u64) -> u64 {
+        if self.clock == Clock::Processor { processor_time } else { now }
+    }
+
+    /// The time until the next expiry. It is 0 only if the timer is stopped.
+    pub(in crate::workbench::tracer) fn time_left(&self, now: u64) -> u64 {
+        if self.due == NEVER { 0 } else { self.due.saturating_sub(now).max(1) }
+    }
+
+    /// The time of the next expiry. Processor time passes only while a thread is busy, and its turns end the wait.
+    fn next_expiry(&self) -> u64 {
+        if self.clock == Clock::Processor { NEVER } else { self.due }
+    }
+}
+
+impl Timers {
+    pub(in crate::workbench::tracer) fn find(&mut self, process: Pid, id: TimerId) -> Option<&mut Timer> {
+        self.timers.iter_mut().find(|timer| timer.process == process && timer.id == id)
+    }
+
+    /// Adds a timer. Returns `None` at the limit of timers.
+    pub(in crate::workbench::tracer) fn add(&mut self, timer: Timer) -> Option<&mut Timer> {
+        if self.timers.len() == TIMERS_MAX {
+            return None;
+        }
+        self.timers.push(timer);
+        self.timers.last_mut()
+    }
+
+    /// Removes the timers of a process whose ids match.
+    pub(in crate::workbench::tracer) fn remove(&mut self, process: Pid, matches: impl Fn(TimerId) -> bool) {
+        self.timers.retain(|timer| timer.process != process || !matches(timer.id));
+        self.expired_files.retain(|&(owner, fd)| owner != process || !matches(TimerId::File(fd)));
+    }
+
+    pub(in crate::workbench::tracer) const fn has_expired_files(&self) -> bool {
+        !self.expired_files.is_empty()
+    }
+
+    pub(super) fn deadlines(&mut self) -> impl Iterator<Item = &mut u64> {
+        self.timers.iter_mut().map(|timer| &mut timer.due)
+    }
+
+    pub(in crate::workbench::tracer) fn next_due(&self) -> u64 {
+        self.timers.iter().map(Timer::next_expiry).min().unwrap_or(NEVER)
+    }
+
+    /// Returns a timer that is due before the time of its clock, and sets its next expiry.
+    pub(super) fn pop_due(&mut self, now: u64, processor_time: u64) -> Option<Timer> {
+        let timer = self.timers.iter_mut().find(|timer| timer.due < timer.time_of(now, processor_time))?;
+        let now = timer.time_of(now, processor_time);
+        if let Some(missed) = (now - timer.due).checked_div(timer.period) {
+            timer.expiries += missed + 1;
+            timer.due = timer.due.saturating_add((missed + 1).saturating_mul(timer.period));
+        } else {
+            timer.expiries += 1;
+            timer.due = NEVER;
+        }
+        Some(*timer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timers_are_refused_at_the_limit() {
+        let timer = Timer::stopped(Pid::from_raw(1), TimerId::Posix(0), Clock::Monotonic, 0);
+        let mut timers = Timers::default();
+        let added = std::iter::from_fn(|| timers.add(timer).map(drop)).count();
+        assert_eq!(added, TIMERS_MAX);
+    }
+}
