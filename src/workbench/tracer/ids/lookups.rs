@@ -11,22 +11,22 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::ptrace::filter::filter_for;
+use crate::workbench::tracer::ptrace::filter::lookup_filter;
 use crate::workbench::tracer::ptrace::inject::run_call;
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::syscalls::{path, process};
+use crate::workbench::tracer::syscalls::table;
 
 /// Bytes of a `struct sock_fprog`.
 const HEADER_BYTES: u64 = 16;
 
-static FILTER: LazyLock<Vec<[u8; 8]>> = LazyLock::new(|| filter_for(path::lookups()));
+static FILTER: LazyLock<Vec<[u8; 8]>> = LazyLock::new(lookup_filter);
 
 impl Node {
     /// Gives the filter to a thread at the entry of a call, if it needs it. Returns whether it has made calls for this.
     pub(in crate::workbench::tracer) fn trace_lookups(&mut self, index: usize) -> bool {
         let thread = &mut self.threads[index];
         let call = thread.call();
-        if process::returns_own_id(&call) {
+        if table::find(&call).returns_own_id {
             self.ids.publish();
         }
         // Runtimes ask for the id of each thread, and keep it to themselves. Python does so before most imports.

@@ -13,6 +13,8 @@ pub(in crate::workbench::tracer) enum Condition {
     IsVirtual {
         arg: u8,
     },
+    /// At least one of these arguments, by its index, is above its value. The comparison is unsigned.
+    AnyAbove(&'static [(u8, i32)]),
     OneOf {
         arg: u8,
         values: &'static [i32],
@@ -38,6 +40,9 @@ impl Condition {
         match self {
             Self::Always => Ok(Vec::new()),
             Self::IsVirtual { arg } => Ok(vec![rule(arg, SeccompCmpOp::Gt, REAL_MAX)?]),
+            Self::AnyAbove(limits) => {
+                limits.iter().map(|&(arg, value)| rule(arg, SeccompCmpOp::Gt, value)).collect()
+            }
             Self::OneOf { arg, values } => {
                 values.iter().map(|&value| rule(arg, SeccompCmpOp::Eq, value)).collect()
             }

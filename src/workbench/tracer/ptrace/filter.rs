@@ -3,98 +3,11 @@
 use std::collections::BTreeMap;
 
 use nix::libc;
-use seccompiler::{
-    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, sock_filter,
-};
+use seccompiler::{BackendError, BpfProgram, SeccompAction, SeccompFilter, SeccompRule, sock_filter};
 
 use super::condition::Condition;
 use crate::workbench::tracer::arch::{self, TARGET};
-use crate::workbench::tracer::syscalls::{disk_call, file, path, process};
-
-/// Maximum bytes that one write puts into a pipe completely or not at all.
-const PIPE_BUF: u64 = 4096;
-
-/// System calls that always stop the thread. If another call blocks, a tick finds it.
-const TRACED: &[i64] = &[
-    libc::SYS_clock_gettime,
-    libc::SYS_gettimeofday,
-    libc::SYS_clock_settime,
-    libc::SYS_settimeofday,
-    libc::SYS_adjtimex,
-    libc::SYS_clock_adjtime,
-    arch::SYS_TIME,
-    libc::SYS_clock_nanosleep,
-    libc::SYS_nanosleep,
-    libc::SYS_futex,
-    arch::SYS_EPOLL_WAIT,
-    libc::SYS_epoll_pwait,
-    libc::SYS_epoll_pwait2,
-    arch::SYS_POLL,
-    libc::SYS_ppoll,
-    arch::SYS_SELECT,
-    libc::SYS_pselect6,
-    libc::SYS_read,
-    libc::SYS_readv,
-    libc::SYS_writev,
-    libc::SYS_recvfrom,
-    libc::SYS_recvmsg,
-    libc::SYS_recvmmsg,
-    libc::SYS_sendto,
-    libc::SYS_sendmsg,
-    libc::SYS_sendmmsg,
-    libc::SYS_accept,
-    libc::SYS_accept4,
-    libc::SYS_connect,
-    libc::SYS_listen,
-    libc::SYS_flock,
-    libc::SYS_fsync,
-    libc::SYS_fdatasync,
-    libc::SYS_msync,
-    libc::SYS_sync,
-    libc::SYS_syncfs,
-    libc::SYS_semop,
-    libc::SYS_semtimedop,
-    libc::SYS_msgsnd,
-    libc::SYS_msgrcv,
-    libc::SYS_mq_timedsend,
-    libc::SYS_mq_timedreceive,
-    libc::SYS_sched_yield,
-    libc::SYS_sched_getaffinity,
-    libc::SYS_getcpu,
-    libc::SYS_rseq,
-    libc::SYS_getrandom,
-    libc::SYS_getpid,
-    libc::SYS_wait4,
-    libc::SYS_waitid,
-    libc::SYS_kill,
-    libc::SYS_tkill,
-    libc::SYS_tgkill,
-    libc::SYS_rt_sigqueueinfo,
-    libc::SYS_rt_tgsigqueueinfo,
-    libc::SYS_pidfd_send_signal,
-    libc::SYS_rt_sigtimedwait,
-    libc::SYS_rt_sigsuspend,
-    arch::SYS_SIGNALFD,
-    libc::SYS_signalfd4,
-    arch::SYS_PAUSE,
-    arch::SYS_ALARM,
-    libc::SYS_setitimer,
-    libc::SYS_getitimer,
-    libc::SYS_timer_create,
-    libc::SYS_timer_settime,
-    libc::SYS_timer_gettime,
-    libc::SYS_timer_delete,
-    libc::SYS_timerfd_create,
-    libc::SYS_timerfd_settime,
-    libc::SYS_timerfd_gettime,
-    libc::SYS_exit,
-    libc::SYS_exit_group,
-    libc::SYS_io_uring_setup,
-    libc::SYS_futex_waitv,
-    arch::SYS_FUTEX_WAKE,
-    arch::SYS_FUTEX_WAIT,
-];
+use crate::workbench::tracer::syscalls::table;
 
 /// The calls that a filter stops, in addition to those that virtual time needs.
 #[derive(Clone, Copy, Default)]
@@ -121,45 +34,36 @@ pub(in crate::workbench::tracer) fn filter(scope: FilterScope) -> Vec<[u8; 8]> {
     arch::FILTER_PREFIX.iter().chain(&rules).map(encode).collect()
 }
 
-/// Returns the instructions of a filter that stops only these calls.
-pub(in crate::workbench::tracer) fn filter_for(
-    calls: impl Iterator<Item = (i64, Condition)>,
-) -> Vec<[u8; 8]> {
-    let rules: Result<_, _> = calls.map(|(call, condition)| Ok((call, condition.rules()?))).collect();
-    rules.and_then(assemble).expect("the rules are constant and valid").iter().map(encode).collect()
+/// Returns the instructions of the [filter for lookups](crate::workbench::tracer::ids::lookups).
+pub(in crate::workbench::tracer) fn lookup_filter() -> Vec<[u8; 8]> {
+    let lookups = table::all().filter_map(|syscall| Some((syscall.number, syscall.stops_as_lookup?)));
+    rules(lookups).and_then(assemble).expect("the rules are constant and valid").iter().map(encode).collect()
 }
 
 fn compile(scope: FilterScope) -> Result<BpfProgram, BackendError> {
-    const STDERR: u64 = 2;
-    let is_command = |command: i32| rule(1, SeccompCmpOp::Eq, command.cast_unsigned().into());
+    const IS_STDERR: Condition = Condition::OneOf { arg: 0, values: &[libc::STDERR_FILENO] };
 
-    // A call without rules always matches.
-    let mut rules: BTreeMap<_, _> = TRACED.iter().map(|&call| (call, Vec::new())).collect();
-    // A short line on stdout or stderr needs no stop: it is written completely or not at all.
-    rules.insert(
-        libc::SYS_write,
-        vec![rule(0, SeccompCmpOp::Gt, STDERR)?, rule(2, SeccompCmpOp::Gt, PIPE_BUF)?],
-    );
-    let commands = [libc::F_SETLKW, libc::F_OFD_SETLKW, libc::F_SETOWN];
-    rules.insert(libc::SYS_fcntl, commands.into_iter().map(is_command).collect::<Result<_, _>>()?);
-    for (call, condition) in process::traced().chain(file::traced()).chain(path::traced()) {
-        rules.insert(call, condition.rules()?);
-    }
-    if scope.has_disk_faults {
-        for (call, condition) in disk_call::traced() {
-            rules.insert(call, condition.rules()?);
-        }
-    }
+    let mut rules = rules(table::all().filter_map(|syscall| {
+        let for_faults = syscall.stops_for_disk_faults.filter(|_| scope.has_disk_faults);
+        Some((syscall.number, for_faults.or(syscall.stops)?))
+    }))?;
+
     let writes = rules.entry(libc::SYS_write).or_default();
     match scope {
+        // A call without rules always matches.
         FilterScope { writes: TracedWrites::All, .. } | FilterScope { has_disk_faults: true, .. } => {
-            writes.clear()
+            writes.clear();
         }
-        FilterScope { writes: TracedWrites::Stderr, .. } => writes.push(rule(0, SeccompCmpOp::Eq, STDERR)?),
+        FilterScope { writes: TracedWrites::Stderr, .. } => writes.extend(IS_STDERR.rules()?),
         FilterScope { writes: TracedWrites::None, .. } => {}
     }
-
     assemble(rules)
+}
+
+fn rules(
+    calls: impl Iterator<Item = (i64, Condition)>,
+) -> Result<BTreeMap<i64, Vec<SeccompRule>>, BackendError> {
+    calls.map(|(number, condition)| Ok((number, condition.rules()?))).collect()
 }
 
 /// Gives a call without rules one instruction in place of five: a long filter slows down the start of a node.
@@ -183,11 +87,6 @@ fn assemble(rules: BTreeMap<i64, Vec<SeccompRule>>) -> Result<BpfProgram, Backen
     program.extend(allow);
     program.push(instruction(libc::BPF_RET | libc::BPF_K, 0, libc::SECCOMP_RET_TRACE));
     Ok(program)
-}
-
-/// Returns a rule that compares the lower 32 bits of the argument with this index.
-fn rule(index: u8, comparison: SeccompCmpOp, value: u64) -> Result<SeccompRule, BackendError> {
-    SeccompRule::new(vec![SeccompCondition::new(index, SeccompCmpArgLen::Dword, comparison, value)?])
 }
 
 /// Returns the bytes of an instruction, as in `linux/filter.h`.

@@ -12,7 +12,6 @@ use crate::workbench::tracer::arch::{self, Call, int};
 use crate::workbench::tracer::disk::{Change, PAGE_BYTES, WHOLE_FILE};
 use crate::workbench::tracer::faults::Faults;
 use crate::workbench::tracer::files::paths;
-use crate::workbench::tracer::ptrace::condition::Condition;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{Mapping, OpenFile, file_name, shared_mappings};
 
@@ -20,23 +19,6 @@ use crate::workbench::tracer::ptrace::procfs::{Mapping, OpenFile, file_name, sha
 const LINKS_MAX: usize = 40;
 
 const NEVER_SHORT: Range<u64> = 0..0;
-
-/// The calls that stop a thread only in a test with faults of the disk.
-const ONLY_FOR_FAULTS: &[(i64, Condition)] = &[
-    (libc::SYS_splice, Condition::Always),
-    (libc::SYS_openat2, Condition::Always),
-    (libc::SYS_io_submit, Condition::Always),
-    (libc::SYS_mmap, Condition::HasAny { arg: 3, flags: &[libc::MAP_SHARED] }),
-    (libc::SYS_mprotect, Condition::HasAny { arg: 2, flags: &[libc::PROT_WRITE] }),
-];
-
-pub(in crate::workbench::tracer) fn traced() -> impl Iterator<Item = (i64, Condition)> {
-    ONLY_FOR_FAULTS.iter().copied()
-}
-
-pub(in crate::workbench::tracer) fn is_traced_only_for_faults(call: &Call) -> bool {
-    traced().any(|(number, _)| number == call.number())
-}
 
 /// A call that changes the data folder, or makes it durable.
 pub(super) enum DiskCall {

@@ -20,8 +20,16 @@ impl Node {
         self.descriptors.file(thread.process, thread.tid, int(fd))
     }
 
-    /// `read` and `readv`.
     pub(super) fn read(&mut self, index: usize, call: &Call) -> Action {
+        if self.reads_signals(self.threads[index].tid, call) {
+            Action::block(call)
+        } else {
+            self.readv(index, call)
+        }
+    }
+
+    /// `readv`, and `read` of any file but a `signalfd`.
+    pub(super) fn readv(&mut self, index: usize, call: &Call) -> Action {
         let [fd, _buffer, count, ..] = call.args();
         let process = self.threads[index].process;
         match self.file(index, fd) {
@@ -62,6 +70,12 @@ impl Node {
         let [fd, buffer, ..] = call.args();
         let tid = self.threads[index].tid;
         let process = self.threads[index].process;
+        if self.reads_signals(tid, call) {
+            return self.finish_read_signals(tid, call, result);
+        }
+        if self.reads_boot_id(index) {
+            return self.finish_read_boot_id(tid, call, result);
+        }
         let Ok(length @ 1..) = usize::try_from(result) else { return Action::Return(result) };
 
         if let Some(timer) = self.timers.find(process, TimerId::File(int(fd)))
@@ -78,6 +92,13 @@ impl Node {
                 memory::write(tid, buffer, &uuid.as_bytes()[..length.min(uuid.len())]);
             }
             _ => {}
+        }
+        Action::Return(result)
+    }
+
+    pub(super) fn finish_readv(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        if self.reads_boot_id(index) {
+            return self.finish_read_boot_id(self.threads[index].tid, call, result);
         }
         Action::Return(result)
     }

@@ -47,15 +47,16 @@ impl Node {
         self.try_poll(call.with_args(&[epoll, events, events_max, NO_TIMEOUT]), Some(deadline))
     }
 
-    pub(super) fn epoll_pwait2(&self, tid: Pid, call: &Call) -> Action {
+    pub(super) fn epoll_pwait2(&mut self, index: usize, call: &Call) -> Action {
         let [epoll, events, events_max, timeout, ..] = call.args();
+        let tid = self.threads[index].tid;
         self.try_poll(
             call.with_args(&[epoll, events, events_max, 0]),
             self.deadline_after_timespec(tid, timeout),
         )
     }
 
-    pub(super) fn poll(&self, call: &Call) -> Action {
+    pub(super) fn poll(&mut self, _: usize, call: &Call) -> Action {
         let [fds, count, timeout, ..] = call.args();
         self.try_poll(
             call.with_args(&[fds, count, NO_TIMEOUT]),
@@ -63,14 +64,16 @@ impl Node {
         )
     }
 
-    pub(super) fn ppoll(&self, tid: Pid, call: &Call) -> Action {
+    pub(super) fn ppoll(&mut self, index: usize, call: &Call) -> Action {
         let [fds, count, timeout, ..] = call.args();
+        let tid = self.threads[index].tid;
         self.try_poll(call.with_args(&[fds, count, 0]), self.deadline_after_timespec(tid, timeout))
     }
 
     /// `select` and `pselect6`.
-    pub(super) fn select(&self, tid: Pid, call: &Call) -> Action {
+    pub(super) fn select(&mut self, index: usize, call: &Call) -> Action {
         let [count, read_set, write_set, error_set, timeout, _] = call.args();
+        let tid = self.threads[index].tid;
         let deadline = if call.number() == arch::SYS_SELECT && timeout != 0 {
             memory::read_timeval(tid, timeout).map(|nanos| self.deadline_after(nanos))
         } else {
@@ -108,21 +111,6 @@ impl Node {
             Err(_) => NEVER,
         }
     }
-}
-
-/// Whether a thread can make this call in a loop without ever waiting.
-pub(super) const fn is_poll(call: &Call) -> bool {
-    matches!(
-        call.number(),
-        arch::SYS_EPOLL_WAIT
-            | libc::SYS_epoll_pwait
-            | libc::SYS_epoll_pwait2
-            | arch::SYS_POLL
-            | libc::SYS_ppoll
-            | arch::SYS_SELECT
-            | libc::SYS_pselect6
-            | libc::SYS_sched_yield
-    )
 }
 
 /// Returns the events without which a blocked call cannot succeed, if they are known and few.

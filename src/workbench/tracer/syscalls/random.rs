@@ -13,8 +13,9 @@ use crate::workbench::tracer::ptrace::procfs::OpenFile;
 const RANDOM_MAX: u64 = 32 * 1024 * 1024 - 1;
 
 impl Node {
-    pub(super) fn getrandom(&mut self, tid: Pid, call: &Call) -> Action {
+    pub(super) fn getrandom(&mut self, index: usize, call: &Call) -> Action {
         let [addr, length, ..] = call.args();
+        let tid = self.threads[index].tid;
         Action::Return(self.fill(tid, Buffer { addr, length }))
     }
 

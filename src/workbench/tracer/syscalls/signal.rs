@@ -15,34 +15,25 @@ use crate::workbench::tracer::ptrace::procfs::{field, file_name};
 use crate::workbench::tracer::signals::Receiver;
 
 impl Node {
-    pub(super) fn sigtimedwait(&self, tid: Pid, call: &Call) -> Action {
+    pub(super) fn sigtimedwait(&mut self, index: usize, call: &Call) -> Action {
         let [set, info, timeout, ..] = call.args();
+        let tid = self.threads[index].tid;
         let Some(deadline) = self.deadline_after_timespec(tid, timeout) else { return Action::Make };
         Action::Try { call: call.with_args(&[set, info, 0]), deadline, timed_out: failure(libc::EAGAIN) }
     }
 
-    pub(super) fn finish_sigtimedwait(&self, tid: Pid, call: &Call, result: i64) -> Action {
+    pub(super) fn finish_sigtimedwait(&mut self, index: usize, call: &Call, result: i64) -> Action {
         let [_set, info, ..] = call.args();
+        let tid = self.threads[index].tid;
         if result > 0 && info != 0 {
             self.show_sender(tid, info);
         }
         Action::Return(result)
     }
 
-    /// `kill`, `rt_sigqueueinfo` and `tkill`.
-    pub(super) fn kill(&self, call: &Call) -> Action {
-        let [receiver, ..] = call.args();
-        Action::Observe(call.with_args(&[self.real_arg(receiver)]))
-    }
-
-    /// `tgkill` and `rt_tgsigqueueinfo`.
-    pub(super) fn tgkill(&self, call: &Call) -> Action {
-        let [process, thread, ..] = call.args();
-        Action::Observe(call.with_args(&[self.real_arg(process), self.real_arg(thread)]))
-    }
-
     /// Wakes the receiver of a signal that a call has sent.
-    pub(super) fn finish_kill(&mut self, tid: Pid, call: &Call, result: i64) -> Action {
+    pub(super) fn finish_kill(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let tid = self.threads[index].tid;
         let real = |id| Pid::from_raw(self.real_id(int(id)));
         let (receiver, signal) = match (call.number(), call.args()) {
             (libc::SYS_tkill, [thread, signal, ..])
@@ -76,7 +67,7 @@ impl Node {
     }
 
     /// `signalfd` and `signalfd4`.
-    pub(super) fn signalfd(&mut self) -> Action {
+    pub(super) fn signalfd(&mut self, _: usize, _: &Call) -> Action {
         self.descriptors.has_signalfd = true;
         Action::Make
     }

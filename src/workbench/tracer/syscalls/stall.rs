@@ -1,9 +1,6 @@
 //! Holds threads at system calls, so that other threads overtake them.
 
-use nix::libc;
-
 use crate::workbench::tracer::action::Action;
-use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::threads::thread::{Resume, Wait};
 
@@ -14,10 +11,7 @@ const WAKE_STALL_CHANCE: f64 = 0.3;
 
 impl Node {
     /// Draws whether a thread stalls before its call.
-    pub(super) fn stall_before(&mut self, call: &Call) -> Option<Action> {
-        if !may_stall(call) {
-            return None;
-        }
+    pub(super) fn stall_before(&mut self) -> Option<Action> {
         Some(stall(self.clock + self.faults.draw_stall(STALL_CHANCE)?, Resume::Dispatch))
     }
 
@@ -38,19 +32,6 @@ impl Node {
             None => Action::Return(woken),
         }
     }
-}
-
-/// Whether a stall at this call can change the order of threads. Runtimes make the other calls for their own purposes.
-const fn may_stall(call: &Call) -> bool {
-    !matches!(
-        call.number(),
-        libc::SYS_nanosleep
-            | libc::SYS_clock_nanosleep
-            | libc::SYS_clock_gettime
-            | libc::SYS_gettimeofday
-            | libc::SYS_sched_yield
-            | libc::SYS_exit
-    )
 }
 
 pub(super) const fn stall(deadline: u64, expiry: Resume) -> Action {

@@ -124,7 +124,7 @@ impl Node {
     }
 
     /// Forgets an earlier timer that had the descriptor of a new one.
-    pub(super) fn finish_timerfd_create(&mut self, index: usize, fd: i64) -> Action {
+    pub(super) fn finish_timerfd_create(&mut self, index: usize, _: &Call, fd: i64) -> Action {
         self.timers.remove(self.threads[index].process, |id| id == TimerId::File(fd as i32));
         Action::Return(fd)
     }

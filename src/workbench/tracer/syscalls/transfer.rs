@@ -16,7 +16,7 @@ const IOVEC_BYTES: u64 = 16;
 
 impl Node {
     /// `write`, `writev`, `sendto`, `sendmsg`, `recvfrom` and `recvmsg`.
-    pub(super) fn transfer(&self, index: usize, call: &Call) -> Action {
+    pub(super) fn transfer(&mut self, index: usize, call: &Call) -> Action {
         let thread = &self.threads[index];
         let call = match thread.progress.transferred {
             0 => *call,

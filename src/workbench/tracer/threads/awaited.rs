@@ -8,11 +8,13 @@ use nix::unistd::Pid;
 use super::thread::{NEVER, State, Thread, Wait};
 use crate::time::Instant;
 use crate::workbench::history::Names;
-use crate::workbench::tracer::arch::{self, Call, int, uint};
+use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::files::connections::Connection;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::file_name;
+use crate::workbench::tracer::syscalls::syscall::Awaited;
+use crate::workbench::tracer::syscalls::table;
 
 /// Maximum descriptors of a call that are examined.
 const DESCRIPTORS_MAX: u32 = 1024;
@@ -20,22 +22,6 @@ const DESCRIPTORS_MAX: u32 = 1024;
 /// Maximum kinds of waits in a description, and kinds of files in a wait.
 const WAITS_MAX: usize = 5;
 const FILES_MAX: usize = 3;
-
-/// The part of a call's arguments that determines what the call waits for.
-#[derive(Clone, Copy)]
-enum Target {
-    /// The descriptor in the first argument.
-    Input,
-    Output,
-    /// The descriptors of `poll`, `select` or an epoll instance.
-    Array,
-    Sets,
-    Epoll,
-    /// Something that only the node can cause.
-    Private(&'static str),
-    /// Something that other programs can cause, too.
-    Shared(&'static str),
-}
 
 impl Node {
     /// Returns a text such as `2 threads wait for a lock or condition (futex), 1 thread waits for stdin (read)`.
@@ -99,10 +85,13 @@ impl Node {
 
     /// Returns `None` for a poll without descriptors.
     fn describe_target(&self, thread: &Thread) -> Option<String> {
-        let prefix = match classify(&thread.call()).1 {
-            Target::Private(text) | Target::Shared(text) => return Some(text.to_owned()),
-            Target::Output => "room in ",
-            _ => "",
+        let prefix = match awaited(&thread.call()) {
+            Awaited::Child => return Some("a child process".to_owned()),
+            Awaited::Signal => return Some("a signal".to_owned()),
+            Awaited::Timeout => return Some("a timeout".to_owned()),
+            Awaited::Shared(text) => return Some(text.to_owned()),
+            Awaited::Output => "room in ",
+            Awaited::Input | Awaited::Array | Awaited::Sets | Awaited::Epoll => "",
         };
 
         let mut files: Vec<_> = descriptors(thread).map(|fd| self.describe_file(thread.tid, fd)).collect();
@@ -132,7 +121,7 @@ impl Node {
         self.blocked_threads().find_map(|thread| {
             let call = thread.call();
             // Go adds each socket to its epoll instance, but a goroutine tries to read before it waits.
-            let has_all_sockets = thread.is_go && matches!(classify(&call).1, Target::Epoll);
+            let has_all_sockets = thread.is_go && matches!(awaited(&call), Awaited::Epoll);
             let is_awaited = |connection: &&Connection| connection.was_read || !has_all_sockets;
 
             let mut outside =
@@ -150,7 +139,7 @@ impl Node {
                     || name.as_os_str() == "anon_inode:inotify"
                     || self.connections.find_outside(thread.tid, fd).is_some()
             };
-            matches!(classify(&thread.call()).1, Target::Shared(_)) || descriptors(thread).any(is_shared)
+            matches!(awaited(&thread.call()), Awaited::Shared(_)) || descriptors(thread).any(is_shared)
         })
     }
 
@@ -204,72 +193,25 @@ impl Activity {
 }
 
 fn call_name(call: &Call) -> String {
-    match classify(call).0 {
-        "" => format!("system call {}", call.number()),
-        name => name.to_owned(),
-    }
+    table::find(call)
+        .wait
+        .map_or_else(|| format!("system call {}", call.number()), |(name, _)| name.to_owned())
 }
 
-/// Returns the name and the target of a call that can wait. The name of another call is empty.
-const fn classify(call: &Call) -> (&'static str, Target) {
-    const CHILD: Target = Target::Private("a child process");
-    const SIGNAL: Target = Target::Private("a signal");
-    const TIME: Target = Target::Private("a timeout");
-    const FILE_LOCK: Target = Target::Shared("a file lock");
-    const SEMAPHORE: Target = Target::Shared("a semaphore");
-    const QUEUE: Target = Target::Shared("a message queue");
-
-    match call.number() {
-        libc::SYS_read => ("read", Target::Input),
-        libc::SYS_readv => ("readv", Target::Input),
-        libc::SYS_recvfrom => ("recvfrom", Target::Input),
-        libc::SYS_recvmsg => ("recvmsg", Target::Input),
-        libc::SYS_recvmmsg => ("recvmmsg", Target::Input),
-        libc::SYS_write => ("write", Target::Output),
-        libc::SYS_writev => ("writev", Target::Output),
-        libc::SYS_sendto => ("sendto", Target::Output),
-        libc::SYS_sendmsg => ("sendmsg", Target::Output),
-        libc::SYS_sendmmsg => ("sendmmsg", Target::Output),
-        libc::SYS_connect => ("connect", Target::Input),
-        libc::SYS_accept | libc::SYS_accept4 => ("accept", Target::Shared("a connection")),
-
-        arch::SYS_POLL | libc::SYS_ppoll => ("poll", Target::Array),
-        arch::SYS_SELECT | libc::SYS_pselect6 => ("select", Target::Sets),
-        arch::SYS_EPOLL_WAIT | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 => {
-            ("epoll_wait", Target::Epoll)
-        }
-
-        libc::SYS_futex => ("futex", Target::Shared("a lock or condition")),
-        libc::SYS_nanosleep => ("nanosleep", TIME),
-        libc::SYS_clock_nanosleep => ("clock_nanosleep", TIME),
-        libc::SYS_wait4 => ("wait4", CHILD),
-        libc::SYS_waitid => ("waitid", CHILD),
-        arch::SYS_PAUSE => ("pause", SIGNAL),
-        libc::SYS_rt_sigsuspend => ("sigsuspend", SIGNAL),
-        libc::SYS_rt_sigtimedwait => ("sigtimedwait", SIGNAL),
-
-        libc::SYS_flock => ("flock", FILE_LOCK),
-        libc::SYS_fcntl => ("fcntl", FILE_LOCK),
-        libc::SYS_semop | libc::SYS_semtimedop => ("semop", SEMAPHORE),
-        libc::SYS_msgsnd => ("msgsnd", QUEUE),
-        libc::SYS_msgrcv => ("msgrcv", QUEUE),
-        libc::SYS_mq_timedsend => ("mq_send", QUEUE),
-        libc::SYS_mq_timedreceive => ("mq_receive", QUEUE),
-        libc::SYS_openat => ("open", Target::Shared("the other end of a named pipe")),
-        _ => ("", Target::Shared("the kernel")),
-    }
+fn awaited(call: &Call) -> Awaited {
+    table::find(call).wait.map_or(Awaited::Shared("the kernel"), |(_, awaited)| awaited)
 }
 
 /// The descriptors for which a thread's blocked call waits.
 fn descriptors(thread: &Thread) -> impl Iterator<Item = i32> {
     let call = thread.call();
     let [first, ..] = call.args();
-    let fds = match classify(&call).1 {
-        Target::Input | Target::Output => vec![int(first)],
-        Target::Array => polled(thread.tid, &call),
-        Target::Sets => selected(thread.tid, &call),
-        Target::Epoll => registered(thread.tid, int(first)),
-        Target::Private(_) | Target::Shared(_) => Vec::new(),
+    let fds = match awaited(&call) {
+        Awaited::Input | Awaited::Output => vec![int(first)],
+        Awaited::Array => polled(thread.tid, &call),
+        Awaited::Sets => selected(thread.tid, &call),
+        Awaited::Epoll => registered(thread.tid, int(first)),
+        Awaited::Child | Awaited::Signal | Awaited::Timeout | Awaited::Shared(_) => Vec::new(),
     };
     fds.into_iter()
 }

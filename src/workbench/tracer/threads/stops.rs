@@ -15,7 +15,7 @@ use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::state_letter;
 use crate::workbench::tracer::ptrace::stop::{Stop, new_child, wait};
 use crate::workbench::tracer::signals::Receiver;
-use crate::workbench::tracer::syscalls::disk_call;
+use crate::workbench::tracer::syscalls::table;
 
 impl Node {
     pub(in crate::workbench::tracer) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
@@ -84,7 +84,7 @@ impl Node {
             && (0..=libc::STDERR_FILENO).contains(&int(fd))
             && count <= libc::PIPE_BUF as u64;
         let is_optional =
-            (is_short_output && !self.faults.may_stall) || disk_call::is_traced_only_for_faults(call);
+            (is_short_output && !self.faults.may_stall) || table::find(call).stops_for_disk_faults.is_some();
         if !is_optional || self.is_disk_call(index, call) {
             return Ok(false);
         }
