@@ -56,7 +56,7 @@ impl<'a> Output<'a> {
 
     /// Prints a hint if a launcher has taken most of the time.
     pub(super) fn note_slow_start(&self) {
-        if let Some(hint) = self.subject.take_start_hint() {
+        if let Some(hint) = self.subject.take_slow_start_hint() {
             self.progress.suspend(|| print_note(&hint));
         }
     }

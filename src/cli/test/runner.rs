@@ -154,7 +154,7 @@ impl Runner<'_> {
             }
             Driver::RealTime => self.interrupts.suspend(|| run(world, &mut Progress::new(time_limit))),
         };
-        if let Some(hint) = self.subject.take_start_hint() {
+        if let Some(hint) = self.subject.take_slow_start_hint() {
             print_note(&hint);
         }
         ending

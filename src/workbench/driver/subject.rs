@@ -80,8 +80,8 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns a hint, at most once, if a launcher has taken most of the time of the tests so far.
-    pub(crate) fn take_start_hint(&self) -> Option<String> {
+    /// Returns a hint, at most once, if a launcher such as `go run` has taken most of the time so far.
+    pub(crate) fn take_slow_start_hint(&self) -> Option<String> {
         let Self::Traced(_, starts) = self else { return None };
         starts.lock().expect("no thread panicked").take_hint()
     }

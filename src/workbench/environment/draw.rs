@@ -204,7 +204,7 @@ pub(crate) fn one_of<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
 }
 
 fn on_nodes(action: Action) -> Injection {
-    Injection { target: node_list(action.nodes(), " "), action }
+    Injection { target: node_list(action.stopped_nodes(), " "), action }
 }
 
 fn on_links(action: Action) -> Injection {

@@ -47,7 +47,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// The kinds that affect messages between nodes, and whole nodes.
+    /// Only the kinds that affect messages between nodes, and whole nodes. [`EVERY`](Self::EVERY) has all kinds.
     pub const ALL: [Self; 7] =
         [Self::Partition, Self::Kill, Self::Pause, Self::Loss, Self::Duplicate, Self::Slow, Self::Reorder];
 
@@ -302,18 +302,24 @@ impl Action {
     }
 
     /// The nodes that the fault kills or pauses.
-    pub fn nodes(&self) -> &[usize] {
+    pub fn stopped_nodes(&self) -> &[usize] {
         match self {
             Self::Kill(nodes) | Self::Pause(nodes) | Self::Crash(Crash { nodes, .. }) => nodes,
             _ => &[],
         }
     }
 
+    /// The released name of [`stopped_nodes`](Self::stopped_nodes).
+    #[doc(hidden)]
+    pub fn nodes(&self) -> &[usize] {
+        self.stopped_nodes()
+    }
+
     /// The nodes that the fault affects in any way, unless it affects messages.
     pub(crate) fn affected_nodes(&self) -> &[usize] {
         match self {
             Self::DiskError(_, nodes) | Self::Clock(_, nodes) | Self::Stall(_, nodes) => nodes,
-            _ => self.nodes(),
+            _ => self.stopped_nodes(),
         }
     }
 

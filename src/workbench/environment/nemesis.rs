@@ -255,7 +255,7 @@ impl Nemesis {
         self.windows.push(Window {
             fault: action.fault(),
             target,
-            nodes: action.nodes().to_vec(),
+            nodes: action.stopped_nodes().to_vec(),
             from: now,
             to: None,
             effect: immediate_effect(&action),
@@ -343,7 +343,7 @@ impl Nemesis {
         };
 
         let busy: Vec<_> =
-            planned.action.nodes().iter().copied().filter(|node| !free.contains(node)).collect();
+            planned.action.stopped_nodes().iter().copied().filter(|node| !free.contains(node)).collect();
         if !busy.is_empty() {
             let busy = node_list(&busy, " ");
             self.skipped.push(format!("{planned} was skipped for {busy}: already killed or paused"));

@@ -57,6 +57,7 @@ impl<'a> Past<'a> {
     /// Returns whether an event belongs to the past, and notes what it depends on.
     fn add(&mut self, record: &'a Record) -> bool {
         let Some(node) = record.node.as_deref() else {
+            // This is a fault or a note of the whole test. Without `nodes`, it affects all nodes.
             let is_affected = |node: &String| self.nodes.contains(&**node);
             return !self.nodes.is_empty()
                 && (record.nodes.is_empty() || record.nodes.iter().any(is_affected));

@@ -381,7 +381,7 @@ impl fmt::Display for Anomaly {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Refuted {
-    /// The weakest refuted models, sorted by name.
+    /// The weakest refuted models, sorted by name: Elle's `:not`.
     pub not: Vec<Model>,
     /// The other refuted models, sorted by name.
     pub also_not: Vec<Model>,

@@ -146,14 +146,15 @@ impl UnknownSeeds {
 
 /// Whether a test is unknown only because a kind of operation never succeeded, although the nodes served requests at its end.
 fn lacks_only_successes(world: &World, results: &Results) -> bool {
-    let concerns_results = |reason: &Reason| {
+    // The other three can follow from the same lack: the checker has too few results, or a timeout has an excuse.
+    let may_accompany = |reason: &Reason| {
         matches!(
             reason,
             Reason::NotObserved(_) | Reason::NothingChecked | Reason::Undecided | Reason::RealTime
         )
     };
     results.reasons.iter().any(|reason| matches!(reason, Reason::NotObserved(_)))
-        && results.reasons.iter().all(concerns_results)
+        && results.reasons.iter().all(may_accompany)
         && world
             .history()
             .iter()

@@ -88,6 +88,8 @@ impl Connections {
     }
 
     /// Decides for each new peer whether it belongs to the test, whose sockets have these addresses.
+    ///
+    /// Removes the outside connections whose socket is closed, such as failed attempts.
     pub(super) fn locate(&mut self, own: &OwnAddresses) {
         for Connection { peer, is_outside, .. } in &mut self.0 {
             is_outside.get_or_insert_with(|| !own.contains(peer));

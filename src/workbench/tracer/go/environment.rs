@@ -69,7 +69,9 @@ impl Strings {
     }
 }
 
-/// Two long fillers. Each shorter filler is the end of one of them.
+/// Two strings whose ends are the fillers of all lengths.
+///
+/// A filler must start with a whole [`FILLER`], so even and odd lengths need a string each. Only tiny fillers are odd.
 struct Fillers {
     even: Entry,
     odd: Entry,

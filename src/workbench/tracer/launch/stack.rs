@@ -67,7 +67,7 @@ impl Stack {
         self.replace_lists(&self.environment, self.addr, ALIGNMENT)
     }
 
-    /// Gives a Go program a [padded environment](go_environment). Its goroutines do not use this stack.
+    /// Gives a Go program a [padded environment](environment). Its goroutines do not use this stack.
     pub(super) fn pad_for_go(&self) -> io::Result<()> {
         let variables = self.environment.iter().filter_map(|&addr| self.variable(addr));
         let padded = environment::pad(variables, self.addr);

@@ -1,7 +1,7 @@
 //! The tracer's reaction to each traced system call.
 //!
-//! The [table] has an entry for each call. The function for a call names the arguments as its manual page does, and returns an [`Action`]. If the arguments
-//! are invalid, it lets the kernel make the call, which returns the error.
+//! The [table] has an entry for each call. The function for a call names the arguments as its manual page does, and
+//! returns an [`Action`]. If the arguments are invalid, it lets the kernel make the call, which returns the error.
 
 mod cpu;
 mod disk;

@@ -49,6 +49,7 @@ impl Node {
         }
     }
 
+    /// Lets a ready thread continue as its [`Resume`] says.
     fn begin_turn(&mut self, tid: Pid) -> io::Result<()> {
         // A thread can end with its process while it waits for its turn.
         let Some(index) = self.find(tid) else { return Ok(()) };
@@ -57,7 +58,9 @@ impl Node {
 
         thread.state = State::Running;
         let watch = std::mem::take(&mut thread.progress.watch);
-        let is_checked = thread.progress.checked == self.changes && matches!(watch, Watch::Events(_));
+        // The call could not succeed at its last check, and nothing has changed in the node since then.
+        let is_still_blocked = thread.progress.checked == self.changes && matches!(watch, Watch::Events(_));
+        // The monitor of a Go program is woken or not by what happens in this turn.
         self.go.follows_poll = thread.call.is_some_and(|call| call.number() == libc::SYS_epoll_pwait);
         self.go.has_woken = false;
         self.show_time(index);
@@ -66,8 +69,10 @@ impl Node {
             Resume::Continue => self.threads[index].resume(),
             Resume::Dispatch => self.dispatch(index),
             Resume::Return(result) => self.threads[index].finish(result),
+            // An event at the deadline wins over the timeout, so the call is repeated if it may succeed. A `timerfd` that has
+            // expired is such an event, although it becomes readable only in the next call.
             Resume::TimeOut(result)
-                if (is_checked || !watch.may_succeed()) && !self.timers.has_expired_files() =>
+                if (is_still_blocked || !watch.may_succeed()) && !self.timers.has_expired_files() =>
             {
                 self.complete(index, result)
             }

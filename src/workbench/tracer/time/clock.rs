@@ -135,8 +135,10 @@ impl Node {
 
     /// Expires the timers that are due before `now`.
     pub(in crate::workbench::tracer) fn expire_timers(&mut self, now: u64) {
-        while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now, self.processor_clock + 1)
-        {
+        // A timer of CPU time also expires at exactly its time, because that clock stands still while the node waits.
+        let cpu_time = self.processor_clock + 1;
+        while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now, cpu_time) {
+            // A timer that sends no signal has the number 0, which is no `Signal`.
             if let TimerId::File(fd) = id {
                 self.expire_timerfd(process, fd);
             } else if let Ok(signal) = Signal::try_from(signal) {
