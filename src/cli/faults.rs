@@ -72,7 +72,7 @@ pub(super) fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()
     };
 
     Err(invalid(if driver == Driver::RealTime {
-        format!("{fault} needs virtual time, because it changes system calls of the nodes: add --sim")
+        format!("{fault} needs virtual time, because it acts inside the nodes: add --sim")
     } else {
         format!("{fault} changes system calls, and simulated nodes make none: test a program with --bin")
     }))

@@ -4,6 +4,7 @@ use messenger::kv::{Kv, Lin};
 use messenger::nodes::own;
 use messenger::workbench::checker::models::Model;
 use messenger::workbench::journal::Dropped;
+use messenger::workbench::report::Report;
 use messenger::workbench::settings::TxnOptions;
 use messenger::workbench::verdict::Results;
 use messenger::workbench::workload::Workload;
@@ -14,6 +15,7 @@ use messenger::workbench::workload::list_append::ListAppend;
 use messenger::workbench::world::World;
 use messenger::workbench::{Fault, Latency, Settings, Verdict, simulate};
 use messenger::{Answer, Duration, ErrorCode, RpcError, handler_fn};
+use serde_json::json;
 
 fn run(workload: &'static dyn Workload, faults: &[&str]) -> World {
     let planned_faults = faults.iter().map(|fault| fault.parse().unwrap()).collect();
@@ -70,6 +72,14 @@ fn a_partition_of_nodes_without_messages_keeps_the_verdict_and_has_a_note() {
         results.notes,
         ["the faults of the network had no effect: no node wrote a message for another node to stdout"]
     );
+}
+
+#[test]
+fn the_results_name_a_requested_kind_that_did_not_occur() {
+    let world = run(&Broadcast, &["pause n1 at 1s for 1s", "kill n1 at 100s for 1s"]);
+    let json = Report::new(&world, &Results::of(&world), "").json();
+    let expected = json!({"kill": {"count": 0, "effect": 0}, "pause": {"count": 1, "effect": 1}});
+    assert_eq!(json["effects"], expected);
 }
 
 #[test]

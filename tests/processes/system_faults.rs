@@ -147,7 +147,10 @@ fn the_summary_has_the_effect_of_each_kind_of_fault() {
     }
 
     let text = summary("clocks", "-w echo --nemesis partition", "disk-error 1 n0 at 1s").unwrap();
-    assert!(text.contains("partition did not occur") && text.contains("no effect: failed no call"), "{text}");
+    assert!(
+        text.contains("partition did not occur") && text.contains("no effect (failed no call)"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder
         lines.push(line.to_owned());
     }
     if !missed.is_empty() {
-        lines.push(format!("  enabled, but in no seed: {}", join(missed, ", ")));
+        lines.push(format!("  requested, but did not occur in any seed: {}", join(missed, ", ")));
     }
 
     let groups: BTreeSet<_> = disabled.iter().map(|fault| fault.kind().group).collect();

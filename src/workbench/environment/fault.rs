@@ -82,47 +82,73 @@ impl Fault {
     pub(crate) const fn kind(self) -> Kind {
         use Group::{Clocks, Disks, Kills, Network, Pauses, PowerLosses, Services, Threads};
 
-        let (name, group, help) = match self {
-            Self::Partition => ("partition", Network, "Drop all messages between some nodes"),
-            Self::Loss => ("loss", Network, "Drop some messages between nodes"),
-            Self::Duplicate => ("duplicate", Network, "Deliver some messages between nodes twice"),
-            Self::Slow => ("slow", Network, "Delay messages between nodes"),
-            Self::Reorder => ("reorder", Network, "Let messages between nodes overtake each other"),
-            Self::Service => ("service", Services, "Drop or delay some responses of services"),
-            Self::Pause => ("pause", Pauses, "Stop nodes, and let them continue"),
-            Self::Kill => {
-                ("kill", Kills, "Kill nodes, and start them again with their data folders ($MESSENGER_DATA)")
+        const DROPPED: (&str, &str) = ("dropped", "message");
+        const DELAYED: (&str, &str) = ("delayed", "message");
+        const LOST: (&str, &str) = ("lost", "unsynced change");
+
+        match self {
+            Self::Partition => {
+                Kind::new("partition", Network, DROPPED, "Drop all messages between some nodes")
             }
-            Self::PowerLoss => {
-                ("power-loss", PowerLosses, "Kill nodes, and lose or tear data that was not synced")
+            Self::Loss => Kind::new("loss", Network, DROPPED, "Drop some messages between nodes"),
+            Self::Duplicate => Kind::new(
+                "duplicate",
+                Network,
+                ("duplicated", "message"),
+                "Deliver some messages between nodes twice",
+            ),
+            Self::Slow => Kind::new("slow", Network, DELAYED, "Delay messages between nodes"),
+            Self::Reorder => {
+                Kind::new("reorder", Network, DELAYED, "Let messages between nodes overtake each other")
             }
-            Self::StrictPowerLoss => {
-                ("strict-power-loss", PowerLosses, "Also undo names whose folder was not synced")
+            Self::Service => Kind::new(
+                "service",
+                Services,
+                ("dropped or delayed", "response"),
+                "Drop or delay some responses of services",
+            ),
+            Self::Pause => {
+                Kind::new("pause", Pauses, ("paused", "node"), "Stop nodes, and let them continue")
             }
-            Self::DiskError => ("disk-error", Disks, "Fail some writes and syncs in the data folder"),
-            Self::Clock => ("clock", Clocks, "Let clocks jump or drift"),
-            Self::Stall => ("stall", Threads, "Hold threads at some system calls"),
-        };
-        Kind { name, group, help }
+            Self::Kill => Kind::new(
+                "kill",
+                Kills,
+                ("killed", "node"),
+                "Kill nodes, and start them again with their data folders ($MESSENGER_DATA)",
+            ),
+            Self::PowerLoss => Kind::new(
+                "power-loss",
+                PowerLosses,
+                LOST,
+                "Kill nodes, and lose or tear data that was not synced",
+            ),
+            Self::StrictPowerLoss => Kind::new(
+                "strict-power-loss",
+                PowerLosses,
+                LOST,
+                "Also undo names whose folder was not synced",
+            ),
+            Self::DiskError => Kind::new(
+                "disk-error",
+                Disks,
+                ("failed", "call"),
+                "Fail some writes and syncs in the data folder",
+            ),
+            Self::Clock => Kind::new("clock", Clocks, ("changed", "clock"), "Let clocks jump or drift"),
+            Self::Stall => {
+                Kind::new("stall", Threads, ("held", "thread"), "Hold threads at some system calls")
+            }
+        }
     }
 
     /// Describes the [effect](super::nemesis::Window::effect) of faults of this kind: `dropped 14 messages`.
     pub(crate) fn describe_effect(self, effect: u64) -> String {
-        let (verb, noun) = match self {
-            Self::Partition | Self::Loss => ("dropped", "message"),
-            Self::Duplicate => ("duplicated", "message"),
-            Self::Slow | Self::Reorder => ("delayed", "message"),
-            Self::Service => ("dropped or delayed", "response"),
-            Self::Pause => ("paused", "node"),
-            Self::Kill => ("killed", "node"),
-            Self::PowerLoss | Self::StrictPowerLoss => ("lost", "unsynced change"),
-            Self::DiskError => ("failed", "call"),
-            Self::Clock => ("changed", "clock"),
-            Self::Stall => ("held", "thread"),
-        };
+        let (verb, noun) = self.kind().effect;
         match effect {
-            0 if self.kills() => format!("no effect beyond the kill: {verb} no {noun}"),
-            0 => format!("no effect: {verb} no {noun}"),
+            0 if self.needs_files() && self.kills() => {
+                format!("no effect beyond the kill ({verb} no {noun})")
+            }
+            0 => format!("no effect ({verb} no {noun})"),
             _ => format!("{verb} {}", counted(usize::try_from(effect).unwrap_or(usize::MAX), noun)),
         }
     }
@@ -140,6 +166,19 @@ pub(crate) struct Kind {
     pub(crate) group: Group,
     /// The text for `--help`.
     pub(crate) help: &'static str,
+    /// What the fault does, and to what: `dropped` and `message`.
+    effect: (&'static str, &'static str),
+}
+
+impl Kind {
+    const fn new(
+        name: &'static str,
+        group: Group,
+        effect: (&'static str, &'static str),
+        help: &'static str,
+    ) -> Self {
+        Self { name, group, help, effect }
+    }
 }
 
 /// Kinds of faults that act on the same part of a cluster.

@@ -9,6 +9,7 @@ use crate::workbench::checker::{Quantiles, Verdict};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::text::format::millis;
+use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::world::Failure;
 
 pub(super) fn results(report: &Report<'_>) -> Value {
@@ -44,6 +45,7 @@ pub(super) fn results(report: &Report<'_>) -> Value {
         "stray_answers": results.stray_answers.count,
         "ended_at_bound": results.cut_short.as_ref().map(|(bound, _)| bound),
         "faults": world.faults().iter().map(fault_json).collect::<Vec<_>>(),
+        "effects": effects::by_kind(world).map(effect_json).collect::<Map<_, _>>(),
         "seed": settings.seed,
         "nodes": settings.nodes,
         "concurrency": settings.workers,
@@ -116,6 +118,10 @@ fn counts_json(counts: &Counts) -> Value {
 
 fn traffic_json(traffic: Traffic) -> Value {
     json!({"sent": traffic.sent, "received": traffic.received})
+}
+
+fn effect_json(KindEffect { fault, count, effect }: KindEffect) -> (String, Value) {
+    (fault.name().to_owned(), json!({"count": count, "effect": effect}))
 }
 
 fn fault_json(window: &Window) -> Value {

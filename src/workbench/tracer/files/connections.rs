@@ -73,7 +73,8 @@ impl Connections {
             if known.inode == new.inode {
                 return;
             }
-            new.is_outside = known.is_outside;
+            // A peer that seemed to be outside can be a node that had not bound its socket yet.
+            new.is_outside = known.is_outside.filter(|is_outside| !is_outside);
         }
 
         if self.0.len() == CONNECTIONS_MAX {
@@ -241,6 +242,23 @@ fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_socket_finds_a_peer_that_was_not_there_at_the_first_attempt() {
+        let peer = || Address::Unix("server".to_owned());
+        let own = |names: &[&str]| OwnAddresses {
+            inodes: BTreeSet::from([1, 2]),
+            ports: BTreeSet::new(),
+            names: names.iter().map(|&name| name.to_owned()).collect(),
+        };
+
+        let mut connections = Connections::default();
+        for (inode, names) in [(1, &[][..]), (2, &["server"])] {
+            connections.insert(Connection { fd: 3, inode, peer: peer(), is_outside: None, was_read: false });
+            connections.locate(&own(names));
+        }
+        assert!(connections.outside().map(|connection| connection.inode).eq([1]));
+    }
 
     #[test]
     fn the_oldest_connection_is_dropped_at_the_limit() {
