@@ -56,7 +56,7 @@ fn a_value_that_one_final_read_lacks_is_lost() {
     assert_result(with_reads("read"), 0, "valid");
 
     let before_other_reads = ["add 3", "final-read nil -> []", "read nil -> []", "read nil -> [3]"];
-    assert_result(in_turn("set", &before_other_reads), 1, "lost value 3");
+    assert_result(in_turn("set", &before_other_reads), 1, "missing from the read of a node at line 3,");
 
     let after_a_final_read =
         ["add 1", "final-read nil -> [1]", "add 2", "read nil -> [1]", "read nil -> [1 2]"];
@@ -216,4 +216,65 @@ fn the_wrong_operations_are_those_of_the_first_sentence() {
     assert_result(check_file(&["-w", "txn-rw-register"], &file), 1, "\n  intermediate read (G1b)");
     let (_, history) = &read_all(file.as_bytes(), &RwRegister, Limits::default()).unwrap().histories[0];
     assert_eq!(RwRegister.check(history, &Settings::default()).offending(history), [1, 0]);
+}
+
+#[test]
+fn the_order_of_the_keys_of_a_map_does_not_count() {
+    for (workload, write, read) in [
+        ("lin-kv", "write {:a 1 :b {:c 2 :d 3}}", "read nil -> MAP"),
+        ("set", "add {:a 1 :b {:c 2 :d 3}}", "read nil -> #{MAP}"),
+        ("queue", "enqueue {:a 1 :b {:c 2 :d 3}}", "drain nil -> [MAP]"),
+    ] {
+        let status = |map| in_turn(workload, &[write, &read.replace("MAP", map)]).0;
+        assert_eq!([status("{:b {:d 3 :c 2} :a 1}"), status("{:b {:d 2 :c 3} :a 1}")], [0, 1], "{workload}");
+    }
+}
+
+#[test]
+fn nil_is_an_empty_collection() {
+    assert_result(in_turn("queue", &["enqueue 1", "drain nil"]), 1, "lost-element");
+    assert_result(in_turn("set", &["add [7 1]", "read [7 nil]"]), 1, "lost value 1");
+
+    let send = "send [[:send 0 1]] -> [[:send 0 [0 1]]]";
+    let polls = ["poll [[:poll]] -> [[:poll nil]]", "poll [[:poll]] -> [[:poll {0 [[0 1]]}]]"];
+    assert_result(in_turn("kafka", &["assign nil", send, "assign [0]", polls[0], polls[1]]), 0, "valid");
+}
+
+#[test]
+fn other_fields_can_have_any_value_of_clojure() {
+    for field in [r#":data #"a\d\"\\""#, ":data #'foo/bar", ":version 7"] {
+        let events =
+            ["0 invoke write 1", &format!("0 ok write 1, {field}"), "0 invoke read nil", "0 ok read 2"];
+        assert_result(check("lin-kv", &events), 1, "no operation wrote this value");
+    }
+}
+
+#[test]
+fn a_failed_poll_excuses_a_skip_but_no_step_back() {
+    let polled_after_a_failure = |offset: usize| {
+        let mut events = vec!["0 invoke assign [0]".to_owned(), "0 ok assign [0]".to_owned()];
+        for n in 0..4 {
+            events.extend([
+                format!("1 invoke send [[:send 0 {n}]]"),
+                format!("1 ok send [[:send 0 [{n} {n}]]]"),
+            ]);
+        }
+        for (process, end) in [
+            (0, "ok poll [[:poll {0 [[0 0] [1 1]]}]]".to_owned()),
+            (0, "fail poll [[:poll]]".to_owned()),
+            (0, format!("ok poll [[:poll {{0 [[{offset} {offset}]]}}]]")),
+            (2, "ok poll [[:poll {0 [[0 0] [1 1] [2 2] [3 3]]}]]".to_owned()),
+        ] {
+            events.extend([format!("{process} invoke poll [[:poll]]"), format!("{process} {end}")]);
+        }
+        check("kafka", &events.iter().map(String::as_str).collect::<Vec<_>>())
+    };
+    assert_result(polled_after_a_failure(3), 0, "valid");
+    assert_result(polled_after_a_failure(0), 1, "nonmonotonic-poll");
+}
+
+#[test]
+fn the_first_response_with_a_duplicate_id_is_named_first() {
+    let events = ["0 invoke generate nil", "1 invoke generate nil", "1 ok generate 5", "0 ok generate 5"];
+    assert_result(check("unique-ids", &events), 1, "first by a node at line 3, then by a node at line 4");
 }

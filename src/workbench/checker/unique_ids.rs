@@ -55,13 +55,17 @@ pub struct Duplicate {
 /// The responses with each id, in order. The key is the canonical text of the id.
 type Responses<'a> = HashMap<Cow<'a, str>, SmallVec<[&'a Id; 2]>>;
 
-/// Checks ids, which are in the order of their responses. `attempted` is the number of requests.
+/// Checks that no two ids are equal. `attempted` is the number of requests.
 ///
 /// As in Maelstrom, white space, escapes and the order of keys do not count, but `1`, `1.0` and `"1"` are three ids.
 pub fn check(attempted: usize, ids: &[Id]) -> UniqueIdsResults {
     let mut responses = Responses::with_capacity(ids.len());
     for id in ids {
         responses.entry(canonical(&id.raw)).or_default().push(id);
+    }
+
+    for responses in responses.values_mut().filter(|responses| responses.len() > 1) {
+        responses.sort_by_key(|id| id.answered.at);
     }
 
     let duplicated = duplicates(&responses);

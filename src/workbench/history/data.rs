@@ -43,6 +43,20 @@ pub enum Data {
 }
 
 impl Data {
+    /// Returns the value with each map in the order of its keys' texts, so that equal maps have the same text.
+    pub(crate) fn with_sorted_maps(&self) -> Self {
+        match self {
+            Self::List(items) => Self::List(items.iter().map(Self::with_sorted_maps).collect()),
+            Self::Map(fields) => {
+                let mut fields: Vec<_> =
+                    fields.iter().map(|(key, value)| (key.clone(), value.with_sorted_maps())).collect();
+                fields.sort_by_cached_key(|(key, _)| key.to_string());
+                Self::Map(fields)
+            }
+            other => other.clone(),
+        }
+    }
+
     /// Creates a list of these values.
     pub fn list(items: impl IntoIterator<Item = Self>) -> Self {
         let items: Vec<Self> = items.into_iter().collect();

@@ -139,7 +139,7 @@ impl Names {
         }
 
         let next = FIRST + i64::try_from(self.values.len()).unwrap_or(i64::MAX - FIRST);
-        *self.numbers.entry(value.to_string()).or_insert_with(|| {
+        *self.numbers.entry(value.with_sorted_maps().to_string()).or_insert_with(|| {
             self.values.push(value.clone());
             next
         })

@@ -109,10 +109,9 @@ impl<'a> Reader<'a> {
                 (Some('{'), _) => self.map(depth)?,
                 // The values `##NaN` and `##Inf`.
                 (Some('#'), Some('#')) => self.word(0).into(),
-                (Some('#'), Some('"')) => {
-                    self.skip(1);
-                    self.string()?
-                }
+                (Some('#'), Some('"')) => self.regex()?,
+                // A variable of Clojure, such as `#'foo/bar`.
+                (Some('#'), Some('\'')) => self.word(0).into(),
                 // A tag precedes its value. Ignore the tag.
                 (Some('#'), _) => {
                     self.word(1);
@@ -200,6 +199,22 @@ impl<'a> Reader<'a> {
         }
         named_character(name)
             .ok_or_else(|| self.error_at(start, "a character such as \\a, \\newline or \\u00e9"))
+    }
+
+    /// Reads `#"a\d"` as its text. A backslash stays, and keeps the next character from ending the text.
+    fn regex(&mut self) -> Result<Data, SyntaxError> {
+        self.skip(2);
+        let mut is_escaped = false;
+        let is_end = |c: char| {
+            let is_end = c == '"' && !is_escaped;
+            is_escaped = c == '\\' && !is_escaped;
+            is_end
+        };
+        let end = self.rest.find(is_end).ok_or(UNCLOSED_STRING)?;
+
+        let text = &self.rest[..end];
+        self.skip(end + 1);
+        Ok(text.into())
     }
 
     fn string(&mut self) -> Result<Data, SyntaxError> {

@@ -5,7 +5,7 @@ use super::time::{BILLION, Time, decimal};
 use crate::wire::error::ErrorCode;
 use crate::workbench::checker::Completion;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{ErrorKind, NO_ANSWER, VERSION};
+use crate::workbench::history::{ErrorKind, NO_ANSWER};
 
 /// An invocation or a completion of an operation.
 #[derive(Debug, Default)]
@@ -62,9 +62,6 @@ impl Event {
         let mut has_type = false;
         for (name, value) in members {
             match (name.trim_start_matches(':'), value) {
-                ("version", value) if value != Data::Int(VERSION) => {
-                    return Err(InvalidEvent::new(format!("version {VERSION} of history.jsonl"), value));
-                }
                 ("type", value) => {
                     has_type = true;
                     event.completion = completion(&value)?;

@@ -15,7 +15,7 @@ use super::time::Notation;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::{Completion, Interval, UNKNOWN_NODE};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, Invocation, Names, Outcome};
+use crate::workbench::history::{CUT, Invocation, Names, Outcome, VERSION};
 use crate::workbench::workload::{Foreign, Workload};
 
 /// The histories of a file: one, or one for each key if the file has several sets or counters.
@@ -102,6 +102,7 @@ impl<'a> Pairing<'a> {
     }
 
     pub(super) fn add(&mut self, mut event: Event) -> Result<(), InvalidEvent> {
+        self.check_version(&event)?;
         if event.process == Process::Nemesis {
             return self.check_not_cut(&event);
         }
@@ -134,6 +135,16 @@ impl<'a> Pairing<'a> {
         }
         self.memory.add_names(&self.names);
         Ok(())
+    }
+
+    /// Refuses another version of `history.jsonl`, which has it in its first record. Other files use this field freely.
+    fn check_version(&self, event: &Event) -> Result<(), InvalidEvent> {
+        match event.more.iter().find(|(name, _)| &**name == "version") {
+            Some((_, Data::Int(version))) if *version != VERSION && self.first.is_none() => {
+                Err(InvalidEvent::new(format!("version {VERSION} of history.jsonl"), version))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a file that lacks its final phase. Without the final reads, a correct node can seem to have lost values.

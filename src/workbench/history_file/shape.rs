@@ -212,7 +212,7 @@ fn interpretations(
 
             let mut interpretations = Vec::new();
             if let Some((key, inner)) = pair(value)
-                && (!needs_list || inner.item_count().is_some())
+                && (!needs_list || inner.item_count().is_some() || inner == Data::Null)
             {
                 let key = number(&key, names);
                 interpretations.push((Some(key), convert(&inner, names)));

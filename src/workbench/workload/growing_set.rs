@@ -1,6 +1,7 @@
 //! Shared parts of `broadcast` and `g-set`, whose clients add consecutive integers and read all elements.
 
-use std::collections::BTreeSet;
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashSet};
 use std::iter;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use super::contract::{Detail, Finding, Generator, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
-use crate::workbench::checker::{Quantiles, Verdict, set_full};
+use crate::workbench::checker::{Place, Quantiles, Verdict, set_full};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, answered_at};
@@ -51,14 +52,17 @@ fn elements(value: &Data) -> Option<&[i64]> {
 pub(super) fn check(history: &[Invocation], names: &Arc<Names>) -> set_full::SetFullResults {
     let adds: Vec<_> = history.iter().filter_map(as_add).collect();
     let reads: Vec<_> = history.iter().filter_map(as_read).collect();
-    let final_reads: Vec<_> = history.iter().filter(|read| read.is_final).filter_map(as_read).collect();
-    let is_missing_finally = |missing: &set_full::Missing| {
-        let is_due = |invoked| missing.known < invoked && invoked <= missing.from.at;
-        final_reads
-            .iter()
-            .any(|read| is_due(read.interval.invoked) && !read.elements.contains(&missing.element))
+    // Few histories have stale values, so the set of a final read is made only when it is needed.
+    let final_reads = history.iter().filter(|read| read.is_final).filter_map(as_read);
+    let final_reads: Vec<_> = final_reads.map(|read| (read, OnceCell::<HashSet<_>>::new())).collect();
+    let final_read_without = |missing: &set_full::Missing| {
+        let (read, _) = final_reads.iter().rfind(|(read, set)| {
+            let is_due = missing.known < read.interval.invoked && read.interval.invoked <= missing.from.at;
+            is_due && !set.get_or_init(|| read.elements.iter().collect()).contains(&missing.element)
+        })?;
+        Some(Place { node: read.node, at: read.interval.invoked })
     };
-    let results = set_full::check_with_final_reads(&adds, &reads, is_missing_finally);
+    let results = set_full::check_with_final_reads(&adds, &reads, final_read_without);
     set_full::SetFullResults { names: Arc::clone(names), ..results }
 }
 

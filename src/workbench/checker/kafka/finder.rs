@@ -6,7 +6,7 @@ use super::history::{Action, History, Key, LogOperation, Message, OperationId, W
 use super::kind::Kind;
 use super::lag::Lags;
 use super::logs::{Facts, Logs, Sighting};
-use super::process::{Process, Sent};
+use super::process::{LastPolled, Process, Sent};
 use crate::workbench::checker::Completion;
 
 /// An anomaly without its description.
@@ -157,7 +157,9 @@ impl<'a> Finder<'a> {
                     match operation.completion {
                         Completion::Ok => lags.record_poll(operation, &process),
                         // The client's offsets can have advanced: Jepsen's client reports a failed poll if the commit fails.
-                        Completion::Fail => process.last_polled.clear(),
+                        Completion::Fail => {
+                            process.last_polled.values_mut().for_each(|last| last.may_skip = true)
+                        }
                         Completion::Info => {}
                     }
                 }
@@ -210,36 +212,39 @@ impl<'a> Finder<'a> {
                 key,
                 previous,
                 witness(pair[1]),
-                Kind::SkipInPoll,
+                Some(Kind::SkipInPoll),
                 Kind::NonmonotonicInPoll,
             );
         }
-        if let Some(&previous) = process.last_polled.get(&key) {
-            self.check_neighbours(key, previous, witness(first), Kind::Skip, Kind::Nonmonotonic);
+        if let Some(&LastPolled { witness: previous, may_skip }) = process.last_polled.get(&key) {
+            let skip = (!may_skip).then_some(Kind::Skip);
+            self.check_neighbours(key, previous, witness(first), skip, Kind::Nonmonotonic);
         }
 
         if self.history.operation(poll).completion == Completion::Ok {
-            process.last_polled.insert(key, witness(last));
+            process.last_polled.insert(key, LastPolled { witness: witness(last), may_skip: false });
             let highest = process.highest_offsets.entry(key).or_insert(-1);
             *highest = messages.iter().map(|(offset, _)| *offset).fold(*highest, i64::max);
         }
     }
 
     /// Checks that `next` follows `previous` directly in the log. A message without an index can be anywhere.
+    ///
+    /// `skip` is the anomaly of a gap, or `None` if a gap is allowed.
     fn check_neighbours(
         &mut self,
         key: Key,
         previous: Witness,
         next: Witness,
-        skip: Kind,
+        skip: Option<Kind>,
         nonmonotonic: Kind,
     ) {
         let Some(from) = self.logs.index_of(previous) else { return };
         let Some(to) = self.logs.index_of(next) else { return };
 
-        let kind = match i64::from(to) - i64::from(from) {
-            1 => return,
-            2.. => skip,
+        let kind = match (i64::from(to) - i64::from(from), skip) {
+            (1, _) | (2.., None) => return,
+            (2.., Some(skip)) => skip,
             _ => nonmonotonic,
         };
         self.add(kind, key, u64::from(to.abs_diff(from)), next, previous);

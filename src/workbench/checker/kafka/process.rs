@@ -7,10 +7,18 @@ use super::history::{Key, Start, Witness};
 /// The state of a process for each of its keys.
 #[derive(Default)]
 pub(super) struct Process {
-    pub(super) last_polled: BTreeMap<Key, Witness>,
+    pub(super) last_polled: BTreeMap<Key, LastPolled>,
     pub(super) last_sent: BTreeMap<Key, Sent>,
     /// The highest offset that the process polled, or -1.
     pub(super) highest_offsets: BTreeMap<Key, i64>,
+}
+
+/// The last message of a key that a process polled.
+#[derive(Clone, Copy)]
+pub(super) struct LastPolled {
+    pub(super) witness: Witness,
+    /// Whether a poll has failed since then, which can have advanced the client's offset.
+    pub(super) may_skip: bool,
 }
 
 /// A message that a process sent.

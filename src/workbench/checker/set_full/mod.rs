@@ -127,14 +127,14 @@ pub struct Denied {
 ///
 /// If a read begins with the previous read of its node, only its new elements are looked up.
 pub fn check(adds: &[Add], reads: &[Read<'_>]) -> SetFullResults {
-    check_with_final_reads(adds, reads, |_| false)
+    check_with_final_reads(adds, reads, |_| None)
 }
 
-/// Like [`check`]. `is_missing_finally` says whether one of the reads without an element is a final read.
+/// Like [`check`]. `final_read_without` returns the invocation of a final read that lacks an element, if one does.
 pub(crate) fn check_with_final_reads(
     adds: &[Add],
     reads: &[Read<'_>],
-    is_missing_finally: impl Fn(&Missing) -> bool,
+    final_read_without: impl Fn(&Missing) -> Option<Place>,
 ) -> SetFullResults {
     let mut elements = Elements::default();
     for add in adds {
@@ -152,7 +152,7 @@ pub(crate) fn check_with_final_reads(
     elements.sort_unstable_by_key(|(value, _)| *value);
     let mut classes = Classes::default();
     for (value, element) in &elements {
-        classes.insert(*value, element, &reads, &is_missing_finally);
+        classes.insert(*value, element, &reads, &final_read_without);
     }
     classes.into_results()
 }
@@ -370,7 +370,7 @@ impl Classes {
         value: i64,
         element: &Element,
         reads: &Reads<'_>,
-        is_missing_finally: impl Fn(&Missing) -> bool,
+        final_read_without: impl Fn(&Missing) -> Option<Place>,
     ) {
         let first_read = reads.get(element.first_shown.read);
         if let Some(read) = first_read
@@ -395,7 +395,7 @@ impl Classes {
         if let (Some(refused), Some(read)) = (element.refused, first_read) {
             self.denied.push(Denied { element: value, refused, read: read.response() });
         } else if let Some(missing) = missing {
-            self.insert_missing(missing, is_missing_finally);
+            self.insert_missing(missing, final_read_without);
         } else if first_read.is_some() {
             self.stable_latencies.push(Duration::ZERO);
         } else {
@@ -411,13 +411,15 @@ impl Classes {
         }
     }
 
-    fn insert_missing(&mut self, missing: Missing, is_missing_finally: impl Fn(&Missing) -> bool) {
+    fn insert_missing(&mut self, missing: Missing, final_read_without: impl Fn(&Missing) -> Option<Place>) {
         let is_shown_later = missing.last_shown.is_some_and(|shown| shown.at > missing.from.at);
-        if is_shown_later && !is_missing_finally(&missing) {
+        if !is_shown_later {
+            self.lost.push(missing);
+        } else if let Some(from) = final_read_without(&missing) {
+            self.lost.push(Missing { from, ..missing });
+        } else {
             self.stale.push(missing);
             self.stable_latencies.push(missing.from.at - missing.known);
-        } else {
-            self.lost.push(missing);
         }
     }
 

@@ -67,7 +67,7 @@ pub(super) fn expected_form(operation: &Operation, result: Option<&Data>) -> Opt
         "poll" if result.is_some() && !is_poll_result(value) => {
             Some("the value of a poll that succeeded to be [[\"poll\", {key: [[offset, message], …]}]]")
         }
-        "assign" if keys_of(value).item_count().is_none() => {
+        "assign" if keys_of(value).item_count().is_none() && *keys_of(value) != Data::Null => {
             Some("the value of an assign to be a list of keys")
         }
         _ => None,
@@ -92,6 +92,7 @@ fn is_poll_result(value: &Data) -> bool {
     let Some(poll) = value.item(0) else { return false };
     match poll.item(1).as_deref() {
         Some(Data::Map(lists)) => lists.iter().all(|(_, list)| is_message_list(list)),
+        Some(Data::Null) => true,
         _ => lacks_messages(value),
     }
 }

@@ -70,11 +70,17 @@ impl Workload for Queue {
         Some(Duration::from_secs(60))
     }
 
+    fn import(&self, _: &str, value: Data, _: &[(Box<str>, Data)]) -> Data {
+        // The checker compares the texts of elements.
+        value.with_sorted_maps()
+    }
+
     fn misfit(&self, operation: &Operation, result: Option<&Data>) -> Option<&'static str> {
         match (operation.f, result) {
             ("enqueue", _) if operation.value == Data::Null => {
                 Some("the value to be the element that is added")
             }
+            (DRAIN, Some(Data::Null)) => None,
             (DRAIN, Some(result)) if result.item_count().is_none() && !is_empty_word(result) => {
                 Some("the value of a drain to be the list of elements that it took")
             }

@@ -96,24 +96,32 @@ impl<'a> Naive<'a> {
     }
 
     fn check_polls(&mut self) {
-        let mut by_process: BTreeMap<u64, BTreeMap<Key, Message>> = BTreeMap::new();
+        // The last polled message of each key, and whether no poll has failed since.
+        let mut by_process: BTreeMap<u64, BTreeMap<Key, (Message, bool)>> = BTreeMap::new();
         for operation in self.history.operations() {
             let last_polled = by_process.entry(operation.process).or_default();
             match &operation.action {
                 Action::Poll { lists, .. } => {
                     for (key, list) in lists {
                         for pair in list.windows(2) {
-                            self.compare(pair[0].1, pair[1].1, Kind::SkipInPoll, Kind::NonmonotonicInPoll);
+                            self.compare(
+                                pair[0].1,
+                                pair[1].1,
+                                Some(Kind::SkipInPoll),
+                                Kind::NonmonotonicInPoll,
+                            );
                         }
-                        if let (Some(&previous), Some(&(_, first))) = (last_polled.get(key), list.first()) {
-                            self.compare(previous, first, Kind::Skip, Kind::Nonmonotonic);
+                        if let (Some(&(previous, is_exact)), Some(&(_, first))) =
+                            (last_polled.get(key), list.first())
+                        {
+                            self.compare(previous, first, is_exact.then_some(Kind::Skip), Kind::Nonmonotonic);
                         }
                         if let (Some(&(_, last)), Completion::Ok) = (list.last(), operation.completion) {
-                            last_polled.insert(*key, last);
+                            last_polled.insert(*key, (last, true));
                         }
                     }
                     if operation.completion == Completion::Fail {
-                        last_polled.clear();
+                        last_polled.values_mut().for_each(|(_, is_exact)| *is_exact = false);
                     }
                 }
                 Action::Assign { keys, .. } => last_polled.retain(|key, _| keys.contains(key)),
@@ -122,9 +130,11 @@ impl<'a> Naive<'a> {
         }
     }
 
-    fn compare(&mut self, previous: Message, next: Message, skip: Kind, nonmonotonic: Kind) {
+    fn compare(&mut self, previous: Message, next: Message, skip: Option<Kind>, nonmonotonic: Kind) {
         if let (Some(from), Some(to)) = (self.index(previous), self.index(next)) {
-            self.add(skip, to > from + 1);
+            if let Some(skip) = skip {
+                self.add(skip, to > from + 1);
+            }
             self.add(nonmonotonic, to <= from);
         }
     }
