@@ -44,8 +44,8 @@ pub(crate) enum FailureKind {
     Timeout(&'static str),
     /// The node does not read its stdin.
     UnreadInbox,
-    /// The test reached a limit of memory, processor time or disk space. The node may be correct.
-    Limit,
+    /// The test reached the limit with this name, such as one of memory, CPU time or disk space. The node may be correct.
+    Limit(&'static str),
 }
 
 impl FailureKind {
@@ -66,7 +66,7 @@ impl FailureKind {
 
     pub(crate) const fn verdict(&self) -> Verdict {
         match self {
-            Self::Limit => Verdict::Unknown,
+            Self::Limit(_) => Verdict::Unknown,
             _ => Verdict::Invalid,
         }
     }

@@ -136,7 +136,7 @@ impl<E> Cluster<E> {
         if self.nodes[node].is_slow {
             let reason =
                 format!("{reason}, but it has not read the request or lacks processor time: try fewer nodes");
-            self.fail(node, FailureKind::Limit, reason, None);
+            self.fail(node, FailureKind::Limit("CPU time"), reason, None);
         } else {
             self.fail(node, FailureKind::Timeout(request), reason, None);
         }
@@ -157,7 +157,7 @@ impl<E> Cluster<E> {
         }
         if *is_paused {
             let reason = format!("more than {limit} bytes wait in its inbox while it is paused");
-            self.fail(node, FailureKind::Limit, reason, None);
+            self.fail(node, FailureKind::Limit("inbox during a pause"), reason, None);
         } else if !self.end_if_flooded(node) {
             let reason = format!("it does not read its stdin: more than {limit} bytes wait there");
             self.fail(node, FailureKind::UnreadInbox, reason, None);
@@ -173,7 +173,7 @@ impl<E> Cluster<E> {
         }
 
         let reason = format!("it floods n{node}, which cannot keep up: {count} of its messages wait there");
-        self.fail(sender, FailureKind::Limit, reason, None);
+        self.fail(sender, FailureKind::Limit("inbox of a flooded node"), reason, None);
         true
     }
 

@@ -140,7 +140,7 @@ impl<E> Cluster<E> {
             "{sender} sent {dest} {messages} that are still in transit and take {bytes} bytes; the limit of the network is \
              {limit} bytes"
         );
-        self.fail(node, FailureKind::Limit, reason, None);
+        self.fail(node, FailureKind::Limit("bytes in transit"), reason, None);
     }
 }
 

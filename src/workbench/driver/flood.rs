@@ -141,7 +141,7 @@ impl Flood {
                 "nodes send without end: {} messages at one instant{kind}. Does each such message cause another one?",
                 thousands(self.messages)
             );
-            world.end_at_limit(node, reason);
+            world.end_at_limit(node, "messages at one instant", reason);
         }
     }
 
@@ -161,7 +161,11 @@ impl Flood {
     fn fail_for_loop(&self, world: &mut World, node: usize) {
         let (_, kind) = self.most_frequent(|sender| sender == node).unwrap_or_default();
         let messages = thousands(self.loops[&node].messages);
-        world.end_at_limit(node, format!("it sends without end: {messages} messages without a wait{kind}"));
+        world.end_at_limit(
+            node,
+            "messages without a wait",
+            format!("it sends without end: {messages} messages without a wait{kind}"),
+        );
     }
 
     /// Returns the main sender in the sample, and a clause that names the type of its messages.

@@ -105,7 +105,7 @@ fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result 
         FailureKind::Crash => f.write_str("crash"),
         FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
         FailureKind::UnreadInbox => f.write_str("stdin is not read"),
-        FailureKind::Limit => f.write_str("limit of the test"),
+        FailureKind::Limit(_) => f.write_str("limit of the test"),
     }
 }
 

@@ -232,16 +232,16 @@ impl World {
         if let Some(failure) = &mut self.cluster.failure
             && matches!(failure.kind, FailureKind::Crash | FailureKind::Panic(_))
         {
-            failure.kind = FailureKind::Limit;
+            failure.kind = FailureKind::Limit("resources of the machine");
             failure.verdict = failure.kind.verdict();
             failure.reason = format!("{limit}, so the node may be correct");
         }
     }
 
     /// Ends the test as unknown because a node has reached a limit. This reason replaces a timeout that ended the test.
-    pub(crate) fn end_at_limit(&mut self, node: usize, reason: String) {
+    pub(crate) fn end_at_limit(&mut self, node: usize, name: &'static str, reason: String) {
         self.cluster.failure.take_if(|failure| matches!(failure.kind, FailureKind::Timeout(_)));
-        self.cluster.fail(node, FailureKind::Limit, reason, None);
+        self.cluster.fail(node, FailureKind::Limit(name), reason, None);
     }
 
     /// What the tracer has seen of the waits of nodes.

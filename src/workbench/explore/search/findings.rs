@@ -93,12 +93,11 @@ impl Findings {
 
     /// The verdict of a complete search.
     pub(crate) fn verdict(&self) -> Verdict {
-        if self.failures.has_confirmed() {
-            Verdict::Invalid
-        } else if self.failures.count() > 0 || self.unknown.are_too_many(self.seeds) {
-            Verdict::Unknown
-        } else {
-            Verdict::Valid
+        match self.failures.count() {
+            0 if self.unknown.are_too_many(self.seeds) => Verdict::Unknown,
+            0 => Verdict::Valid,
+            _ if self.failures.has_confirmed() => Verdict::Invalid,
+            _ => Verdict::Unknown,
         }
     }
 }

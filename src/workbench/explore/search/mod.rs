@@ -66,7 +66,7 @@ pub(crate) trait Observer: Sync {
     /// Writes the report of a test. If that fails, there are no references, and the summary says why.
     fn write_report(&self, run: &Run) -> (References, Self::Summary);
 
-    /// Handles a seed that has been added to `findings`. An error stops the search.
+    /// Handles a seed that has been added to `findings`. Other threads wait meanwhile. An error stops the search.
     fn on_seed(&self, seed: &EndedSeed<'_>, findings: &Findings) -> io::Result<()>;
 }
 

@@ -29,11 +29,11 @@ pub(crate) struct Run {
     pub(crate) world: World,
     pub(crate) results: Results,
     /// Simulated nodes have no output.
-    output: Option<Output>,
+    output: Option<ProcessOutput>,
 }
 
 /// What the processes of a test have left.
-pub(super) struct Output {
+pub(super) struct ProcessOutput {
     ending: Ending,
     folder: Scratch,
 }
@@ -73,7 +73,7 @@ impl<'a> Runner<'a> {
         Run { world, results, output: output.take() }
     }
 
-    fn run_nodes(&self, world: &mut World) -> Option<Output> {
+    fn run_nodes(&self, world: &mut World) -> Option<ProcessOutput> {
         if let Subject::Simulated(simulate) = self.subject {
             simulate(world);
             return None;
@@ -82,12 +82,12 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the nodes in a temporary folder. A test that was cut short is an error.
-    pub(super) fn run_processes(&self, world: &mut World) -> io::Result<Output> {
+    pub(super) fn run_processes(&self, world: &mut World) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
         let ending = self.subject.run(world, &folder.data(), &folder.0, |_, _| {})?;
         match ending.cut_short {
             Some(reason) => Err(io::Error::other(reason)),
-            None => Ok(Output { ending, folder }),
+            None => Ok(ProcessOutput { ending, folder }),
         }
     }
 
@@ -110,13 +110,13 @@ impl Run {
     /// Returns the report of this test. `program` describes its nodes.
     pub(crate) fn report<'a>(&'a self, program: &'a str) -> Report<'a> {
         let report = Report::new(&self.world, &self.results, program);
-        let Some(Output { ending, .. }) = &self.output else { return report };
+        let Some(ProcessOutput { ending, .. }) = &self.output else { return report };
         Report { hints: &ending.hints, last_words: &ending.last_words, ..report }
     }
 
     /// Copies the stderr of each process into an existing folder.
     pub(crate) fn copy_logs(&self, to: &Path) -> io::Result<()> {
-        let Some(Output { folder, .. }) = &self.output else { return Ok(()) };
+        let Some(ProcessOutput { folder, .. }) = &self.output else { return Ok(()) };
         for name in self.world.settings().node_numbers().map(|node| format!("n{node}.log")) {
             let copy = to.join(&name);
             fs::copy(folder.0.join(name), &copy).map_err(with_path(&copy))?;
@@ -125,7 +125,7 @@ impl Run {
     }
 }
 
-impl Output {
+impl ProcessOutput {
     /// The folder that contains the data folders of the nodes.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.data()

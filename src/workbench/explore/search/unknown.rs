@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::references::References;
 use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::explore::signature::Signature;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
@@ -165,10 +166,10 @@ fn lacks_only_successes(world: &World, results: &Results) -> bool {
 fn cause(results: &Results) -> String {
     let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
     match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
-        Some(Reason::Ended(_)) => {
-            let kind = results.failure.as_ref().map(|failure| Signature::Failure(&failure.kind).to_string());
-            kind.unwrap_or_default()
-        }
+        Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
+            Some(FailureKind::Limit(name)) => format!("limit: {name}"),
+            kind => kind.map(|kind| Signature::Failure(kind).to_string()).unwrap_or_default(),
+        },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
         Some(Reason::Unread(kind)) => format!("no final {kind}"),
         Some(Reason::NotObserved(kind)) => format!("no successful {kind}"),
@@ -202,6 +203,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::workbench::environment::settings::Settings;
+    use crate::workbench::workload::echo::Echo;
 
     /// The first seed and the size of each group.
     fn groups(unknown: &UnknownSeeds) -> Vec<(u64, usize)> {
@@ -215,6 +218,17 @@ mod tests {
         assert!(unknown.add_seed(4, "undecided".to_owned(), "n1 missed 1 read".to_owned()));
         assert!(!unknown.add_seed(5, "undecided".to_owned(), "the search reached its limit".to_owned()));
         assert_eq!(groups(&unknown), [(4, 2), (3, 1)]);
+    }
+
+    #[test]
+    fn each_limit_of_a_test_has_its_own_group() {
+        let mut unknown = UnknownSeeds::default();
+        let mut is_new = |node, limit| {
+            let mut world = World::new(&Echo, Settings::default()).unwrap();
+            world.end_at_limit(node, limit, String::new());
+            unknown.add(&world, &Results::of(&world))
+        };
+        assert_eq!([is_new(0, "memory"), is_new(1, "memory"), is_new(0, "time")], [true, false, true]);
     }
 
     #[test]
