@@ -1,11 +1,17 @@
 //! For a cause: a node with that bug, and a node with the same symptom from another bug, which must not get the sentence.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
 use messenger::kv::{Kv, Lin};
 use messenger::workbench::Latency;
 use messenger::workbench::workload::g_set::GSet;
+use messenger::workbench::workload::list_append::ListAppend;
 use messenger::{HandlerFn, OrCode as _, handler_fn};
 
 use super::*;
+use crate::isolation::broken_nodes::write_skew;
 
 #[track_caller]
 fn assert_no_why(results: &Results, word: &str) {
@@ -138,4 +144,285 @@ fn a_compare_and_set_without_a_change_is_not_the_newest_write() {
         }
     }
     assert!(named > 0);
+}
+
+/// Like [`SendOnce::ALL`], but n2 ignores some values that it receives, from the first one on.
+fn ignoring(place: usize) -> SendOnce {
+    SendOnce { drops: if place == 2 { |value| value % 2 == 0 } else { |_| false }, ..SendOnce::ALL }
+}
+
+#[test]
+fn a_dropped_message_is_not_the_cause_if_a_retry_arrived() {
+    assert_why(
+        &test(&Broadcast, &[PARTITION], |_| SendOnce::ALL),
+        &["dropped it; no node sent it there again"],
+    );
+
+    // Each node repeats all its values, and n2 ignores those of the time of the partition.
+    let repeating = |place| {
+        let (mut values, mut ignored) = (BTreeSet::new(), BTreeSet::new());
+        handler_fn(move |request, cx| match request.kind() {
+            "add" => {
+                values.insert(request.integer("element")?);
+                cx.broadcast("copy").field("values", Vec::from_iter(values.clone())).send()?;
+                cx.reply(request, "add_ok").send()
+            }
+            "copy" => {
+                let copies = Data::from(request.required("values")?);
+                let new: Vec<_> =
+                    copies.as_ints().unwrap().iter().filter(|new| !values.contains(*new)).collect();
+                if place == 2 && new.len() > 10 && ignored.is_empty() {
+                    ignored.extend(new.iter().map(|&&value| value));
+                }
+                values.extend(new.into_iter().filter(|new| !ignored.contains(*new)));
+                Ok(())
+            }
+            _ => cx.reply(request, "read_ok").field("value", Vec::from_iter(values.clone())).send(),
+        })
+    };
+    let results = test(&GSet, &[PARTITION], repeating);
+    assert_why(&results, &["where it arrived at "]);
+    assert_no_why(&results, "no node sent it there again");
+}
+
+#[test]
+fn a_value_that_was_never_sent_differs_from_one_that_was_ignored() {
+    let never_sent = test(&Broadcast, &[], |_| SendOnce { sends_to: |peer| peer != "n2", ..SendOnce::ALL });
+    assert_why(&never_sent, &["no message with "]);
+    assert_no_why(&never_sent, "where it arrived");
+
+    let ignored = test(&Broadcast, &[], ignoring);
+    assert_why(&ignored, &["where it arrived"]);
+    assert_no_why(&ignored, "no message with ");
+}
+
+/// Go writes the unused fields of a struct as 0, so each heartbeat looks like a write of 0 to key 0.
+#[test]
+fn a_heartbeat_with_constant_fields_does_not_carry_a_value() {
+    let node = |_| {
+        let mut registers = BTreeMap::new();
+        handler_fn(move |request, cx| {
+            if request.kind() == "heartbeat" {
+                return Ok(());
+            }
+            cx.broadcast("heartbeat").field("key", 0).field("value", 0).send()?;
+            let key = request.integer("key")?;
+            match (request.kind(), registers.get(&key)) {
+                ("read", Some(value)) => cx.reply(request, "read_ok").field("value", value).send(),
+                ("read", None) => Err(RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "")),
+                ("write", _) => {
+                    registers.insert(key, request.integer("value")?);
+                    cx.reply(request, "write_ok").send()
+                }
+                _ => Err(RpcError::temporarily_unavailable("")),
+            }
+        })
+    };
+    for seed in 0..30 {
+        let settings = Settings { seed, time_limit: Duration::from_secs(2), ..settings(&[]) };
+        assert_no_why(&Results::of(&world_with(&LinKv, settings, node)), "in the field");
+    }
+}
+
+#[test]
+fn a_kill_is_not_the_cause_if_the_node_lacked_the_value_before_it() {
+    let kill = ["kill n2 at 4s for 1s"];
+    assert_why(&test(&Broadcast, &kill, |_| SendOnce::ALL), &["restarted without it"]);
+
+    // The nodes keep their values in a kill, and n2 omits the even ones from each response.
+    let durable = |stored: Rc<RefCell<BTreeSet<i64>>>| {
+        move |place| {
+            let stored = Rc::clone(&stored);
+            handler_fn(move |request, cx| {
+                if request.kind() == "read" {
+                    let mut values = Vec::from_iter(stored.borrow().clone());
+                    values.retain(|value| place != 2 || value % 2 == 1);
+                    return cx.reply(request, "read_ok").field("value", values).send();
+                }
+                stored.borrow_mut().insert(request.integer("element")?);
+                if request.kind() == "copy" {
+                    return Ok(());
+                }
+                cx.broadcast("copy").field("element", request.integer("element")?).send()?;
+                cx.reply(request, "add_ok").send()
+            })
+        }
+    };
+    assert_no_why(&test(&GSet, &kill, durable(Rc::default())), "restarted without it");
+}
+
+#[test]
+fn an_old_sum_of_a_service_differs_from_an_ignored_add() {
+    let run = |seed| Results::of(&world_with(&GCounter, Settings { seed, ..settings(&[]) }, |_| StaleSum));
+    assert_why(
+        &(0..10).map(run).find(|results| results.verdict == Verdict::Invalid).unwrap(),
+        &["old value"],
+    );
+
+    // A write of a new value before each read makes the read fresh.
+    let ignoring = |_| {
+        let mut requests = 0;
+        handler_fn(move |request, cx| {
+            requests += 1;
+            let delta = request.integer("delta").ok().map(|delta| if requests % 10 == 0 { 0 } else { delta });
+            let unique = cx.rng().i64(..);
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Seq, _>::new(&node);
+                if let Some(delta) = delta {
+                    kv.update("sum", 0, |sum: &i64| sum + delta).await?;
+                    return Ok(Answer::new("add_ok"));
+                }
+                kv.write("barrier", unique).await?;
+                Ok(Answer::new("read_ok").field("value", kv.read_or("sum", 0_i64).await?))
+            })
+        })
+    };
+    for seed in 0..5 {
+        assert_no_why(
+            &Results::of(&world_with(&GCounter, Settings { seed, ..settings(&[]) }, ignoring)),
+            "old",
+        );
+    }
+}
+
+/// A counter that sends each add once with a number, and ignores duplicates. `count` returns what it adds for a copy.
+fn numbered_adds(count: fn(i64) -> i64) -> impl FnMut(usize) -> HandlerFn {
+    move |_| {
+        let (mut sum, mut seen) = (0, BTreeSet::new());
+        handler_fn(move |request, cx| match request.kind() {
+            "add" => {
+                let (delta, id) = (request.integer("delta")?, cx.rng().i64(100..));
+                sum += delta;
+                cx.broadcast("copy").field("id", id).field("delta", delta).send()?;
+                cx.reply(request, "add_ok").send()
+            }
+            "copy" => {
+                if seen.insert(request.integer("id")?) {
+                    sum += count(request.integer("delta")?);
+                }
+                Ok(())
+            }
+            _ => cx.reply(request, "read_ok").field("value", sum).send(),
+        })
+    }
+}
+
+#[test]
+fn duplicated_adds_differ_from_adds_that_a_node_counts_twice() {
+    let duplicate = ["duplicate 0.5 at 2s for 4s"];
+    assert_why(&test(&GCounter, &duplicate, Copies::<i64>::new), &["is the excess"]);
+    assert_no_why(&test(&GCounter, &duplicate, numbered_adds(|delta| 2 * delta)), "the network duplicated");
+}
+
+#[test]
+fn adds_that_cannot_have_arrived_differ_from_ignored_adds() {
+    let node = |place| Copies::<i64> { sends_to: |peer| peer != "n2", ..Copies::new(place) };
+    assert_why(&test(&GCounter, &[], node), &["cannot have reached"]);
+    assert_no_why(&test(&GCounter, &[], numbered_adds(|_| 0)), "cannot have reached");
+}
+
+#[test]
+fn a_duplicated_request_differs_from_a_node_that_appends_twice() {
+    let duplicated = test(&Kafka, &["duplicate 1 n1->n0 at 0s for 4s"], |_| Forwarding::default());
+    assert_why(&duplicated, &["the network duplicated the message"]);
+
+    // Only responses are duplicated.
+    let twice = test(&Kafka, &["duplicate 1 n0->n1 at 0s for 4s"], |_| Forwarding {
+        copies: 1,
+        ..Forwarding::default()
+    });
+    assert_no_why(&twice, "the network duplicated the message");
+}
+
+#[test]
+fn duplicates_after_the_wrong_result_are_no_possible_cause() {
+    let encoded = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
+    let late = ["duplicate 0.5 at 8s for 1s"];
+    assert_why(&test(&GCounter, &late, encoded), &["possibly the fault `duplicate`"]);
+
+    // The fourth id of each node repeats its third.
+    let early_bug = telling_ids(|place, count| 1000 * place + if count == 4 { 3 } else { count });
+    assert_no_why(&test(&UniqueIds, &late, early_bug), "duplicate");
+}
+
+#[test]
+fn a_duplicate_long_before_a_failed_assertion_is_no_possible_cause() {
+    let failing = |fails_at_duplicate: bool| {
+        move |_| {
+            let mut seen = BTreeSet::new();
+            handler_fn(move |request, cx| {
+                if request.kind() == "tell" {
+                    let is_new = seen.insert(request.integer("id")?);
+                    messenger::always!(if fails_at_duplicate { is_new } else { seen.len() < 200 }, "rule");
+                    return Ok(());
+                }
+                let id = cx.rng().i64(..);
+                cx.broadcast("tell").field("id", id).send()?;
+                cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
+            })
+        }
+    };
+    let duplicate = ["duplicate 0.5 at 1s for 1s"];
+    assert_why(&test(&Echo, &duplicate, failing(true)), &["just before"]);
+    assert_no_why(&test(&Echo, &duplicate, failing(false)), "duplicate");
+}
+
+/// Returns the ids that `next` makes from the node's place and its number of requests. Tells the other nodes each id.
+fn telling_ids(next: fn(usize, usize) -> usize) -> impl FnMut(usize) -> HandlerFn {
+    move |place| {
+        let mut requests = 0;
+        handler_fn(move |request, cx| {
+            if request.kind() == "tell" {
+                return Ok(());
+            }
+            requests += 1;
+            cx.broadcast("tell").field("id", next(place, requests)).send()?;
+            cx.reply(request, "generate_ok").field("id", next(place, requests)).send()
+        })
+    }
+}
+
+#[test]
+fn an_id_from_before_a_kill_differs_from_a_counter_that_wraps() {
+    let kill = ["kill n1 at 4s for 1s"];
+    let restarting = test(&UniqueIds, &kill, telling_ids(|place, count| 1000 * place + count));
+    assert_why(&restarting, &["again after its restart"]);
+    let wrapping = telling_ids(|place, count| 1000 * place + if place == 1 { count % 7 } else { count });
+    assert_no_why(&test(&UniqueIds, &kill, wrapping), "restart");
+}
+
+#[test]
+fn ids_of_nodes_without_messages_differ_from_ids_that_ignore_messages() {
+    assert_why(&test(&UniqueIds, &[], Copies::<u64>::new), &["no message from n"]);
+    assert_no_why(&test(&UniqueIds, &[], telling_ids(|_, count| count)), "no message from n");
+}
+
+#[test]
+fn a_call_without_a_response_differs_from_a_deadlock_after_one() {
+    let partition = ["partition n1|n2 at 3s for 2s"];
+    assert_why(&test(&Echo, &partition, |place| Blocking { place, waits: false }), &["got no response"]);
+
+    // n1 survives the calls that the partition drops, and stops much later.
+    let stopping = |place| {
+        let mut requests = 0;
+        handler_fn(move |request, cx| {
+            requests += 1;
+            match request.kind() {
+                "sync" => return cx.reply(request, "sync_ok").send(),
+                _ if place == 1 && requests > 110 => return Ok(()),
+                _ if place == 1 => drop(cx.call("n2", "sync").then(|_, _, _| {})?),
+                _ => {}
+            }
+            cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
+        })
+    };
+    assert_no_why(&test(&Echo, &partition, stopping), "got no response");
+}
+
+#[test]
+fn transactions_that_overlap_differ_from_transactions_that_miss_earlier_ones() {
+    assert_why(&Results::of(&write_skew()), &["overlapped and were both acknowledged"]);
+
+    let isolated = |place| Copies::<Lists> { sends_to: |_| false, ..Copies::new(place) };
+    assert_no_why(&test(&ListAppend, &[], isolated), "overlapped");
 }

@@ -81,7 +81,9 @@ fn duplicated<'a>(
 }
 
 /// States that the network duplicated messages, if the test has no other kind of fault.
-pub(super) fn only_fault(evidence: Evidence<'_>) -> Option<Why> {
+///
+/// Returns `None` if all of the `wrong` operations had ended before the first duplicate.
+pub(super) fn only_fault(evidence: Evidence<'_>, wrong: &[usize]) -> Option<Why> {
     if evidence.world.faults().iter().any(|window| window.fault != Fault::Duplicate) {
         return None;
     }
@@ -89,6 +91,11 @@ pub(super) fn only_fault(evidence: Evidence<'_>) -> Option<Why> {
     let mut duplicates =
         evidence.between_servers(Instant::START, Instant::END).filter(|entry| entry.received.len() > 1);
     let first = duplicates.next()?;
+    let ends = wrong.iter().filter_map(|&index| Some(evidence.operation(index)?.interval.completed));
+    if ends.max().is_some_and(|last| arrivals(first, last) < 2) {
+        return None;
+    }
+
     let sentence = format!(
         "possibly the fault `duplicate`: the network delivered {} twice, first {} from {} to {} at {}",
         counted(1 + duplicates.count(), "message"),

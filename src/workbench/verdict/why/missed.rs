@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::carried::{has_key, has_value};
-use super::evidence::{Call, Evidence, arrival, has_arrived};
+use super::evidence::{Call, Evidence, arrival, has_arrived, header};
 use super::reason::Why;
 use super::stale::StaleRead;
 use crate::time::Instant;
@@ -73,6 +73,9 @@ pub(super) fn why<'a>(evidence: Evidence<'a>, missed: &'a Missed) -> Option<Why>
     }
 
     let cause = reader.cause()?;
+    if cause.message.is_some_and(|message| reader.is_value_constant(message)) {
+        return None;
+    }
     messages.extend(cause.message);
     Some(Why::new(text + &cause.text, &messages, &operations))
 }
@@ -235,6 +238,16 @@ impl<'a> Reader<'a> {
         Some(Cause { text, message: Some(last) })
     }
 
+    /// Whether a message has the value only by chance: all messages of its type have it, also one from before the write.
+    fn is_value_constant(&self, message: &Entry) -> bool {
+        let kind = header(message).kind;
+        let has_value = |entry: &Entry| self.missed.mark.field(&entry.body).is_some();
+        let all = self.evidence.between_servers(Instant::START, Instant::END);
+        let mut same_type = all.filter(|entry| header(entry).kind == kind);
+        same_type.next().is_some_and(|first| first.sent < self.written && has_value(first))
+            && same_type.all(has_value)
+    }
+
     /// Whether the node itself acknowledged the write before it received the request.
     fn has_acknowledged_write(&self) -> bool {
         self.write.node == self.node
@@ -339,7 +352,8 @@ impl<'a> Reader<'a> {
     /// States that the node had the value, but that its response does not include it. Mentions a kill in between.
     fn describe_loss(&self, had: &str, since: Instant) -> String {
         let Self { evidence, node, .. } = *self;
-        match evidence.kill_between(node, since, self.requested) {
+        let kill = evidence.kill_between(node, since, self.requested);
+        match kill.filter(|kill| !self.was_missing_between(since, kill.from)) {
             Some(kill) => {
                 format!("{had}; n{node} was killed at {} and restarted without it", evidence.time(kill.from))
             }
@@ -347,5 +361,19 @@ impl<'a> Reader<'a> {
                 format!("{had}, but its response at {} does not include it", evidence.time(self.responded))
             }
         }
+    }
+
+    /// Whether the node's last read of a set between two times lacks the value. Then a later kill is not the cause.
+    fn was_missing_between(&self, from: Instant, to: Instant) -> bool {
+        let Missed { mark, read, .. } = self.missed;
+        let history = self.evidence.world.history();
+        let is_between = |other: &&Invocation| {
+            (other.node, other.operation.f) == (self.node, history[*read].operation.f)
+                && from < other.interval.invoked
+                && other.interval.completed < to
+        };
+        // With keys, a later write can have replaced the value, and a read can be of another key.
+        let last = history.iter().filter(is_between).filter_map(Invocation::answer).next_back();
+        mark.key.is_none() && last.is_some_and(|set| !has_value(&set.to_string(), &mark.value))
     }
 }

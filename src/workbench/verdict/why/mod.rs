@@ -68,7 +68,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
         let mut wrong = offending.iter().take(QUESTIONS_MAX);
         causes.extend(wrong.clone().find_map(|&operation| stale::during(evidence, operation)));
         causes.extend(
-            doubled::only_fault(evidence)
+            doubled::only_fault(evidence, offending)
                 .or_else(|| wrong.find_map(|&operation| doubled::before(evidence, operation))),
         );
     }
