@@ -507,6 +507,24 @@ def lost_update(run, node, seen, key, service, value, time, lost, writer, writte
                and (call.request["body"]["type"], call.request["body"].get("value")) == ("write", int(value)))
 
 
+def erased(run, node, key, service, read_time, time, what, writer, stored_time):
+    value = re.search(r"\d+" if what.startswith("message") else r"\d+(?= of c\d+$|$)", what)[0]
+    calls = [call for call in run.calls if call.request["dest"] == service and call.response
+             and call.request["body"]["key"] == json.loads(key)]
+    own = [call for call in calls if call.request["src"] == node]
+    reads = [call for call in own if call.request["body"]["type"] == "read"]
+
+    def is_erasing(write):
+        seen = [read for read in reads if arrival(read.response) <= write.request["sent_us"]]
+        return (write.request["body"]["type"] == "write" and sent_at(write.request, time)
+                and value in strings(run.stored(write)[1]) and any(sent_at(read.request, read_time) for read in seen)
+                and not any(value in strings(read.response["body"].get("value")) for read in seen))
+
+    return any(map(is_erasing, own)) and any(
+        call.request["src"] == writer and sent_at(call.response, stored_time) and value in strings(call.request["body"])
+        for call in calls)
+
+
 def duplicated_adds(run, count, dest, src, time, excess):
     def amount(message):
         return next((total([add]) for add in adds(run) if add.request["dest"] == message["src"]
@@ -606,6 +624,8 @@ TWICE = "possibly the fault `duplicate`: the network delivered <name> from <name
 REASONS = [
     ("possibly a lost update: <node> read <text> from key <text> of <name>, and wrote <int> at <time> without compare-and-set; "
      "this replaced <int>, which <node> sent at <time>", lost_update),
+    ("possibly a lost update: <node> read key <text> of <name> at <time>, and wrote it at <time> without compare-and-set; "
+     "this removed <text>, which <node> had stored there at <time>", erased),
     (f"possibly a stale read: {STALE_READ}", stale_read),
     (f"{TWICE}, and no other fault had an effect before the wrong result", duplicate_before_other_faults),
     (f"{TWICE}, just before <node> failed", duplicate_before_failure),

@@ -59,6 +59,95 @@ fn a_lost_update_within_one_node() {
     assert_no_why(&test_one_node(&GCounter, &[], Forgetful::default), "lost update");
 }
 
+/// Keeps a set in lin-kv, without a lock. `keeps` selects the elements that it writes back.
+fn rewriting_set(keeps: fn(i64) -> bool) -> HandlerFn {
+    handler_fn(move |request, cx| {
+        let element = request.integer("element").ok();
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Lin, _>::new(&node);
+            let mut set: Vec<i64> = kv.read_or("set", Vec::new()).await?;
+            let Some(element) = element else { return Ok(Answer::new("read_ok").field("value", set)) };
+            set.retain(|&other| keeps(other));
+            kv.write("set", [set, vec![element]].concat()).await?;
+            Ok(Answer::new("add_ok"))
+        })
+    })
+}
+
+#[test]
+fn a_lost_update_of_a_set_differs_from_a_node_that_drops_what_it_has_read() {
+    let unlocked = test_one_node(&GSet, &[], || rewriting_set(|_| true));
+    assert_why(&unlocked, &["a lost update: n0 read key \"set\" of lin-kv", "which n0 had stored there"]);
+
+    // One client has no concurrent requests.
+    let one_client = Settings { nodes: 1, workers: 1, ..settings(&[]) };
+    let dropping = world_with(&GSet, one_client, |_| rewriting_set(|element| element % 10 != 0));
+    assert_no_why(&Results::of(&dropping), "lost update");
+}
+
+#[test]
+fn a_lost_update_of_a_list_is_found_under_another_name_of_its_key() {
+    let node = || {
+        handler_fn(|request, cx| {
+            let txn = Data::from(request.required("txn")?);
+            cx.wait(request, async move |node| {
+                let (kv, mut done) = (Kv::<Lin, _>::new(&node), Vec::new());
+                for op in txn.items() {
+                    let [f, key, value] = [0, 1, 2].map(|place| op.item(place).unwrap().into_owned());
+                    let name = format!("list-{key}");
+                    let list: Vec<i64> = kv.read_or(name.as_str(), Vec::new()).await?;
+                    if let Some(element) = value.as_int() {
+                        kv.write(name.as_str(), [&list[..], &[element]].concat()).await?;
+                    }
+                    done.push(Data::list([
+                        f,
+                        key,
+                        if value == Data::Null { Data::Ints(list) } else { value },
+                    ]));
+                }
+                Ok(Answer::new("txn_ok").field("txn", Data::List(done)))
+            })
+        })
+    };
+    let explained = (0..10).filter(|&seed| {
+        let latency = Latency::constant(Duration::from_millis(10));
+        let settings = Settings { nodes: 1, latency, seed, max_txn_length: 1, ..settings(&[]) };
+        sentences(&Results::of(&world_with(&ListAppend, settings, |_| node()))).contains("read key \"list-")
+    });
+    assert_ne!(explained.count(), 0);
+}
+
+/// Keeps a sum in lin-kv. `refuses` turns the amount of an add and the result of its update into the response.
+fn stored_sum(refuses: fn(i64, Result<i64, messenger::CallError>) -> Result<(), RpcError>) -> HandlerFn {
+    handler_fn(move |request, cx| {
+        let delta = request.integer("delta").ok();
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Lin, _>::new(&node);
+            let Some(delta) = delta else {
+                return Ok(Answer::new("read_ok").field("value", kv.read_or("sum", 0_i64).await?));
+            };
+            refuses(delta, kv.update("sum", 0, |sum: &i64| sum + delta).await)?;
+            Ok(Answer::new("add_ok"))
+        })
+    })
+}
+
+#[test]
+fn a_definite_error_for_an_add_that_timed_out() {
+    let after_a_timeout =
+        || stored_sum(|_, result| result.map(drop).or_code(ErrorCode::TEMPORARILY_UNAVAILABLE));
+    let results = test_one_node(&GCounter, &["service 0.3 at 1s for 5s"], after_a_timeout);
+    assert_why(&results, &["responded to add with the definite error 11", "lin-kv responded cas_ok"]);
+
+    let after_a_success = || {
+        stored_sum(|delta, result| {
+            result?;
+            if delta == 3 { Err(RpcError::temporarily_unavailable("")) } else { Ok(()) }
+        })
+    };
+    assert_no_why(&test_one_node(&GCounter, &[], after_a_success), "had no response");
+}
+
 type Updated = Result<Vec<i64>, messenger::CallError>;
 
 /// Keeps a set in lin-kv. `refuses` turns the result of an update into the response.

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::workbench::checker::question::Mark;
+use crate::workbench::environment::journal::Entry;
 
 impl Mark {
     /// The path of the field that has this value, such as `messages` or `log.op`. `msg_id` and `in_reply_to` are
@@ -18,6 +19,22 @@ impl Mark {
             None => path_to_value(&body, &self.value),
         }
     }
+
+    /// Whether a `write` or a `cas` stores this value. The key of the service can be a name for the key, such as `log-3`.
+    pub(super) fn is_stored_by(&self, request: &Entry) -> bool {
+        let Ok(body) = serde_json::from_str::<Value>(&request.body) else { return false };
+        let stored = &body[if body["type"] == "cas" { "to" } else { "value" }];
+        match &self.key {
+            Some(key) if !is_name_for(&body["key"], key) => path_to_pair(stored, key, &self.value).is_some(),
+            _ => path_to_value(stored, &self.value).is_some(),
+        }
+    }
+}
+
+/// Whether the key of a service is `key`, or has it as its only number.
+fn is_name_for(name: &Value, key: &str) -> bool {
+    let numbers = name.as_str().unwrap_or_default().split(|c: char| !c.is_ascii_digit());
+    is_scalar(name, key) || numbers.filter(|number| !number.is_empty()).eq([key])
 }
 
 /// Whether a body contains a key, as in `{"key": 3}` or `{"offsets": {"3": 0}}`.

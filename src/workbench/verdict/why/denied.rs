@@ -1,26 +1,66 @@
 //! Explains a write that failed and took effect: its node sent a definite error while a call with the value had no response.
 
-use super::evidence::{Call, Evidence, has_arrived, header};
+use super::carried::has_value;
+use super::evidence::{Evidence, field, has_arrived, header};
 use super::reason::Why;
+use crate::workbench::checker::Completion;
 use crate::workbench::checker::question::Mark;
-use crate::workbench::environment::journal::Address;
+use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::ErrorKind;
+
+/// Maximum failed operations for the explanation of a sum. Each one takes a pass over the journal.
+const FAILED_MAX: usize = 200;
 
 /// The operation `read` has seen the write, which `mark` shows in a message.
 pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize) -> Option<Why> {
+    let stores_value = |request: &Entry| {
+        let is_in_body = || mark.field(&request.body).is_some_and(|path| !path.starts_with("from"));
+        // A later compare-and-set of a collection has the value on both sides.
+        let is_new = || field(request, "from").is_none_or(|from| !has_value(&from.to_string(), &mark.value));
+        header(request).kind != "read" && (is_in_body() || (mark.is_stored_by(request) && is_new()))
+    };
+    refused_too_early(evidence, write, read, stores_value)
+}
+
+/// Explains a sum that is too high by `excess`, if the adds that failed and took effect have exactly this amount.
+pub(super) fn in_sum(evidence: Evidence<'_>, read: usize, excess: i64) -> Option<Why> {
+    let earlier = evidence.world.history().iter().enumerate().take(read);
+    let failed: Vec<_> = earlier.filter(|(_, add)| add.outcome.completion() == Completion::Fail).collect();
+    if failed.len() > FAILED_MAX {
+        return None;
+    }
+
+    let mut first = None;
+    let mut sum = 0_i64;
+    for (index, add) in failed {
+        let Some(delta) = add.operation.value.as_int().filter(|&delta| delta != 0) else { continue };
+        let adds_delta = |request: &Entry| {
+            let [from, to] = ["from", "to"].map(|name| field(request, name)?.as_i64());
+            to.zip(from).is_some_and(|(to, from)| to.checked_sub(from) == Some(delta))
+        };
+        if let Some(why) = refused_too_early(evidence, index, read, adds_delta) {
+            first.get_or_insert(why);
+            sum = sum.checked_add(delta)?;
+        }
+    }
+    first.filter(|_| sum == excess)
+}
+
+/// Explains a write with a definite error, if a request for which `stores_value` is true succeeded without the node's knowledge.
+fn refused_too_early(
+    evidence: Evidence<'_>,
+    write: usize,
+    read: usize,
+    stores_value: impl Fn(&Entry) -> bool,
+) -> Option<Why> {
     let invocation = evidence.operation(write)?;
     let Some(ErrorKind::Code(code)) = invocation.error else { return None };
     let (arrived, refused) = (evidence.first_request(invocation)?.arrived, evidence.responded(invocation));
 
     let calls = evidence.calls(Address::Node(invocation.node), arrived, evidence.world.now());
-    let stores_value = |call: &&Call<'_>| {
-        call.request.sent <= refused
-            && header(call.request).kind != "read"
-            && mark.field(&call.request.body).is_some_and(|path| !path.starts_with("from"))
-    };
     let successes: Vec<_> = calls
         .iter()
-        .filter(stores_value)
+        .filter(|call| call.request.sent <= refused && stores_value(call.request))
         .filter_map(|call| {
             Some((call.request, call.response.filter(|response| header(response).kind.ends_with("_ok"))?))
         })

@@ -7,6 +7,7 @@
 mod carried;
 mod denied;
 mod doubled;
+mod erased;
 mod evidence;
 mod missed;
 mod overwritten;
@@ -80,7 +81,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
 
 fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
-        Question::Missed(missed) => missed::why(evidence, missed),
+        Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, what: (name, mark), read } => {
             doubled::shown_twice(evidence, *write, name, mark, *read)
         }

@@ -1,12 +1,13 @@
-//! Explains a wrong sum: a service returned an old value, an update was lost, adds arrived twice, or adds cannot have reached the node.
+//! Explains a wrong sum: a service returned an old value, failed adds took effect, an update was lost, adds arrived twice,
+//! or adds cannot have reached the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use super::evidence::{Evidence, arrival, arrivals, has_arrived};
-use super::overwritten;
 use super::reason::Why;
 use super::stale::StaleRead;
+use super::{denied, overwritten};
 use crate::time::Instant;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, Entry};
@@ -36,6 +37,10 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
     if difference == Some(missing) {
         let mut why = stale_reads(evidence, read, &stale)?;
         why.sentence = format!("{}; the difference, {missing}, is the missing amount", why.sentence);
+        return Some(why);
+    }
+
+    if let Some(why) = missing.checked_neg().and_then(|excess| denied::in_sum(evidence, read, excess)) {
         return Some(why);
     }
 
