@@ -13,12 +13,12 @@ pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a R
     let mut past = Past { log, nodes: BTreeSet::new(), messages: BTreeSet::new(), waiting: BTreeMap::new() };
 
     let is_target = |record: &Record| record.operation.is_some_and(|number| operations.contains(&number));
-    let mut open = BTreeMap::new();
+    let mut last_events = BTreeMap::new();
     for record in log.records.iter().filter(|record| is_target(record)) {
-        open.insert(record.operation, record);
+        last_events.insert(record.operation, record);
     }
     // Each event until the end of the test can lead to an operation without a completion.
-    for record in open.into_values().filter(|record| record.event == Kind::Invoke) {
+    for record in last_events.into_values().filter(|record| record.event == Kind::Invoke) {
         past.add_target(record);
     }
 
@@ -38,6 +38,8 @@ pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a R
 }
 
 /// The state of a walk from the last event to the first.
+///
+/// The *targets* are the selected operations. Their *past* is the events that can have affected them.
 struct Past<'a> {
     log: &'a Log,
     /// The nodes and services whose earlier events all belong to the past.
@@ -73,6 +75,7 @@ impl<'a> Past<'a> {
         is_included
     }
 
+    /// Whether a message was received in the past, or goes to the client of an open target.
     fn is_awaited(&self, send: &Record) -> bool {
         let dest = self.log.message(send).map(|message| &*message.dest);
         send.message.is_some_and(|id| self.messages.contains(&id))

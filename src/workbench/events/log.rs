@@ -52,8 +52,8 @@ impl Log {
 impl Message {
     /// The `type` of the body, if it is a string.
     pub(crate) fn kind(&self) -> Option<String> {
-        let mut members = Value::of_checked(self.body.get()).as_object()?;
-        let (_, kind) = members.find(|(key, _)| key.as_str().as_deref() == Some("type"))?;
+        let mut fields = Value::of_checked(self.body.get()).as_object()?;
+        let (_, kind) = fields.find(|(key, _)| key.as_str().as_deref() == Some("type"))?;
         Some(kind.as_str()?.into_owned())
     }
 }

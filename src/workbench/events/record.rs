@@ -154,6 +154,7 @@ fn describe(window: &Window) -> String {
 /// Returns the beginning of a value. Of a long list it returns only the size, because a test can have millions of values.
 fn excerpt(value: &Data) -> String {
     match value.item_count() {
+        // Each value takes at least two characters with its separator, so such a list cannot fit.
         Some(count) if count > VALUE_MAX / 2 => format!("({})", counted(count, "value")),
         _ => beginning(&value.to_string(), VALUE_MAX).into_owned(),
     }

@@ -64,6 +64,7 @@ fn operation_records(history: Vec<HistoryLine>, messages: &[Message]) -> Vec<(Pl
 
     let mut placed = Vec::new();
     for line in history {
+        // The `process` of a line that is no operation is a string: `nemesis`.
         let (Some(nanos), Some(process)) = (line.time, line.process.as_u64()) else { continue };
         let time_us = nanos / 1_000;
 
@@ -131,6 +132,7 @@ fn message_records(id: usize, message: &Message) -> Vec<(Place, Record)> {
     };
 
     let mut records = Vec::new();
+    // As in `events.jsonl`, clients have no events for messages, only those of their operations.
     if !is_client(&message.src) {
         records.push(placed(message.sent_us, Kind::Send, None));
     }

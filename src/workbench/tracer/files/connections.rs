@@ -127,6 +127,7 @@ impl Address {
     fn parse(bytes: &[u8]) -> Option<Self> {
         let (family, rest) = bytes.split_first_chunk()?;
         let ip = match (i32::from(u16::from_ne_bytes(*family)), rest) {
+            // The IP address follows the port of 2 bytes, and in IPv6 also the flow information of 4 bytes.
             (libc::AF_INET, _) => IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?),
             (libc::AF_INET6, _) => IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?),
             (libc::AF_UNIX, [0, ..]) => {
@@ -213,6 +214,7 @@ fn read_column(table: &str, columns: Columns, inodes: &BTreeSet<u64>) -> Vec<Str
     let address = |line: &str| {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
         inodes.get(&fields.get(columns.inode)?.parse().ok()?)?;
+        // Only the path of a Unix socket follows the inode. It is the rest of the line.
         let end = if columns.address > columns.inode { fields.len() } else { columns.address + 1 };
         Some(fields.get(columns.address..end)?.join(" "))
     };

@@ -149,8 +149,10 @@ impl Descriptors {
 
     /// Makes a `timerfd` readable. Returns `false` if only its process can do that.
     pub(in crate::workbench::tracer) fn expire_timerfd(&mut self, process: Pid, fd: i32) -> bool {
+        // If copies are allowed but this one fails, the descriptor is closed, and nothing is left to do.
         let Some(timer) = self.copy(process, fd) else { return self.may_copy };
 
+        // A value of 0 would stop the timer.
         let at_once =
             Itimerspec { it_interval: Timespec::default(), it_value: Timespec { tv_sec: 0, tv_nsec: 1 } };
         // The node may have closed the descriptor and reused its number for another file.

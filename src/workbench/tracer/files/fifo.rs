@@ -37,6 +37,7 @@ impl FifoEnds {
                 let _reader = open_end(OFlags::RDONLY);
                 self.writer = open_end(OFlags::WRONLY);
             }
+            // The writer may have closed its end. With a writer of the tracer, the repeated call still succeeds.
             (Some(reader), None) if has_had_writer(reader) => {
                 self.writer = open_end(OFlags::WRONLY);
                 return self.writer.is_some();
@@ -51,6 +52,7 @@ impl FifoEnds {
     }
 }
 
+/// Whether a writer has left bytes or closed its end. `poll` reports the latter as `POLLHUP`, even if not requested.
 fn has_had_writer(reader: &OwnedFd) -> bool {
     poll(&mut [PollFd::new(reader, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
 }

@@ -15,7 +15,8 @@ const GRACE: time::Duration = time::Duration::from_millis(250);
 impl Tracer {
     /// Returns a node that waits for a peer outside the test, and the peer with the call.
     ///
-    /// This makes no system call for nodes without connections.
+    /// It first locates the new peers, and notes whether one of them is another node. This makes no system call for nodes
+    /// without connections.
     pub(crate) fn find_awaited_peer(&mut self) -> Option<(usize, String)> {
         if self.nodes.iter().flatten().any(|node| node.connections.unlocated().next().is_some()) {
             let threads = self.nodes.iter().flatten().flat_map(|node| &node.threads);
@@ -63,6 +64,7 @@ impl Tracer {
     fn repeat_call(&mut self, number: usize, tid: Pid) -> io::Result<bool> {
         let Some(node) = &mut self.nodes[number] else { return Ok(false) };
         let Some(index) = node.find(tid) else { return Ok(false) };
+        // The number of changes is never 0, so this call is checked again.
         node.threads[index].progress.checked = 0;
 
         let before = self.changes();

@@ -51,6 +51,7 @@ pub(in crate::workbench::tracer) fn resolve(tid: Pid, folder: i32, addr: u64) ->
 
 /// Replaces the ids in `/proc/ID/…` and `/proc/…/task/ID/…`.
 pub(in crate::workbench::tracer) fn replace_ids(path: &str, replace: impl Fn(i32) -> i32) -> String {
+    /// The index of the first id among the names, after `""` and `"proc"`.
     const PROCESS: usize = 2;
 
     let mut names: Vec<String> = path.split('/').map(str::to_owned).collect();

@@ -105,6 +105,7 @@ impl Pipes {
         self.is_closed |= read_pipe(&self.stdout, &mut self.out);
         read_pipe(&self.stderr, &mut self.err);
 
+        // Below the limit, the pipes were read until they were empty.
         self.has_output = self.out.len().max(self.err.len()) >= OUTPUT_MAX;
         self.out.len() + self.err.len() - before
     }

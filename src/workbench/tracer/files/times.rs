@@ -81,6 +81,7 @@ impl FileTimes {
         if self.data.as_ref().is_some_and(|data| path.starts_with(data)) {
             return false;
         }
+        // `home` and the folders above it do not count, or each file of a project in `build/` would look built.
         let mut folders = path.ancestors().take_while(|folder| !self.home.starts_with(folder));
         (file.is_file() && file.mode() & EXECUTABLE != 0)
             || is_one_of(path.extension(), BUILD_EXTENSIONS)

@@ -108,6 +108,7 @@ pub(in crate::workbench::tracer) fn pad<'a>(
     for entry in with_lengths(1..=TINY_BYTES - 1) {
         environment.extend([entry.addr, fillers.addr(TINY_BYTES - entry.length)]);
     }
+    // Each block has two entries, so each further filler is half a block.
     fill(&mut environment, 2 * TINY_BLOCKS, fillers.addr(TINY_BYTES / 2));
 
     let mut shortest = TINY_BYTES;

@@ -2,6 +2,8 @@
 //!
 //! The monitor preempts goroutines that run for long, and takes Go's processors away from threads that block in system
 //! calls. It sleeps between 20 µs and 10 ms at a time. Here it sleeps 1 ms or more, and a second while it has no such work.
+//!
+//! A *processor* here is a `P` of Go's scheduler, not a CPU: a thread needs one to run goroutines.
 
 use nix::libc;
 use nix::unistd::Pid;

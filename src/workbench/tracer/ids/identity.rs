@@ -25,6 +25,7 @@ impl Node {
     /// An id that stands for nothing stays, and the kernel reports the error.
     pub(in crate::workbench::tracer) fn real_id(&self, id: i32) -> i32 {
         match self.ids.owner(id.saturating_abs()) {
+            // The owner has ended, and a call with its real id would reach an unrelated process.
             Some(Owner::Traced(real)) if self.find(real).is_none() && is_reused(real) => id,
             Some(Owner::Traced(real) | Owner::Outsider(real)) => real.as_raw() * id.signum(),
             None => id,
@@ -98,6 +99,7 @@ impl Node {
 
 /// Whether the information of a signal with this `si_code` contains the id of a process.
 pub(in crate::workbench::tracer) const fn has_sender(signal: i32, code: i32) -> bool {
+    // The positive codes of `SIGCHLD` are `CLD_EXITED` and the like, with the id of the child.
     matches!(code, libc::SI_USER | libc::SI_QUEUE | libc::SI_TKILL | libc::SI_MESGQ)
         || (signal == libc::SIGCHLD && code > 0)
 }

@@ -55,6 +55,7 @@ impl Ids {
         /// 2^64 divided by the golden ratio. Its multiples are far apart for seeds that are close together.
         const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
 
+        // The upper 32 bits of the product are a fraction of 2^32. It selects the first id from the range.
         let fraction = (seed.wrapping_mul(GOLDEN) >> 32).cast_signed();
         let offset = (fraction * i64::from(LAST - FIRST)) >> 32;
         Self(Rc::new(RefCell::new(Table { next: FIRST + offset as i32, ..Table::default() })))

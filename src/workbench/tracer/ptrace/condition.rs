@@ -39,6 +39,7 @@ impl Condition {
         };
         match self {
             Self::Always => Ok(Vec::new()),
+            // The comparison is unsigned, so it also matches the negated id of a group.
             Self::IsVirtual { arg } => Ok(vec![rule(arg, SeccompCmpOp::Gt, REAL_MAX)?]),
             Self::AnyAbove(limits) => {
                 limits.iter().map(|&(arg, value)| rule(arg, SeccompCmpOp::Gt, value)).collect()

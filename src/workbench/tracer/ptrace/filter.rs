@@ -77,6 +77,7 @@ fn assemble(rules: BTreeMap<i64, Vec<SeccompRule>>) -> Result<BpfProgram, Backen
     let allow = program.pop();
     program.push(instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0));
     for (index, &call) in always.keys().enumerate() {
+        // A match jumps over the remaining comparisons and `allow`.
         let to_stop = u8::try_from(always.len() - index).expect("fewer than 256 calls are traced");
         program.push(instruction(
             libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K,

@@ -45,6 +45,7 @@ pub(in crate::workbench::tracer) fn run_call(
     for signal in deferred_signals {
         let _ = kill(tid, signal);
     }
+    // Linux returns an error as its negated number, which is at most 4095.
     match i32::try_from(result) {
         Ok(error @ -4095..0) => Err(io::Error::from_raw_os_error(-error)),
         _ => Ok(result),

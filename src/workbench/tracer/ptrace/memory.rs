@@ -109,6 +109,7 @@ pub(in crate::workbench::tracer) fn write_timeval(tid: Pid, addr: u64, nanos: u6
 
 /// Writes a `pollfd` that waits until a descriptor is readable.
 pub(in crate::workbench::tracer) fn write_pollfd(tid: Pid, addr: u64, fd: i32) {
+    // The descriptor has the lower 32 bits, and the requested events the next 16.
     let events = u64::from(libc::POLLIN.cast_unsigned());
     write_words(tid, addr, [u64::from(fd.cast_unsigned()) | events << 32]);
 }

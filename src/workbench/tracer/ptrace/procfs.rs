@@ -9,8 +9,11 @@ use nix::libc;
 use nix::unistd::Pid;
 
 /// A thread's state: `R` runs, `S` and `D` wait in the kernel, `t` is stopped by the tracer, `Z` has exited.
+///
+/// A thread that is gone from `/proc` has the state `X`.
 pub(in crate::workbench::tracer) fn state_letter(tid: Pid) -> u8 {
     let stat = fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
+    // The line begins with `ID (NAME) STATE`, and the name can contain `)`.
     let name_end = stat.iter().rposition(|&byte| byte == b')');
     name_end.and_then(|end| stat.get(end + 2).copied()).unwrap_or(b'X')
 }
@@ -26,7 +29,7 @@ pub(in crate::workbench::tracer) fn blocked_call(tid: Pid) -> Option<i64> {
     (state_letter(tid) == b'S').then_some(number)
 }
 
-/// Processor time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
+/// CPU time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
 pub(in crate::workbench::tracer) fn processor_time(tid: Pid) -> u64 {
     let stat = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
     stat.split(' ').next().and_then(|time| time.parse().ok()).unwrap_or(0)
@@ -161,6 +164,7 @@ impl Signals {
 
     /// Whether a real-time signal is pending that the thread does not block.
     pub(in crate::workbench::tracer) const fn has_realtime(&self) -> bool {
+        // Signal 1 has bit 0, so the shift removes exactly the standard signals.
         (self.pending & !self.blocked) >> STANDARD_SIGNAL_MAX != 0
     }
 

@@ -28,7 +28,7 @@ pub(in crate::workbench::tracer) enum Stop {
     VforkDone,
     /// The thread runs another program.
     Exec,
-    /// The tracer interrupted the thread, or the thread is new.
+    /// The tracer interrupted the thread, the thread is new, or a signal such as `SIGSTOP` has stopped its process.
     Interrupted,
     /// The thread is about to receive this signal.
     Signal(i32),
@@ -55,6 +55,8 @@ pub(in crate::workbench::tracer) fn wait(tid: Option<Pid>) -> io::Result<(Pid, S
 }
 
 /// Lets a thread at the entry of a call run to its exit.
+///
+/// Fails with `ESRCH` if the thread is killed, and leaves its end for the next [`wait`].
 pub(in crate::workbench::tracer) fn run_to_edge(tid: Pid) -> io::Result<()> {
     ptrace::syscall(tid, None)?;
     match peek(tid)? {
@@ -69,7 +71,7 @@ fn peek(tid: Pid) -> io::Result<WaitStatus> {
     loop {
         match waitid(Id::Pid(tid), flags) {
             Err(Errno::EINTR) => {}
-            // The library does not know each kind of stop.
+            // `nix` cannot decode each kind of stop.
             Err(Errno::EINVAL) => return Ok(WaitStatus::StillAlive),
             status => return Ok(status?),
         }
@@ -96,6 +98,7 @@ impl Stop {
         if !libc::WIFSTOPPED(status) {
             return Self::Ended(ExitStatus::from_raw(status));
         }
+        // The number of a ptrace event is above the lower 16 bits. It is 0 for other stops.
         match status >> 16 {
             0 if libc::WSTOPSIG(status) == libc::SIGTRAP | CALL => Self::CallEdge,
             0 => Self::Signal(libc::WSTOPSIG(status)),

@@ -73,6 +73,7 @@ fn send_ticks(tid: Pid, is_fast: &AtomicBool, channel: &Receiver<()>) {
         if channel.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
             return;
         }
+        // A traced process stops even for a signal that it ignores.
         let _ = kill(tid, Signal::SIGWINCH);
     }
 }

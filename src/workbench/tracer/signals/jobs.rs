@@ -13,6 +13,7 @@ use crate::workbench::tracer::threads::thread::{Position, Resume, State, Thread,
 
 /// Whether a thread that seems to be interrupted has stopped together with its process.
 pub(in crate::workbench::tracer) fn is_group_stop(tid: Pid) -> io::Result<bool> {
+    // An interrupt reports `SIGTRAP`, and a group stop the signal that has caused it.
     Ok(ptrace::getsiginfo(tid)?.si_signo != libc::SIGTRAP)
 }
 

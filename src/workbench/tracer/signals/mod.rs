@@ -63,7 +63,7 @@ impl Node {
                 thread.signal = PendingSignal::Blocked;
             } else if matches!(thread.state, State::Held(Wait::Turn)) {
                 // The sender of a real-time signal usually waits for the handler. Other signals wait for the next turn:
-                // they can be periodic, and each turn of a busy thread costs processor time.
+                // they can be periodic, and each turn of a busy thread costs CPU time.
                 if signals.has_realtime() {
                     self.end_wait(index);
                     return true;
@@ -73,6 +73,7 @@ impl Node {
                 self.make_ready(index, Resume::Repeat);
                 return true;
             } else if !matches!(thread.state, State::Vfork(_)) {
+                // This thread gets the signal when it continues, so no later thread is woken for it.
                 return false;
             }
         }
@@ -82,6 +83,7 @@ impl Node {
     /// Notes that a signal has killed threads. They exit without being resumed.
     pub(super) fn note_killed(&mut self) {
         for thread in &mut self.threads {
+            // `SIGKILL` ends the stop of a traced thread, whose state is `t`.
             if matches!(thread.state, State::Ready(_) | State::Held(_) | State::Stopped)
                 && state_letter(thread.tid) != b't'
             {
@@ -94,6 +96,7 @@ impl Node {
     pub(super) fn handle_signal(&mut self, index: usize, number: i32) -> io::Result<()> {
         let thread = &mut self.threads[index];
         let tid = thread.tid;
+        // A read of the processor's clock is trapped and raises `SIGSEGV`. The tracer emulates the instruction.
         if number == libc::SIGSEGV
             && let Some(registers) = after_rdtsc(tid, self.epochs.monotonic_at(self.clock))
         {
@@ -105,6 +108,7 @@ impl Node {
         if thread.progress.is_repeated && procfs::signals(tid).has_handler(number) {
             thread.progress.is_repeated = false;
             thread.progress.fifo.close();
+            // As in Linux, a call that has transferred some bytes returns their number instead of `EINTR`.
             if thread.progress.transferred > 0 {
                 thread.call().returned(thread.progress.transferred.cast_signed()).write(tid)?;
             }

@@ -37,6 +37,7 @@ impl Node {
 
         let call =
             self.threads.iter().filter(|thread| thread.process == process).find_map(|thread| thread.call);
+        // Without a handler, the signal would kill the process. The carrier can only borrow a handler.
         let Some(call) = call.filter(|_| signals.has_handler(number)) else {
             self.threads[index].hold(Wait::Turn, NEVER, Resume::Continue);
             self.unsupported = Some(format!("the real-time signal {number}"));
@@ -96,6 +97,7 @@ impl Delivery {
 
         let entry = self.enter_handler(info, action)?;
         let [_signal, info, context, ..] = entry.args();
+        // `si_signo` is the first field. It has the number of the carrier, as the handler's first argument does.
         memory::write(self.tid, info, &number.to_ne_bytes());
         let saved_mask = context + offset_of!(libc::ucontext_t, uc_sigmask) as u64;
         memory::write_words(self.tid, saved_mask, [mask_after_handler]);

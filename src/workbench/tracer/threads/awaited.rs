@@ -53,6 +53,7 @@ impl Node {
         let (verb, object) = match thread.state {
             _ if thread.is_monitor => return None,
             State::Zombie => return None,
+            // A thread that a tick has found busy has no call.
             State::Held(Wait::Turn) if thread.call.is_some() => return Some(busy("loop")),
             State::Held(Wait::Turn) | State::Running | State::Ready(_) => return Some(busy("compute")),
             State::Stopped => ("wait", "for SIGCONT".to_owned()),
@@ -135,6 +136,7 @@ impl Node {
         self.blocked_threads().any(|thread| {
             let is_shared = |fd| {
                 let name = file_name(thread.tid, fd);
+                // A file that blocks and has a path is a named pipe or a device.
                 name.has_root()
                     || name.as_os_str() == "anon_inode:inotify"
                     || self.connections.find_outside(thread.tid, fd).is_some()
@@ -168,7 +170,7 @@ impl Activity {
             == (other.verb, &other.object, &other.call, other.has_deadline())
     }
 
-    /// A socket without a timeout has the deadline before [`NEVER`].
+    /// `NEVER - 1` is no deadline either: `set_socket_deadline` marks a socket without a timeout with it.
     const fn has_deadline(&self) -> bool {
         self.deadline < NEVER - 1
     }

@@ -1,6 +1,6 @@
 //! Calls that would block in the kernel.
 //!
-//! The tracer makes such a call without waiting, and holds its thread if the call cannot succeed. It does not know
+//! The tracer makes such a call without waiting, and holds its thread if the call cannot succeed. It does not track
 //! what ends the wait. Instead, everything that happens in a node counts as a *change*: input, output, a timer, and any
 //! step of a thread, except a repeated call that still cannot succeed. Before the node is idle, the kernel checks each
 //! blocked call that is older than the latest change. So no wake-up is missed, and no two waits keep each other awake.
@@ -33,6 +33,8 @@ impl Node {
     }
 
     /// Handles a thread whose call was interrupted with this `result`, because it would block.
+    ///
+    /// `code` is the result with which the kernel repeats the call. After its deadline, the call returns `timed_out`.
     pub(in crate::workbench::tracer) fn block(
         &mut self,
         index: usize,
@@ -99,6 +101,7 @@ impl Node {
             }
             State::Held(Wait::Kernel) if thread.progress.checked != self.changes => {
                 thread.progress.checked = self.changes;
+                // An expired `timerfd` becomes readable only in the next call of its process, so the watch cannot show it.
                 if self.timers.has_expired_files() {
                     Some(Resume::Repeat)
                 } else if !thread.progress.watch.may_succeed() {

@@ -1,7 +1,10 @@
 //! Limits for the work of a node at one instant. Without them, a thread that never waits would stop the time.
 //!
+//! An *instant* is one value of the virtual time. A *tick* is an examination of the running thread, at an interval of
+//! real time.
+//!
 //! Each limit has two sides. Work that ends must not take much longer than in real time, or a correct node misses a
-//! timeout. A loop that never ends must not cost more processor time than in real time.
+//! timeout. A loop that never ends must not cost more CPU time than in real time.
 
 use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
 
@@ -15,14 +18,14 @@ const FURTHER_CALLS_MAX: u32 = 500;
 /// Bytes of output through a full pipe that count as one call.
 const BYTES_PER_CALL: usize = 256;
 
-/// Maximum processor time of a thread between two stops, and of a node at one instant, in nanoseconds.
+/// Maximum CPU time of a thread between two stops, and of a node at one instant, in nanoseconds.
 const BUSY_MAX: u64 = 500 * MILLISECOND;
 const INSTANT_MAX: u64 = 3 * SECOND;
 
 /// Number of [`DELAY`]s in which a thread computes about as fast as in real time. Then its loop counts as endless.
 const FINITE_DELAYS: u32 = 150;
 
-/// Processor time of an endless loop for each delay, in nanoseconds. The delay is longer, too.
+/// CPU time of an endless loop for each delay, in nanoseconds. The delay is longer, too.
 const ENDLESS_MAX: u64 = MILLISECOND / 2;
 const ENDLESS_DELAY: u64 = 8 * DELAY;
 
@@ -31,7 +34,7 @@ const ENDLESS_DELAY: u64 = 8 * DELAY;
 pub(in crate::workbench::tracer) struct Effort {
     /// Number of calls since time advanced or a thread was held at a limit.
     calls: u32,
-    /// Processor time in the same interval, in nanoseconds. Ticks measure it.
+    /// CPU time in the same interval, in nanoseconds. Ticks measure it.
     processor_time: u64,
     /// How often a thread was held at a limit, since all threads last waited on their own for a [`DELAY`].
     delays: u32,
@@ -91,7 +94,7 @@ impl Effort {
         self.processor_time += nanos;
     }
 
-    /// The processor time that a thread may use between two stops, in nanoseconds.
+    /// The CPU time that a thread may use between two stops, in nanoseconds.
     pub(super) const fn busy_max(&self) -> u64 {
         if self.is_endless() {
             ENDLESS_MAX
@@ -117,6 +120,7 @@ impl Effort {
         self.delays > FINITE_DELAYS
     }
 
+    /// Whether the node has reached a limit since its last rest, so that the lower limits apply.
     const fn is_limited(&self) -> bool {
         self.delays > 0
     }

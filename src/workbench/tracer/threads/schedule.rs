@@ -86,6 +86,7 @@ impl Node {
         let thread = &mut self.threads[index];
         if thread.position == Position::Entry {
             // Of the calls that the tracer holds at their entry, `SA_RESTART` concerns only these.
+            // As in Linux, a handler always ends a wait that has a timeout.
             let is_restartable =
                 matches!(thread.call().number(), libc::SYS_read | libc::SYS_readv | libc::SYS_futex);
             thread.suspend(if is_restartable && thread.deadline == NEVER {

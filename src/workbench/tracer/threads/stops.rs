@@ -20,6 +20,7 @@ use crate::workbench::tracer::syscalls::table;
 impl Node {
     pub(in crate::workbench::tracer) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
         let Some(index) = self.find(tid) else {
+            // A new thread can stop before its parent reports it.
             if !matches!(stop, Stop::Ended(_)) {
                 self.early.push(tid);
             }
@@ -48,6 +49,7 @@ impl Node {
         if matches!(stop, Stop::Call | Stop::Child { .. } | Stop::Interrupted | Stop::Signal(_)) {
             self.count_reads(index);
         }
+        // The handlers of calls note their own changes: a repeated call that still blocks is none.
         if !matches!(stop, Stop::Call | Stop::CallEdge) {
             self.note_change();
         }
@@ -80,6 +82,7 @@ impl Node {
         }
         self.note_unseen_writes(index, call);
 
+        // The opposite of `IS_NO_SHORT_OUTPUT` in the table: any other `write` stops in each scope.
         let is_short_output = call.number() == libc::SYS_write
             && (0..=libc::STDERR_FILENO).contains(&int(fd))
             && count <= libc::PIPE_BUF as u64;
@@ -136,6 +139,7 @@ impl Node {
     fn handle_vfork_done(&mut self, index: usize) -> io::Result<()> {
         let process = self.threads[index].process;
         if let Some(page) = self.pages.iter_mut().find(|page| page.process == process) {
+            // The child has shared the memory of its parent, including this page.
             page.invalidate();
         }
         self.make_ready(index, Resume::Continue);
@@ -169,6 +173,7 @@ impl Node {
         let Thread { tid, process, .. } = self.threads[index];
         let mut others =
             self.threads.iter_mut().filter(|thread| thread.process == process && thread.tid != tid);
+        // The other threads exit without being resumed. They count as running, so the tracer waits for their exits.
         if is_process {
             for thread in others {
                 thread.state = State::Running;
@@ -228,6 +233,7 @@ impl Node {
             self.unsupported =
                 Some("a 32-bit program, or a system call that is forbidden (SIGSYS)".to_owned());
         }
+        // The kernel sends `SIGCHLD`.
         self.note_signal(Receiver::Process(parent));
     }
 }

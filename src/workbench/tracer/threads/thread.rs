@@ -120,7 +120,7 @@ pub(in crate::workbench::tracer) struct Progress {
     pub(in crate::workbench::tracer) disk_call: Option<Unfinished>,
     /// What can end the wait of a call that would block.
     pub(in crate::workbench::tracer) watch: Watch,
-    /// The number of [changes](super::blocked) at which the call could not succeed.
+    /// The number of [changes](super::blocked) at which the call could not succeed. 0 forces another check.
     pub(in crate::workbench::tracer) checked: u64,
     pub(in crate::workbench::tracer) fifo: FifoEnds,
 }
@@ -138,8 +138,9 @@ pub(in crate::workbench::tracer) enum ExitStop {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::workbench::tracer) enum PendingSignal {
     None,
+    /// The tracer has to read the thread's pending signals from `/proc`.
     Unchecked,
-    /// A signal is pending, but the thread blocks it during its wait.
+    /// A signal is pending, but does not end this wait: the thread blocks the signal, or is held because it is busy.
     Blocked,
 }
 
@@ -152,9 +153,9 @@ pub(in crate::workbench::tracer) struct Activity {
     pub(super) free_spins: u32,
     /// Number of consecutive short sleeps.
     pub(in crate::workbench::tracer) short_sleeps: u32,
-    /// The thread's processor time at the latest tick that found it running, in nanoseconds.
+    /// The thread's CPU time at the latest tick that found it running, in nanoseconds.
     pub(in crate::workbench::tracer) processor_time: u64,
-    /// The thread's processor time at the first tick after its latest stop, in nanoseconds.
+    /// The thread's CPU time at the first tick after its latest stop, in nanoseconds.
     pub(super) busy_since: Option<u64>,
     /// Why a tick interrupted the thread.
     pub(in crate::workbench::tracer) interrupted: Option<Interrupted>,
@@ -162,7 +163,7 @@ pub(in crate::workbench::tracer) struct Activity {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::workbench::tracer) enum Interrupted {
-    /// The thread used much processor time without a stop.
+    /// The thread used much CPU time without a stop.
     Busy,
     /// The thread waits in the kernel, in the call with this number.
     Blocked(i64),

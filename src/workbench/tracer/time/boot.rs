@@ -18,6 +18,7 @@ pub(in crate::workbench::tracer) struct Boot {
 
 impl Boot {
     pub(in crate::workbench::tracer) fn first(seed: u64) -> Self {
+        // The generator of the node's faults has `seed` itself. The inverted seed gives other numbers.
         Self { id: Rng::with_seed(!seed).u128(..), monotonic: None }
     }
 

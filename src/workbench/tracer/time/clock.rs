@@ -93,7 +93,7 @@ impl Node {
         (due != NEVER).then(|| self.undrifted(due))
     }
 
-    /// The earliest deadline of the node, or [`NEVER`].
+    /// The earliest deadline of the node, or [`NEVER`]. That of Go's monitor counts as later while it has no work.
     pub(in crate::workbench::tracer) fn earliest_deadline(&self) -> u64 {
         let waits = self.threads.iter().filter(|thread| thread.is_held()).map(|thread| self.due(thread));
         waits.fold(self.timers.next_due(), u64::min)
@@ -101,6 +101,7 @@ impl Node {
 
     /// Sets the time, and ends the waits and timers that are due.
     pub(in crate::workbench::tracer) fn handle_timeout(&mut self, now: u64) {
+        // A thread that is held because it spins or computes would have used this time.
         if self.effort.is_busy() && !self.is_paused {
             self.processor_clock += now.saturating_sub(self.clock);
         }
@@ -108,6 +109,7 @@ impl Node {
         self.now = now;
         self.clock = self.clock.max(now);
         self.effort.begin_instant(now);
+        // A deadline is due only when the time is later, because some programs loop until the time is greater.
         if self.is_paused || self.idle_until.is_some_and(|until| until >= now) {
             return;
         }

@@ -16,7 +16,7 @@ const SPREAD: u64 = 12 * 3_600 * SECOND;
 pub(in crate::workbench::tracer) enum Clock {
     Realtime,
     Monotonic,
-    /// The processor time of a process or thread.
+    /// The CPU time of a process or thread.
     Processor,
 }
 

@@ -34,6 +34,7 @@ impl Node {
         self.epochs.realtime = self.epochs.realtime.saturating_add_signed(gain);
         self.epochs.monotonic += gain;
 
+        // A stall is a fault, whose length does not depend on the node's clocks.
         let waiting =
             self.threads.iter_mut().filter(|thread| !matches!(thread.state, State::Held(Wait::Stall)));
         for deadline in waiting.map(|thread| &mut thread.deadline).chain(self.timers.deadlines()) {

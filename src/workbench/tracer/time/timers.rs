@@ -1,5 +1,5 @@
 //! The timers of a node's processes. All times are in nanoseconds since the start of the test, or in the
-//! node's processor time.
+//! node's CPU time.
 
 use nix::unistd::Pid;
 
@@ -61,7 +61,7 @@ impl Timer {
         if self.due == NEVER { 0 } else { self.due.saturating_sub(now).max(1) }
     }
 
-    /// The time of the next expiry. Processor time passes only while a thread is busy, and its turns end the wait.
+    /// The time of the next expiry. CPU time passes only while a thread is busy, and its turns end the wait.
     fn next_expiry(&self) -> u64 {
         if self.clock == Clock::Processor { NEVER } else { self.due }
     }
@@ -103,6 +103,7 @@ impl Timers {
     pub(super) fn pop_due(&mut self, now: u64, processor_time: u64) -> Option<Timer> {
         let timer = self.timers.iter_mut().find(|timer| timer.due < timer.time_of(now, processor_time))?;
         let now = timer.time_of(now, processor_time);
+        // The division fails for the period 0, with which a timer expires only once.
         if let Some(missed) = (now - timer.due).checked_div(timer.period) {
             timer.expiries += missed + 1;
             timer.due = timer.due.saturating_add((missed + 1).saturating_mul(timer.period));

@@ -40,7 +40,7 @@ const IMAGE_MAX: usize = 32 * 1024;
 pub(in crate::workbench::tracer) struct ClockPage {
     pub(in crate::workbench::tracer) process: Pid,
     addr: u64,
-    /// The time of the test that was written to the page, in nanoseconds. `None` for a new page.
+    /// The time of the test that was written to the page, in nanoseconds. `None` for a new or invalidated page.
     shown: Option<u64>,
     /// The part of the page's elapsed time that the tracer has counted.
     counted: u64,
@@ -65,9 +65,10 @@ impl ClockPage {
         new
     }
 
-    /// Forgets what the page shows, because another process has written to it.
+    /// Forgets what the page shows, because another process has written to it or the epochs have changed.
     pub(in crate::workbench::tracer) const fn invalidate(&mut self) {
         self.shown = None;
+        // No reads count until the page is written again.
         self.counted = u64::MAX;
     }
 
@@ -84,6 +85,7 @@ impl ClockPage {
         // The functions do not carry nanoseconds over into seconds.
         let until_next_second = SECOND - 1 - (realtime % SECOND).max(monotonic % SECOND);
 
+        // The first pair is the elapsed time and its limit. The clocks of CPU time have pairs that are never read.
         let mut fields = [[0, until_next_second.min(READS_MAX * READ_TIME)]; 1 + CLOCK_IDS];
         for (id, field) in (0..).zip(&mut fields[1..]) {
             let time = if Clock::from_id(id) == Some(Clock::Realtime) { realtime } else { monotonic };
@@ -111,6 +113,7 @@ pub(in crate::workbench::tracer) fn map_clock_page(tid: Pid, vdso_addr: u64) -> 
     let _ = vdso.replace("getrandom", arch::GETRANDOM);
     let clock_gettime = vdso.replace("clock_gettime", arch::CLOCK_GETTIME)?;
 
+    // The new `clock_gettime` ends with a system call and a return. The tracer borrows that call's instruction.
     let after_syscall = clock_gettime + arch::CLOCK_GETTIME.len() as u64 - arch::RET_BYTES;
     let page = set_up_process(tid, after_syscall)?;
     for function in [clock_gettime, gettimeofday] {
