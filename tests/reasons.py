@@ -516,8 +516,8 @@ def erased(run, node, key, service, read_time, time, what, writer, stored_time):
 
     def is_erasing(write):
         seen = [read for read in reads if arrival(read.response) <= write.request["sent_us"]]
-        return (write.request["body"]["type"] == "write" and sent_at(write.request, time)
-                and value in strings(run.stored(write)[1]) and any(sent_at(read.request, read_time) for read in seen)
+        return (write.request["body"]["type"] == "write" and sent_at(write.response, time)
+                and value in strings(run.stored(write)[1]) and any(sent_at(read.response, read_time) for read in seen)
                 and not any(value in strings(read.response["body"].get("value")) for read in seen))
 
     return any(map(is_erasing, own)) and any(

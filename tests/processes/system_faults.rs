@@ -141,6 +141,7 @@ fn the_summary_has_the_effect_of_each_kind_of_fault() {
     for (fault, expected) in [
         ("disk-error 1 n0 at 1s for 1s", "disk-error (once): failed "),
         ("power-loss n0 at 3s for 0.1s", "power-loss (once): lost "),
+        ("kill n0 after 10000 writes at 1s for 1s", "1 kill came at the end of the fault"),
     ] {
         let text = summary("sqlite OFF", "-w g-set --rate 20", fault).unwrap();
         assert!(text.contains(expected), "{text}");

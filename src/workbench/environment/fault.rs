@@ -136,7 +136,7 @@ impl Fault {
             ),
             Self::Clock => Kind::new("clock", Clocks, ("changed", "clock"), "Let clocks jump or drift"),
             Self::Stall => {
-                Kind::new("stall", Threads, ("held", "thread"), "Hold threads at some system calls")
+                Kind::new("stall", Threads, ("held a thread at", "call"), "Hold threads at some system calls")
             }
         }
     }

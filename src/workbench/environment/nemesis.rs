@@ -36,12 +36,14 @@ pub struct Window {
     pub from: Instant,
     /// When the fault ended; `None` while it is active.
     pub to: Option<Instant>,
-    /// Number of messages, nodes, changes of files, calls or threads that the fault has affected, depending on its kind.
+    /// Number of messages, nodes, changes of files or calls that the fault has affected, depending on its kind.
     pub effect: u64,
     /// The time of the fault in a plan.
     pub(crate) planned_at: Instant,
     /// Whether the fault is a crash that still waits for writes.
     pub(crate) is_armed: bool,
+    /// Whether the node was killed at the end of the fault, because it had not made the given number of writes.
+    pub(crate) has_missed_writes: bool,
     /// What a power loss did to the data folder of each node, if the nodes are programs.
     pub(crate) disks: Vec<(usize, DiskEffect)>,
 }
@@ -261,6 +263,7 @@ impl Nemesis {
             effect: immediate_effect(&action),
             planned_at: now,
             is_armed: action.is_armed(),
+            has_missed_writes: false,
             disks: Vec::new(),
             action,
         });
@@ -370,6 +373,7 @@ impl Nemesis {
         window.to = Some(now);
         network.end(&window.action);
         if std::mem::take(&mut window.is_armed) {
+            window.has_missed_writes = true;
             window.from = now;
         }
         end_commands(&window.action)

@@ -107,11 +107,9 @@ impl<'a> Reader<'a> {
                 (Some('['), _) => Data::list(self.items(1, ']', depth)?),
                 (Some('#'), Some('{')) => Data::list(self.items(2, '}', depth)?),
                 (Some('{'), _) => self.map(depth)?,
-                // The values `##NaN` and `##Inf`.
-                (Some('#'), Some('#')) => self.word(0).into(),
+                // The values `##NaN` and `##Inf`, or a variable of Clojure, such as `#'foo/bar`.
+                (Some('#'), Some('#' | '\'')) => self.word(0).into(),
                 (Some('#'), Some('"')) => self.regex()?,
-                // A variable of Clojure, such as `#'foo/bar`.
-                (Some('#'), Some('\'')) => self.word(0).into(),
                 // A tag precedes its value. Ignore the tag.
                 (Some('#'), _) => {
                     self.word(1);

@@ -137,7 +137,7 @@ impl<'a> Pairing<'a> {
         Ok(())
     }
 
-    /// Refuses another version of `history.jsonl`, which has it in its first record. Other files use this field freely.
+    /// Refuses another version of `history.jsonl`, which has it in its first record. In later records the field is ignored.
     fn check_version(&self, event: &Event) -> Result<(), InvalidEvent> {
         match event.more.iter().find(|(name, _)| &**name == "version") {
             Some((_, Data::Int(version))) if *version != VERSION && self.first.is_none() => {

@@ -120,7 +120,7 @@ fn traffic_json(traffic: Traffic) -> Value {
     json!({"sent": traffic.sent, "received": traffic.received})
 }
 
-fn effect_json(KindEffect { fault, count, effect }: KindEffect) -> (String, Value) {
+fn effect_json(KindEffect { fault, count, effect, .. }: KindEffect) -> (String, Value) {
     (fault.name().to_owned(), json!({"count": count, "effect": effect}))
 }
 

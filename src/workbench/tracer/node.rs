@@ -57,7 +57,7 @@ pub(crate) struct Node {
     pub(super) now: u64,
     /// The time that the node sees. Each read of a clock moves it ahead of `now`.
     pub(super) clock: u64,
-    /// The processor time that the node sees: the time in which it is busy or reads a clock, in nanoseconds.
+    /// The CPU time that the node sees: the time in which it is busy or reads a clock, in nanoseconds.
     pub(super) processor_clock: u64,
     pub(super) epochs: Epochs,
     pub(super) ids: Ids,

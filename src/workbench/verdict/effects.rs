@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
 
 /// The faults of one kind that a test requested.
@@ -13,6 +14,8 @@ pub(crate) struct KindEffect {
     pub(crate) count: usize,
     /// The sum of their [effects](crate::workbench::environment::nemesis::Window::effect).
     pub(crate) effect: u64,
+    /// Number of faults whose node made too few writes for a kill between two of them.
+    missed_writes: usize,
 }
 
 /// Returns the effect of each kind that the settings of a test have.
@@ -23,6 +26,7 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
         KindEffect {
             fault,
             count: windows.clone().count(),
+            missed_writes: windows.clone().filter(|window| window.has_missed_writes).count(),
             effect: windows.map(|window| window.effect).sum(),
         }
     })
@@ -31,13 +35,21 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
 /// `partition (2 times): dropped 14 messages`.
 impl fmt::Display for KindEffect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { fault, count, effect } = *self;
+        let Self { fault, count, effect, missed_writes } = *self;
         let name = fault.name();
         match count {
             0 => write!(f, "{name} did not occur"),
             1 => write!(f, "{name} (once): {}", fault.describe_effect(effect)),
             _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect)),
+        }?;
+        if missed_writes > 0 {
+            write!(
+                f,
+                "; {} came at the end of the fault, because the node made too few writes",
+                counted(missed_writes, "kill")
+            )?;
         }
+        Ok(())
     }
 }
 

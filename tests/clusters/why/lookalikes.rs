@@ -81,8 +81,29 @@ fn a_lost_update_of_a_set_differs_from_a_node_that_drops_what_it_has_read() {
 
     // One client has no concurrent requests.
     let one_client = Settings { nodes: 1, workers: 1, ..settings(&[]) };
-    let dropping = world_with(&GSet, one_client, |_| rewriting_set(|element| element % 10 != 0));
+    let dropping = world_with(&GSet, one_client.clone(), |_| rewriting_set(|element| element % 10 != 0));
     assert_no_why(&Results::of(&dropping), "lost update");
+
+    let caching = |_| {
+        let cache = Rc::new(RefCell::new(Vec::new()));
+        handler_fn(move |request, cx| {
+            let (cache, element) = (Rc::clone(&cache), request.integer("element").ok());
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lin, _>::new(&node);
+                let Some(element) = element else {
+                    return Ok(Answer::new("read_ok").field("value", cache.borrow().clone()));
+                };
+                if cache.borrow().is_empty() {
+                    kv.read_or("set", Vec::<i64>::new()).await?;
+                }
+                let newest: Vec<_> = [element].into_iter().chain(cache.take()).take(5).collect();
+                cache.replace(newest.clone());
+                kv.write("set", newest).await?;
+                Ok(Answer::new("add_ok"))
+            })
+        })
+    };
+    assert_no_why(&Results::of(&world_with(&GSet, one_client, caching)), "lost update");
 }
 
 #[test]
@@ -109,12 +130,11 @@ fn a_lost_update_of_a_list_is_found_under_another_name_of_its_key() {
             })
         })
     };
-    let explained = (0..10).filter(|&seed| {
+    for seed in 0..10 {
         let latency = Latency::constant(Duration::from_millis(10));
         let settings = Settings { nodes: 1, latency, seed, max_txn_length: 1, ..settings(&[]) };
-        sentences(&Results::of(&world_with(&ListAppend, settings, |_| node()))).contains("read key \"list-")
-    });
-    assert_ne!(explained.count(), 0);
+        assert_why(&Results::of(&world_with(&ListAppend, settings, |_| node())), &["read key \"list-"]);
+    }
 }
 
 /// Keeps a sum in lin-kv. `refuses` turns the amount of an add and the result of its update into the response.
@@ -136,7 +156,9 @@ fn stored_sum(refuses: fn(i64, Result<i64, messenger::CallError>) -> Result<(), 
 fn a_definite_error_for_an_add_that_timed_out() {
     let after_a_timeout =
         || stored_sum(|_, result| result.map(drop).or_code(ErrorCode::TEMPORARILY_UNAVAILABLE));
-    let results = test_one_node(&GCounter, &["service 0.3 at 1s for 5s"], after_a_timeout);
+    // With one client, each compare-and-set belongs to a known add.
+    let one_client = Settings { nodes: 1, workers: 1, ..settings(&["service 0.3 at 1s for 8s"]) };
+    let results = Results::of(&world_with(&GCounter, one_client, |_| after_a_timeout()));
     assert_why(&results, &["responded to add with the definite error 11", "lin-kv responded cas_ok"]);
 
     let after_a_success = || {
@@ -314,18 +336,20 @@ fn a_heartbeat_with_constant_fields_does_not_carry_a_value() {
 }
 
 #[test]
-fn a_kill_is_not_the_cause_if_the_node_lacked_the_value_before_it() {
-    let kill = ["kill n2 at 4s for 1s"];
+fn a_kill_is_not_the_cause_if_the_value_was_missing_before_it_or_present_after_it() {
+    let kill = ["kill n2 at 4s for 1ms"];
     assert_why(&test(&Broadcast, &kill, |_| SendOnce::ALL), &["restarted without it"]);
 
-    // The nodes keep their values in a kill, and n2 omits the even ones from each response.
-    let durable = |stored: Rc<RefCell<BTreeSet<i64>>>| {
+    // The nodes keep their values in a kill. `shows` selects the values of n2's response by their age.
+    let durable = |shows: fn(i64, usize) -> bool| {
+        let stored = Rc::new(RefCell::new(BTreeSet::new()));
         move |place| {
             let stored = Rc::clone(&stored);
             handler_fn(move |request, cx| {
                 if request.kind() == "read" {
-                    let mut values = Vec::from_iter(stored.borrow().clone());
-                    values.retain(|value| place != 2 || value % 2 == 1);
+                    let newest_first = stored.borrow().clone().into_iter().rev().enumerate();
+                    let values = newest_first.filter(|&(age, value)| place != 2 || shows(value, age));
+                    let values: Vec<_> = values.map(|(_, value)| value).collect();
                     return cx.reply(request, "read_ok").field("value", values).send();
                 }
                 stored.borrow_mut().insert(request.integer("element")?);
@@ -337,7 +361,8 @@ fn a_kill_is_not_the_cause_if_the_node_lacked_the_value_before_it() {
             })
         }
     };
-    assert_no_why(&test(&GSet, &kill, durable(Rc::default())), "restarted without it");
+    assert_no_why(&test(&GSet, &kill, durable(|value, _| value % 2 == 1)), "restarted without it");
+    assert_no_why(&test(&GSet, &kill, durable(|_, age| age < 150)), "restarted without it");
 }
 
 #[test]

@@ -158,7 +158,9 @@ impl<'a> Finder<'a> {
                         Completion::Ok => lags.record_poll(operation, &process),
                         // The client's offsets can have advanced: Jepsen's client reports a failed poll if the commit fails.
                         Completion::Fail => {
-                            process.last_polled.values_mut().for_each(|last| last.may_skip = true)
+                            for last in process.last_polled.values_mut() {
+                                last.may_skip = true;
+                            }
                         }
                         Completion::Info => {}
                     }

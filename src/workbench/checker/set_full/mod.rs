@@ -79,7 +79,7 @@ pub struct Missing {
     pub element: i64,
     /// The time at which the element became known.
     pub known: Instant,
-    /// Node and invocation time of the last read that does not show the element.
+    /// Node and invocation time of the last read that does not show the element, or of the last such final read.
     pub from: Place,
     /// Node and invocation time of the last read that shows the element, if there is one.
     pub last_shown: Option<Place>,

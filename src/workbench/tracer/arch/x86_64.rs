@@ -187,7 +187,7 @@ pub(crate) const CLOCK_GETTIME: &[u8] = &[
     0x49, 0xB8, 0, 0, 0, 0, 0, 0, 0, 0, // mov r8, the address of the page
     0x83, 0xFF, 0x07,                   // cmp edi, 7
     0x77, 0x35,                         // ja to the call
-    0x8D, 0x47, 0xFE,                   // lea eax, [rdi - 2]: 2 and 3 are clocks of processor time
+    0x8D, 0x47, 0xFE,                   // lea eax, [rdi - 2]: 2 and 3 are clocks of CPU time
     0x83, 0xF8, 0x01,                   // cmp eax, 1
     0x76, 0x2D,                         // jbe to the call
     0x49, 0x8B, 0x08,                   // mov rcx, [r8]: the elapsed time

@@ -6,9 +6,9 @@ use super::reason::Why;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::history::ErrorKind;
+use crate::workbench::history::{ErrorKind, Invocation};
 
-/// Maximum failed operations for the explanation of a sum. Each one takes a pass over the journal.
+/// Maximum failed adds for the explanation of a sum. Each one can take a pass over the history.
 const FAILED_MAX: usize = 200;
 
 /// The operation `read` has seen the write, which `mark` shows in a message.
@@ -24,19 +24,27 @@ pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize
 
 /// Explains a sum that is too high by `excess`, if the adds that failed and took effect have exactly this amount.
 pub(super) fn in_sum(evidence: Evidence<'_>, read: usize, excess: i64) -> Option<Why> {
-    let earlier = evidence.world.history().iter().enumerate().take(read);
-    let failed: Vec<_> = earlier.filter(|(_, add)| add.outcome.completion() == Completion::Fail).collect();
+    let history = evidence.world.history();
+    let earlier =
+        history.iter().enumerate().take(read).filter(|(_, add)| add.outcome.completion() == Completion::Fail);
+    let failed: Vec<_> =
+        earlier.filter_map(|(index, add)| Some((index, add, add.operation.value.as_int()?))).collect();
     if failed.len() > FAILED_MAX {
         return None;
     }
 
     let mut first = None;
     let mut sum = 0_i64;
-    for (index, add) in failed {
-        let Some(delta) = add.operation.value.as_int().filter(|&delta| delta != 0) else { continue };
+    for (index, add, delta) in failed {
+        // A request can belong to any add of the node that has this amount and is in progress.
+        let is_candidate = |other: &&Invocation, at| {
+            (other.node, &other.operation) == (add.node, &add.operation)
+                && (other.interval.invoked..=other.interval.completed).contains(&at)
+        };
         let adds_delta = |request: &Entry| {
             let [from, to] = ["from", "to"].map(|name| field(request, name)?.as_i64());
-            to.zip(from).is_some_and(|(to, from)| to.checked_sub(from) == Some(delta))
+            to.zip(from).is_some_and(|(to, from)| delta != 0 && to.checked_sub(from) == Some(delta))
+                && history.iter().filter(|other| is_candidate(other, request.sent)).count() == 1
         };
         if let Some(why) = refused_too_early(evidence, index, read, adds_delta) {
             first.get_or_insert(why);
@@ -57,7 +65,15 @@ fn refused_too_early(
     let Some(ErrorKind::Code(code)) = invocation.error else { return None };
     let (arrived, refused) = (evidence.first_request(invocation)?.arrived, evidence.responded(invocation));
 
-    let calls = evidence.calls(Address::Node(invocation.node), arrived, evidence.world.now());
+    // A service responds when the request arrives, so the rest of the journal is needed only for a call to a node.
+    let node = Address::Node(invocation.node);
+    let requests =
+        evidence.between_servers(arrived, refused).filter(|entry| entry.src == node && stores_value(entry));
+    let responded_by = |request: &Entry| match request.dest {
+        Address::Service(_) => request.received.iter().copied().max().unwrap_or(refused),
+        _ => evidence.world.now(),
+    };
+    let calls = evidence.calls(node, arrived, requests.map(responded_by).max()?.max(refused));
     let successes: Vec<_> = calls
         .iter()
         .filter(|call| call.request.sent <= refused && stores_value(call.request))

@@ -88,17 +88,17 @@ pub(super) fn only_fault(evidence: Evidence<'_>, wrong: &[usize]) -> Option<Why>
         return None;
     }
 
-    let mut duplicates =
-        evidence.between_servers(Instant::START, Instant::END).filter(|entry| entry.received.len() > 1);
-    let first = duplicates.next()?;
+    let messages = evidence.between_servers(Instant::START, Instant::END);
+    let duplicates: Vec<_> = messages.filter(|entry| entry.received.len() > 1).collect();
+    let first = *duplicates.first()?;
     let ends = wrong.iter().filter_map(|&index| Some(evidence.operation(index)?.interval.completed));
-    if ends.max().is_some_and(|last| arrivals(first, last) < 2) {
+    if ends.max().is_some_and(|last| duplicates.iter().all(|entry| arrivals(entry, last) < 2)) {
         return None;
     }
 
     let sentence = format!(
         "possibly the fault `duplicate`: the network delivered {} twice, first {} from {} to {} at {}",
-        counted(1 + duplicates.count(), "message"),
+        counted(duplicates.len(), "message"),
         header(first).kind,
         first.src,
         first.dest,

@@ -1,73 +1,136 @@
 //! Finds a lost update of a collection in a key-value service: a node wrote the collection without an element that it had
 //! not read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::carried::has_value;
 use super::evidence::{Evidence, field, has_arrived, header};
 use super::reason::Why;
 use super::stale::stored_value;
 use crate::time::Instant;
-use crate::workbench::checker::question::Missed;
+use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
+
+/// Maximum appends that are examined. Each one can parse all requests for its key.
+const APPENDS_MAX: usize = 16;
 
 /// A request to a service, and the response.
-#[derive(Clone, Copy)]
 struct Exchange<'a> {
     request: &'a Entry,
     response: &'a Entry,
+    key: Value,
+    /// Whether the request is a `write` or a `cas` that succeeded.
+    is_change: bool,
 }
 
+/// Explains why an operation did not see an element.
 pub(super) fn why(evidence: Evidence<'_>, missed: &Missed) -> Option<Why> {
-    let write = evidence.operation(missed.write).filter(|_| missed.is_unique)?;
-    let read = evidence.operation(missed.read)?;
-    let exchanges = exchanges(evidence, read.interval.invoked);
+    let Missed { write, name, mark, read, .. } = missed;
+    let until = evidence.operation(*read).filter(|_| missed.is_unique)?.interval.invoked;
+    let mut why = find(evidence, &exchanges(evidence, until), *write, mark, name)?;
+    why.operations.push(*read);
+    Some(why)
+}
 
-    let stores_element = |exchange: &&Exchange<'_>| {
-        let request = exchange.request;
-        is_change(exchange)
-            && (write.interval.invoked..=write.interval.completed).contains(&request.sent)
+/// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.
+pub(super) fn of_transaction(evidence: Evidence<'_>, wrong: usize) -> Option<Why> {
+    let key_of = |micro_op: &Data| micro_op.item(1)?.as_int();
+    let wrong = evidence.operation(wrong).filter(|invocation| invocation.operation.f == "txn")?;
+    let keys: BTreeSet<_> = wrong.operation.value.items().filter_map(|micro_op| key_of(&micro_op)).collect();
+
+    let mut appends = Vec::new();
+    let mut last_reads = BTreeMap::new();
+    for (index, transaction) in evidence.world.history().iter().enumerate() {
+        for micro_op in transaction.answer().into_iter().flat_map(Data::items) {
+            let Some(key) = key_of(&micro_op).filter(|key| keys.contains(key)) else { continue };
+            let value = micro_op.item(2)?;
+            if micro_op.item(0)?.as_text() == Some("append") {
+                appends.push((index, key, value.as_int()?));
+            } else if let Some(list) = value.as_ints() {
+                last_reads.insert(key, list.iter().copied().collect::<BTreeSet<_>>());
+            }
+        }
+    }
+    appends.retain(|(_, key, element)| last_reads.get(key).is_none_or(|read| !read.contains(element)));
+    if appends.is_empty() {
+        return None;
+    }
+
+    let exchanges = exchanges(evidence, Instant::END);
+    appends.into_iter().take(APPENDS_MAX).find_map(|(index, key, value)| {
+        find(evidence, &exchanges, index, &Mark::of(&key, &value), &format!("append {key} {value}"))
+    })
+}
+
+/// Finds the request that removed the element of the operation `index`. `name` is the element's text for the report.
+fn find(
+    evidence: Evidence<'_>,
+    exchanges: &[Exchange<'_>],
+    index: usize,
+    mark: &Mark,
+    name: &str,
+) -> Option<Why> {
+    let interval = evidence.operation(index)?.interval;
+    let stored = exchanges.iter().find(|Exchange { request, is_change, .. }| {
+        *is_change
+            && (interval.invoked..=interval.completed).contains(&request.sent)
             && is_collection(request)
-            && missed.mark.is_stored_by(request)
-    };
-    let stored = *exchanges.iter().find(stores_element)?;
-    let key = field(stored.request, "key")?;
-    let has_key = |other: &&Exchange<'_>| {
-        other.request.dest == stored.request.dest && field(other.request, "key").as_ref() == Some(&key)
-    };
+            && mark.is_stored_by(request)
+    })?;
+    let has_key =
+        |other: &&Exchange<'_>| other.request.dest == stored.request.dest && other.key == stored.key;
     let of_key: Vec<_> = exchanges.iter().filter(has_key).collect();
 
     // The element must be gone for good: no change after the erasing one has it.
-    let changes: Vec<_> = of_key.iter().filter(|exchange| is_change(exchange)).collect();
-    let last_with_element = changes.iter().rposition(|change| missed.mark.is_stored_by(change.request))?;
-    let erasing = changes.get(last_with_element + 1)?.request;
-    if header(erasing).kind != "write" {
-        return None;
-    }
+    let changes: Vec<_> = of_key.iter().filter(|exchange| exchange.is_change).collect();
+    let last_with_element = changes.iter().rposition(|change| mark.is_stored_by(change.request))?;
+    let erasing =
+        changes.get(last_with_element + 1).filter(|change| header(change.request).kind == "write")?;
+    let outdated = outdated_read(evidence, &of_key, erasing.request, mark)?;
 
-    // A node that has got the element from the service has dropped it for another reason.
-    let mut reads = of_key.iter().filter(|Exchange { request, response }| {
-        request.src == erasing.src && header(request).kind == "read" && has_arrived(response, erasing.sent)
-    });
-    if reads.clone().any(|read| has_value(&read.response.body, &missed.mark.value)) {
-        return None;
-    }
-    let last_read = reads.next_back()?.request;
-
+    // All times are those at the service.
     let sentence = format!(
-        "possibly a lost update: {} read key {key} of {} at {}, and wrote it at {} without compare-and-set; this removed {}, \
+        "possibly a lost update: {} read key {} of {} at {}, and wrote it at {} without compare-and-set; this removed {name}, \
          which {} had stored there at {}",
-        erasing.src,
-        erasing.dest,
-        evidence.time(last_read.sent),
-        evidence.time(erasing.sent),
-        missed.name,
+        erasing.request.src,
+        erasing.key,
+        erasing.request.dest,
+        evidence.time(outdated.response.sent),
+        evidence.time(erasing.response.sent),
         stored.request.src,
         evidence.time(stored.response.sent),
     );
-    Some(Why::new(sentence, &[last_read, stored.request, erasing], &[missed.write, missed.read]))
+    Some(Why::new(sentence, &[outdated.request, stored.request, erasing.request], &[index]))
+}
+
+/// Returns the read on which a write is based, if its node cannot have got the element from the service.
+fn outdated_read<'a>(
+    evidence: Evidence<'_>,
+    of_key: &[&'a Exchange<'a>],
+    write: &Entry,
+    mark: &Mark,
+) -> Option<&'a Exchange<'a>> {
+    let mut reads = of_key.iter().copied().filter(|Exchange { request, response, .. }| {
+        request.src == write.src && has_arrived(response, write.sent) && header(request).kind == "read"
+    });
+    let has_element = |read: &Exchange<'_>| {
+        field(read.response, "value").is_some_and(|value| mark.is_in(&read.key, &value))
+    };
+    if reads.clone().any(has_element) {
+        return None;
+    }
+
+    // A node that writes from a cache has read the key for an operation that has ended.
+    let last = reads.next_back()?;
+    let spans_both = |operation: &Invocation| {
+        Address::Node(operation.node) == write.src
+            && operation.interval.invoked <= last.request.sent
+            && write.sent <= operation.interval.completed
+    };
+    evidence.world.history().iter().any(spans_both).then_some(last)
 }
 
 /// Returns the calls to services up to a time, in the order of their responses, which is that of their effects.
@@ -78,16 +141,15 @@ fn exchanges(evidence: Evidence<'_>, until: Instant) -> Vec<Exchange<'_>> {
         if let Address::Service(_) = entry.dest {
             requests.insert((entry.src, entry.dest, header(entry).msg_id), entry);
         } else if let Address::Service(_) = entry.src
-            && let Some(request) = requests.remove(&(entry.dest, entry.src, header(entry).in_reply_to))
+            && let response = header(entry)
+            && let Some(request) = requests.remove(&(entry.dest, entry.src, response.in_reply_to))
+            && let Some(key) = field(request, "key")
         {
-            exchanges.push(Exchange { request, response: entry });
+            let is_change = matches!(&*response.kind, "write_ok" | "cas_ok");
+            exchanges.push(Exchange { request, response: entry, key, is_change });
         }
     }
     exchanges
-}
-
-fn is_change(exchange: &Exchange<'_>) -> bool {
-    matches!(&*header(exchange.response).kind, "write_ok" | "cas_ok")
 }
 
 /// Whether a request stores a list or a map. Each write of a register replaces its value, which is no bug.

@@ -9,12 +9,16 @@ use super::stale::StaleRead;
 use crate::time::Instant;
 use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of responses that are followed back to the node or service that sent them.
 const HOPS_MAX: usize = 3;
+
+/// Maximum number of reads after a kill that are searched for a value.
+const READS_MAX: usize = 100;
 
 /// A node whose response should include a written value.
 struct Reader<'a> {
@@ -353,7 +357,7 @@ impl<'a> Reader<'a> {
     fn describe_loss(&self, had: &str, since: Instant) -> String {
         let Self { evidence, node, .. } = *self;
         let kill = evidence.kill_between(node, since, self.requested);
-        match kill.filter(|kill| !self.was_missing_between(since, kill.from)) {
+        match kill.filter(|kill| !self.is_cleared(kill, since)) {
             Some(kill) => {
                 format!("{had}; n{node} was killed at {} and restarted without it", evidence.time(kill.from))
             }
@@ -363,17 +367,26 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Whether the node's last read of a set between two times lacks the value. Then a later kill is not the cause.
-    fn was_missing_between(&self, from: Instant, to: Instant) -> bool {
+    /// Whether reads of a set show that a kill has not taken the value, which the node has had `since` a time: the last read
+    /// before the kill lacks the value, or a read after the kill has it.
+    fn is_cleared(&self, kill: &Window, since: Instant) -> bool {
         let Missed { mark, read, .. } = self.missed;
-        let history = self.evidence.world.history();
-        let is_between = |other: &&Invocation| {
-            (other.node, other.operation.f) == (self.node, history[*read].operation.f)
-                && from < other.interval.invoked
-                && other.interval.completed < to
-        };
         // With keys, a later write can have replaced the value, and a read can be of another key.
-        let last = history.iter().filter(is_between).filter_map(Invocation::answer).next_back();
-        mark.key.is_none() && last.is_some_and(|set| !has_value(&set.to_string(), &mark.value))
+        if mark.key.is_some() {
+            return false;
+        }
+
+        let history = self.evidence.world.history();
+        let reads = |from: Instant, to: Instant| {
+            let is_between = move |other: &&Invocation| {
+                (other.node, other.operation.f) == (self.node, history[*read].operation.f)
+                    && from < other.interval.invoked
+                    && other.interval.completed < to
+            };
+            history.iter().filter(is_between).filter_map(Invocation::answer)
+        };
+        let shows_value = |set: &Data| set.items().any(|element| element.to_string() == *mark.value);
+        reads(since, kill.from).next_back().is_some_and(|set| !shows_value(set))
+            || reads(kill.from, self.requested).take(READS_MAX).any(shows_value)
     }
 }

@@ -66,6 +66,9 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     }
 
     if causes.is_empty() {
+        causes.extend(offending.first().and_then(|&wrong| erased::of_transaction(evidence, wrong)));
+    }
+    if causes.is_empty() {
         let mut wrong = offending.iter().take(QUESTIONS_MAX);
         causes.extend(wrong.clone().find_map(|&operation| stale::during(evidence, operation)));
         causes.extend(

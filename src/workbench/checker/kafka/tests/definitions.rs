@@ -121,7 +121,9 @@ impl<'a> Naive<'a> {
                         }
                     }
                     if operation.completion == Completion::Fail {
-                        last_polled.values_mut().for_each(|(_, is_exact)| *is_exact = false);
+                        for (_, is_exact) in last_polled.values_mut() {
+                            *is_exact = false;
+                        }
                     }
                 }
                 Action::Assign { keys, .. } => last_polled.retain(|key, _| keys.contains(key)),
