@@ -111,7 +111,7 @@ fn explore(
     }
     if !found.is_empty() {
         print_text(args, &Text::from_iter(text))?;
-        return explain(&runner, &output, found, findings);
+        return reduce_all(&runner, &output, found, findings);
     }
 
     let reason = lines::no_failure(findings);
@@ -121,8 +121,8 @@ fn explore(
     Ok(Conclusion { verdict: findings.verdict(), reason })
 }
 
-/// Prints each difference, and reduces each failed test.
-fn explain(
+/// Prints each difference, and reduces each failed test. The verdict is unknown if no test fails again.
+fn reduce_all(
     runner: &Runner<'_>,
     output: &Output<'_>,
     found: Vec<Found<Text>>,

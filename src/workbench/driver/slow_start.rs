@@ -54,7 +54,7 @@ impl Stopwatch {
 }
 
 impl Starts {
-    /// Adds a test that has ended.
+    /// Adds a test that has ended, and makes the hint if the starts dominate.
     pub(super) fn add(&mut self, test: &Stopwatch, program: &Program) {
         let total = test.started.elapsed();
         self.total += total;

@@ -25,7 +25,7 @@ impl Results {
         self.verdict = reason::verdict(&self.reasons, purpose);
 
         if purpose == Purpose::Regression && self.verdict < reason::verdict(&self.reasons, Purpose::Find) {
-            self.note_short_plan(world);
+            self.accept_short_plan(world);
         }
         if self.verdict != Verdict::Valid {
             self.errors.extend(logged::describe(world, &self.names));
@@ -88,8 +88,8 @@ impl Results {
         reasons.into_iter().filter_map(|(applies, reason)| applies.then_some(reason))
     }
 
-    /// Turns what a short plan has not shown into notes.
-    fn note_short_plan(&mut self, world: &World) {
+    /// Makes the counts valid, because a short plan need not have a success of each kind. Notes what it has not shown.
+    fn accept_short_plan(&mut self, world: &World) {
         self.stats.verdict = Verdict::Valid;
         let unobserved = std::mem::take(&mut self.stats.without_success).into_keys();
         self.notes.extend(unobserved.map(|kind| format!("never observed: a successful {kind}")));

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use messenger::kv::{Kv, Lin};
+use messenger::kv::{Kv, Lin, Lww};
 use messenger::workbench::Latency;
 use messenger::workbench::workload::g_set::GSet;
 use messenger::workbench::workload::list_append::ListAppend;
@@ -104,6 +104,28 @@ fn a_lost_update_of_a_set_differs_from_a_node_that_drops_what_it_has_read() {
         })
     };
     assert_no_why(&Results::of(&world_with(&GSet, one_client, caching)), "lost update");
+
+    // The first operation stays open, because the response to its read is dropped.
+    let two_clients = Settings { nodes: 1, workers: 2, ..settings(&["service 1 at 0s for 30ms"]) };
+    assert_no_why(&Results::of(&world_with(&GSet, two_clients, caching)), "lost update");
+}
+
+#[test]
+fn a_stale_read_of_a_set_is_no_lost_update() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let element = request.integer("element").ok();
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lww, _>::new(&node);
+                let set: Vec<i64> = kv.read_or("set", Vec::new()).await?;
+                let Some(element) = element else { return Ok(Answer::new("read_ok").field("value", set)) };
+                kv.write("set", [set, vec![element]].concat()).await?;
+                Ok(Answer::new("add_ok"))
+            })
+        })
+    };
+    let one_client = Settings { nodes: 1, workers: 1, ..settings(&[]) };
+    assert_no_why(&Results::of(&world_with(&GSet, one_client, node)), "lost update");
 }
 
 #[test]

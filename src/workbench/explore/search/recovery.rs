@@ -26,7 +26,8 @@ pub(super) fn run_with_long_recovery(runner: &Runner<'_>, failed: &Run) -> Optio
         runner.run(plan)
     };
     let long = run(LONG_RECOVERY);
-    // The long run proves nothing if the plan also passes with the short recovery.
+    // A plan repeats the recorded operations, which can give another test than the seed did. So the long run proves nothing
+    // if the plan also passes with the short recovery.
     let is_slow = long.results.verdict != Verdict::Invalid
         && run(world.settings().recovery).results.verdict == Verdict::Invalid;
     is_slow.then_some(long)

@@ -214,7 +214,7 @@ fn read_column(table: &str, columns: Columns, inodes: &BTreeSet<u64>) -> Vec<Str
     let address = |line: &str| {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
         inodes.get(&fields.get(columns.inode)?.parse().ok()?)?;
-        // Only the path of a Unix socket follows the inode. It is the rest of the line.
+        // The only address after the inode is the path of a Unix socket. It is the rest of the line.
         let end = if columns.address > columns.inode { fields.len() } else { columns.address + 1 };
         Some(fields.get(columns.address..end)?.join(" "))
     };

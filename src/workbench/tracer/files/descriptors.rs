@@ -73,7 +73,7 @@ pub(in crate::workbench::tracer) enum Watch {
 }
 
 impl Watch {
-    /// Whether the call may succeed. This check consumes no event.
+    /// Whether the call may succeed without a signal, which wakes its thread in any case. This check consumes no event.
     pub(in crate::workbench::tracer) fn may_succeed(&self) -> bool {
         match self {
             Self::Anything => true,
@@ -149,8 +149,8 @@ impl Descriptors {
 
     /// Makes a `timerfd` readable. Returns `false` if only its process can do that.
     pub(in crate::workbench::tracer) fn expire_timerfd(&mut self, process: Pid, fd: i32) -> bool {
-        // If copies are allowed but this one fails, the descriptor is closed, and nothing is left to do.
-        let Some(timer) = self.copy(process, fd) else { return self.may_copy };
+        // A copy also fails if the first thread of the process has exited.
+        let Some(timer) = self.copy(process, fd) else { return false };
 
         // A value of 0 would stop the timer.
         let at_once =

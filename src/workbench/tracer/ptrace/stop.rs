@@ -71,7 +71,7 @@ fn peek(tid: Pid) -> io::Result<WaitStatus> {
     loop {
         match waitid(Id::Pid(tid), flags) {
             Err(Errno::EINTR) => {}
-            // `nix` cannot decode each kind of stop.
+            // `nix` cannot decode some kinds of stop.
             Err(Errno::EINVAL) => return Ok(WaitStatus::StillAlive),
             status => return Ok(status?),
         }

@@ -136,7 +136,7 @@ impl Node {
         self.blocked_threads().any(|thread| {
             let is_shared = |fd| {
                 let name = file_name(thread.tid, fd);
-                // A file that blocks and has a path is a named pipe or a device.
+                // Another program can open a file that has a path, such as a named pipe or a device.
                 name.has_root()
                     || name.as_os_str() == "anon_inode:inotify"
                     || self.connections.find_outside(thread.tid, fd).is_some()

@@ -101,7 +101,7 @@ impl Node {
             }
             State::Held(Wait::Kernel) if thread.progress.checked != self.changes => {
                 thread.progress.checked = self.changes;
-                // An expired `timerfd` becomes readable only in the next call of its process, so the watch cannot show it.
+                // A `timerfd` that the tracer cannot copy becomes readable only in the next call of its process.
                 if self.timers.has_expired_files() {
                     Some(Resume::Repeat)
                 } else if !thread.progress.watch.may_succeed() {

@@ -98,6 +98,7 @@ impl Node {
                 thread.position = Position::Program;
                 thread.hold(Wait::Turn, self.clock + self.effort.delay(), Resume::Continue);
             }
+            // An earlier stop has already cancelled the interrupt.
             None => ptrace::cont(thread.tid, None)?,
         }
         Ok(())

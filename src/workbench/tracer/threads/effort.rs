@@ -120,7 +120,7 @@ impl Effort {
         self.delays > FINITE_DELAYS
     }
 
-    /// Whether the node has reached a limit since its last rest, so that the lower limits apply.
+    /// Whether the started node has reached a limit since it last rested for a [`DELAY`], so that the lower limits apply.
     const fn is_limited(&self) -> bool {
         self.delays > 0
     }

@@ -20,16 +20,12 @@ impl Mark {
         }
     }
 
-    /// Whether a `write` or a `cas` stores this value.
+    /// Whether a `write` or a `cas` stores this value. The key of the service can be a name for the key, such as `log-3`.
     pub(super) fn is_stored_by(&self, request: &Entry) -> bool {
         let Ok(body) = serde_json::from_str::<Value>(&request.body) else { return false };
-        self.is_in(&body["key"], &body[if body["type"] == "cas" { "to" } else { "value" }])
-    }
-
-    /// Whether this value is in what a service has stored under `name`, which can stand for the key, as `log-3` does.
-    pub(super) fn is_in(&self, name: &Value, stored: &Value) -> bool {
+        let stored = &body[if body["type"] == "cas" { "to" } else { "value" }];
         match &self.key {
-            Some(key) if !is_name_for(name, key) => path_to_pair(stored, key, &self.value).is_some(),
+            Some(key) if !is_name_for(&body["key"], key) => path_to_pair(stored, key, &self.value).is_some(),
             _ => path_to_value(stored, &self.value).is_some(),
         }
     }

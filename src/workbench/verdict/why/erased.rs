@@ -14,14 +14,18 @@ use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 
-/// Maximum appends that are examined. Each one can parse all requests for its key.
+/// Maximum appends that are examined.
 const APPENDS_MAX: usize = 16;
+
+/// Maximum changes of a key from the store of an element to its loss. A concurrent write is among the first.
+const CHANGES_MAX: usize = 32;
 
 /// A request to a service, and the response.
 struct Exchange<'a> {
     request: &'a Entry,
     response: &'a Entry,
     key: Value,
+    is_read: bool,
     /// Whether the request is a `write` or a `cas` that succeeded.
     is_change: bool,
 }
@@ -74,22 +78,30 @@ fn find(
     name: &str,
 ) -> Option<Why> {
     let interval = evidence.operation(index)?.interval;
-    let stored = exchanges.iter().find(|Exchange { request, is_change, .. }| {
+    let position = exchanges.iter().position(|Exchange { request, is_change, .. }| {
         *is_change
             && (interval.invoked..=interval.completed).contains(&request.sent)
             && is_collection(request)
             && mark.is_stored_by(request)
     })?;
+    let stored = &exchanges[position];
     let has_key =
         |other: &&Exchange<'_>| other.request.dest == stored.request.dest && other.key == stored.key;
-    let of_key: Vec<_> = exchanges.iter().filter(has_key).collect();
 
-    // The element must be gone for good: no change after the erasing one has it.
-    let changes: Vec<_> = of_key.iter().filter(|exchange| exchange.is_change).collect();
-    let last_with_element = changes.iter().rposition(|change| mark.is_stored_by(change.request))?;
-    let erasing =
-        changes.get(last_with_element + 1).filter(|change| header(change.request).kind == "write")?;
-    let outdated = outdated_read(evidence, &of_key, erasing.request, mark)?;
+    let changes = exchanges[position..].iter().filter(has_key).filter(|exchange| exchange.is_change);
+    let lacks_element = |change: &&Exchange<'_>| !mark.is_stored_by(change.request);
+    let erasing = changes.clone().take(CHANGES_MAX).find(lacks_element)?;
+    // The element must be gone for good.
+    changes.rev().take(1).find(lacks_element)?;
+
+    // A read after the store that lacks the element is a stale read, which is another cause.
+    let earlier: Vec<_> = exchanges
+        .iter()
+        .filter(has_key)
+        .take_while(|other| other.response.id <= erasing.response.id)
+        .collect();
+    let outdated = read_before(evidence, &earlier, erasing.request)
+        .filter(|read| read.response.id < stored.response.id)?;
 
     // All times are those at the service.
     let sentence = format!(
@@ -106,25 +118,21 @@ fn find(
     Some(Why::new(sentence, &[outdated.request, stored.request, erasing.request], &[index]))
 }
 
-/// Returns the read on which a write is based, if its node cannot have got the element from the service.
-fn outdated_read<'a>(
+/// Returns the read on which a plain write is based. `of_key` are the calls for its key, up to this write.
+///
+/// Returns `None` for a node that writes from a cache: it has fewer reads than writes, or has read for an earlier operation.
+fn read_before<'a>(
     evidence: Evidence<'_>,
     of_key: &[&'a Exchange<'a>],
     write: &Entry,
-    mark: &Mark,
 ) -> Option<&'a Exchange<'a>> {
-    let mut reads = of_key.iter().copied().filter(|Exchange { request, response, .. }| {
-        request.src == write.src && has_arrived(response, write.sent) && header(request).kind == "read"
-    });
-    let has_element = |read: &Exchange<'_>| {
-        field(read.response, "value").is_some_and(|value| mark.is_in(&read.key, &value))
-    };
-    if reads.clone().any(has_element) {
+    let own = of_key.iter().copied().filter(|exchange| exchange.request.src == write.src);
+    let reads: Vec<_> = own.clone().filter(|exchange| exchange.is_read).collect();
+    if header(write).kind != "write" || reads.len() < own.filter(|exchange| exchange.is_change).count() {
         return None;
     }
 
-    // A node that writes from a cache has read the key for an operation that has ended.
-    let last = reads.next_back()?;
+    let last = reads.into_iter().rfind(|read| has_arrived(read.response, write.sent))?;
     let spans_both = |operation: &Invocation| {
         Address::Node(operation.node) == write.src
             && operation.interval.invoked <= last.request.sent
@@ -145,8 +153,10 @@ fn exchanges(evidence: Evidence<'_>, until: Instant) -> Vec<Exchange<'_>> {
             && let Some(request) = requests.remove(&(entry.dest, entry.src, response.in_reply_to))
             && let Some(key) = field(request, "key")
         {
+            let is_read =
+                response.kind == "read_ok" || (response.kind == "error" && header(request).kind == "read");
             let is_change = matches!(&*response.kind, "write_ok" | "cas_ok");
-            exchanges.push(Exchange { request, response: entry, key, is_change });
+            exchanges.push(Exchange { request, response: entry, key, is_read, is_change });
         }
     }
     exchanges

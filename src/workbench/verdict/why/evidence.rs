@@ -180,9 +180,18 @@ impl<'a> Evidence<'a> {
         !self.between_servers(from, to).any(|entry| entry.src == Address::Node(node))
     }
 
-    /// The kill of a node between two times, if there was one.
+    /// The first kill of a node between two times, if there was one.
     pub(super) fn kill_between(&self, node: usize, from: Instant, to: Instant) -> Option<&'a Window> {
-        self.world.faults().iter().find(|window| {
+        self.kills_between(node, from, to).next()
+    }
+
+    pub(super) fn kills_between(
+        &self,
+        node: usize,
+        from: Instant,
+        to: Instant,
+    ) -> impl DoubleEndedIterator<Item = &'a Window> {
+        self.world.faults().iter().filter(move |window| {
             window.fault.kills() && window.nodes.contains(&node) && (from..=to).contains(&window.from)
         })
     }

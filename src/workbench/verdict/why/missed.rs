@@ -356,8 +356,9 @@ impl<'a> Reader<'a> {
     /// States that the node had the value, but that its response does not include it. Mentions a kill in between.
     fn describe_loss(&self, had: &str, since: Instant) -> String {
         let Self { evidence, node, .. } = *self;
-        let kill = evidence.kill_between(node, since, self.requested);
-        match kill.filter(|kill| !self.is_cleared(kill, since)) {
+        // If reads do not show which kill took the value, it is only certain that the last restart was without it.
+        match evidence.kills_between(node, since, self.requested).rfind(|kill| !self.is_cleared(kill, since))
+        {
             Some(kill) => {
                 format!("{had}; n{node} was killed at {} and restarted without it", evidence.time(kill.from))
             }
