@@ -1,7 +1,10 @@
 """Small nodes on which a fault has a visible effect. The first argument names a node, and the others are its options."""
 
+import ctypes
+import errno
 import json
 import os
+import signal
 import socket
 import sys
 import threading
@@ -89,6 +92,44 @@ def clocks():
         before = time.monotonic()
         time.sleep(0.1)
         log(time.time(), time.monotonic(), time.monotonic() - before)
+
+
+def jumps():
+    """Logs the date whenever a `timerfd` reports that it has jumped."""
+    libc = ctypes.CDLL(None)
+    timer = libc.timerfd_create(time.CLOCK_REALTIME, 0)
+    absolute_and_cancel_on_set = 3
+    libc.timerfd_settime(timer, absolute_and_cancel_on_set, (ctypes.c_long * 4)(0, 0, 2**40, 0), None)
+
+    def watch():
+        while True:
+            try:
+                log("expired", os.read(timer, 8))
+            except OSError as error:
+                log(errno.errorcode[error.errno])
+
+    threading.Thread(target=watch, daemon=True).start()
+    for _ in echoes():
+        pass
+
+
+def random_bytes():
+    for path in ("/dev/urandom", "/proc/sys/kernel/random/uuid"):
+        for read in (os.readv, lambda file, parts: os.preadv(file, parts, 0)):
+            parts = [bytearray(8), bytearray(8)]
+            read(os.open(path, os.O_RDONLY), parts)
+            log(b"".join(parts).hex())
+        log(os.pread(os.open(path, os.O_RDONLY), 16, 0).hex())
+    for _ in echoes():
+        pass
+
+
+def spins():
+    for _ in echoes():
+        assert not signal.pthread_sigmask(signal.SIG_BLOCK, [])
+        end = time.monotonic() + 0.005
+        while time.monotonic() < end:
+            sum(range(3_000_000))
 
 
 def race():

@@ -1,12 +1,14 @@
 //! Faults of disks, clocks, threads and services, and their effects on programs in virtual time.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use messenger::workbench::fault::PlannedFault;
 
-use crate::support::{folder, interpreter};
+use crate::support::{folder, interpreter, run};
 use crate::workbench::{outcome, test};
 
 pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exposed.py");
@@ -122,6 +124,46 @@ fn an_offset_moves_only_the_wall_clock() {
 fn a_drift_moves_both_clocks() {
     let Some([wall, monotonic]) = clock_errors("clock n0 +25% at 0s for 4s") else { return };
     assert!(wall > 0.1 && (wall - monotonic).abs() < 0.001, "{wall} {monotonic}");
+}
+
+#[test]
+fn the_clocks_keep_a_drift_after_a_kill() {
+    let kill = "kill n0 at 2.5s for 10ms";
+    let Some(right) = Tested::run("clocks", "-w echo --rate 4", &[kill]) else { return };
+    let wrong = Tested::run("clocks", "-w echo --rate 4", &[kill, "clock n0 +25% at 0s for 2s"]).unwrap();
+    for clock in [0, 1] {
+        let gain = wrong.column(clock).last().unwrap() - right.column(clock).last().unwrap();
+        assert!((gain - 0.5).abs() < 0.05, "clock {clock}: {gain}");
+    }
+}
+
+#[test]
+fn each_jump_of_the_date_cancels_a_timer_that_asks_for_it() {
+    let faults = ["clock n0 -1s at 1s for 1s", "clock n0 +5% at 3s"];
+    let Some(tested) = Tested::run("jumps", "-w echo", &faults) else { return };
+    assert_eq!(tested.log(), "ECANCELED\nECANCELED\n");
+}
+
+#[test]
+fn random_bytes_come_from_the_seed_with_each_call() {
+    let Some(first) = Tested::run("random_bytes", "-w echo", &[]) else { return };
+    assert_eq!(first.log(), Tested::run("random_bytes", "-w echo", &[]).unwrap().log());
+    assert_eq!(first.log().lines().collect::<BTreeSet<_>>().len(), 6);
+}
+
+#[test]
+fn inherited_blocked_signals_reach_neither_the_ticks_nor_the_nodes() {
+    let Some(python) = interpreter() else { return };
+    let block_and_run = "import os, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH, signal.SIGUSR1])
+signal.alarm(120)
+os.execv(sys.argv[1], sys.argv[1:])";
+    let mut command = Command::new(python);
+    command.args(["-c", block_and_run, env!("CARGO_BIN_EXE_messenger")]);
+    command.args("test -w echo --sim --node-count 1 --time-limit 1 --rate 1 --seed 1 --store".split(' '));
+    command.arg(folder("blocked-signals")).args(["--bin", python, "--", NODE, "spins"]);
+    let (status, stdout) = outcome(&run(command, b""));
+    assert_eq!(status, Some(0), "{stdout}");
 }
 
 #[test]

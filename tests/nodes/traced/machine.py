@@ -2,6 +2,7 @@
 
 import ctypes
 import os
+import resource
 import struct
 import time
 from contextlib import suppress
@@ -32,6 +33,39 @@ def test_processor_is_always_the_first():
         with suppress(OSError):
             os.sched_setaffinity(0, [processor])
         assert ctypes.CDLL(None).sched_getcpu() == 0
+
+
+def test_times_and_uptime_follow_the_monotonic_clock():
+    def sysinfo():
+        info = ctypes.create_string_buffer(128)
+        assert ctypes.CDLL(None).sysinfo(info) == 0
+        return struct.unpack_from("q", info)[0]
+
+    def uptime(buffering):
+        with open("/proc/uptime", "rb", buffering) as file:
+            return float(file.readline().split()[0])
+
+    for _ in range(2):
+        for seconds in (os.times().elapsed, sysinfo(), uptime(4096), uptime(0)):
+            assert 0 <= time.monotonic() - seconds < 1.01, seconds
+        time.sleep(3)
+
+
+def test_usage_has_the_cpu_time_of_the_node():
+    sum(range(1_000_000))
+    own = resource.getrusage(resource.RUSAGE_SELF)
+    assert abs(own.ru_utime - time.process_time()) < 1e-5 and not any(own[1:]), own
+    assert abs(os.times().user - time.process_time()) < 0.011
+
+    child = os.fork() or os._exit(0)
+    assert not any(os.wait4(child, 0)[2]) and not any(resource.getrusage(resource.RUSAGE_CHILDREN))
+
+
+def test_boot_id_is_the_same_with_each_call():
+    file = os.open("/proc/sys/kernel/random/boot_id", os.O_RDONLY)
+    parts = [bytearray(4), bytearray(60)]
+    assert os.preadv(file, parts, 9) == 28
+    assert os.read(file, 9) + b"".join(parts)[:28] == os.pread(file, 64, 0)
 
 
 if __name__ == "__main__":

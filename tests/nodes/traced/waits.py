@@ -199,6 +199,20 @@ def test_timerfd():
     assert os.read(timer, 8) == struct.pack("q", 3)
 
 
+def test_timerfd_after_the_first_thread_has_exited():
+    script = """if True:
+        import ctypes, os, struct, threading, time
+        libc = ctypes.CDLL(None)
+        def wait():
+            time.sleep(0.05)
+            timer = libc.timerfd_create(time.CLOCK_MONOTONIC, 0)
+            libc.timerfd_settime(timer, 0, struct.pack("4q", 0, 0, 0, 10**6), None)
+            os._exit(len(os.read(timer, 8)))
+        threading.Thread(target=wait).start()
+        libc.pthread_exit(None)"""
+    assert subprocess.run([sys.executable, "-c", script], timeout=5, check=False).returncode == 8
+
+
 def test_time_left_of_timers():
     signal.alarm(30)
     assert signal.alarm(0) == 30

@@ -47,18 +47,26 @@ pub(in crate::workbench::tracer) enum File {
     },
     /// A terminal, or another device that can block.
     Terminal,
-    /// A device with random bytes.
-    Random,
-    /// The file in `/proc` that has another UUID at each read.
-    Uuid,
-    /// The file in `/proc` that has another UUID after each boot.
-    BootId,
+    MadeUp(MadeUp),
     /// The file `stat` or `status` of a process or thread in `/proc`.
     Status,
     /// A regular file.
     Regular,
     /// Another file that never blocks, or a descriptor that is not open.
     Other,
+}
+
+/// A file whose contents the tracer makes up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum MadeUp {
+    /// A device with random bytes.
+    Random,
+    /// The file in `/proc` that has another UUID at each read.
+    Uuid,
+    /// The file in `/proc` that has another UUID after each boot.
+    BootId,
+    /// `/proc/uptime`.
+    Uptime,
 }
 
 /// What can end the wait of a blocked call. It saves repetitions of the call that could not succeed.
@@ -110,15 +118,16 @@ impl Descriptors {
             FileType::Fifo if status.st_ino == self.stdin_inode => {
                 File::Stdin { is_nonblocking: is_nonblocking() }
             }
-            FileType::CharacterDevice if is_random(&status) => File::Random,
+            FileType::CharacterDevice if is_random(&status) => File::MadeUp(MadeUp::Random),
             FileType::CharacterDevice if rustix::fs::major(status.st_rdev) == MEMORY_DEVICES => File::Other,
             FileType::CharacterDevice => File::Terminal,
             FileType::Directory | FileType::BlockDevice => File::Other,
             FileType::RegularFile if status.st_size > 0 => File::Regular,
             // The files of `/proc` are empty. Some kernels report an `eventfd` as an empty file, too.
             FileType::RegularFile => match file_name(tid, fd) {
-                name if name.as_os_str() == "/proc/sys/kernel/random/uuid" => File::Uuid,
-                name if name.as_os_str() == "/proc/sys/kernel/random/boot_id" => File::BootId,
+                name if name.as_os_str() == "/proc/sys/kernel/random/uuid" => File::MadeUp(MadeUp::Uuid),
+                name if name.as_os_str() == "/proc/sys/kernel/random/boot_id" => File::MadeUp(MadeUp::BootId),
+                name if name.as_os_str() == "/proc/uptime" => File::MadeUp(MadeUp::Uptime),
                 name if name.starts_with("/proc") && (name.ends_with("stat") || name.ends_with("status")) => {
                     File::Status
                 }

@@ -113,6 +113,14 @@ fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     if !EXEC_RESETS_CLOCK_TRAP {
         run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_TSC), to_arg(libc::PR_TSC_SIGSEGV)])?;
     }
+    // The signals that this process has inherited as blocked must not change a test.
+    memory::write_words(tid, entry.scratch(), [0]);
+    run_call(
+        tid,
+        entry,
+        libc::SYS_rt_sigprocmask,
+        &[to_arg(libc::SIG_SETMASK), entry.scratch(), 0, u64::from(u64::BITS / 8)],
+    )?;
     run_call(tid, entry, libc::SYS_prctl, &[to_arg(libc::PR_SET_NO_NEW_PRIVS), 1, 0, 0, 0])?;
     install_filter(tid, entry, filter)?;
 

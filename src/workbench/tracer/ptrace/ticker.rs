@@ -10,11 +10,14 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use nix::sys::ptrace;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 
 use super::stop::{Stop, wait};
 use crate::workbench::tracer::launch::stub;
+
+/// Processes ignore this signal by default.
+const TICK: Signal = Signal::SIGWINCH;
 
 const INTERVAL: Duration = Duration::from_millis(10);
 
@@ -33,6 +36,8 @@ pub(in crate::workbench::tracer) struct Ticker {
 
 impl Ticker {
     pub(in crate::workbench::tracer) fn start() -> io::Result<Self> {
+        // The process inherits the signal mask of this thread, and a blocked signal would not stop it.
+        SigSet::from(TICK).thread_unblock()?;
         // The stub waits for a byte that is never written.
         let child = stub::command()?.arg0("messenger").arg("ticker").stdin(Stdio::piped()).spawn()?;
         let tid = Pid::from_raw(child.id().cast_signed());
@@ -74,6 +79,6 @@ fn send_ticks(tid: Pid, is_fast: &AtomicBool, channel: &Receiver<()>) {
             return;
         }
         // A traced process stops even for a signal that it ignores.
-        let _ = kill(tid, Signal::SIGWINCH);
+        let _ = kill(tid, TICK);
     }
 }

@@ -11,7 +11,7 @@ use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{OpenFile, timerfd_clock};
 use crate::workbench::tracer::threads::thread::{NEVER, Resume, Wait};
-use crate::workbench::tracer::time::timers::TimerId;
+use crate::workbench::tracer::time::timers::{OnJump, TimerId};
 
 impl Node {
     /// Returns what a descriptor of a thread refers to.
@@ -35,9 +35,7 @@ impl Node {
         match self.file(index, fd) {
             File::Stdin { .. } if count == 0 => Action::Make,
             File::Stdin { is_nonblocking } => self.read_stdin(index, is_nonblocking),
-            File::Random => self.read_random(index, call),
-            File::Uuid => Action::Observe(*call),
-            File::BootId => self.read_boot_id(index, call),
+            File::MadeUp(file) => self.read_made_up(index, call, file),
             File::Status if call.number() == libc::SYS_read => read_status(call),
             File::Stream { is_nonblocking: true }
                 if self.timers.find(process, TimerId::File(int(fd))).is_none() =>
@@ -73,32 +71,25 @@ impl Node {
         if self.reads_signals(tid, call) {
             return self.finish_read_signals(tid, call, result);
         }
-        if self.reads_boot_id(index) {
-            return self.finish_read_boot_id(tid, call, result);
+        if self.threads[index].progress.made_up.is_some() {
+            return self.finish_made_up(index, call, result);
         }
         let Ok(length @ 1..) = usize::try_from(result) else { return Action::Return(result) };
 
         if let Some(timer) = self.timers.find(process, TimerId::File(int(fd)))
-            && timer.expiries > 0
+            && (timer.expiries > 0 || timer.on_jump == OnJump::Cancelled)
             && timerfd_clock(tid, int(fd)).is_some()
         {
-            memory::write_words(tid, buffer, [std::mem::take(&mut timer.expiries)]);
+            let expiries = std::mem::take(&mut timer.expiries);
+            if timer.on_jump == OnJump::Cancelled {
+                timer.on_jump = OnJump::Cancel;
+                return Action::error(libc::ECANCELED);
+            }
+            memory::write_words(tid, buffer, [expiries]);
             return Action::Return(result);
         }
-        match self.file(index, fd) {
-            File::Status => return self.finish_read_status(tid, call, length),
-            File::Uuid => {
-                let uuid = self.random_uuid();
-                memory::write(tid, buffer, &uuid.as_bytes()[..length.min(uuid.len())]);
-            }
-            _ => {}
-        }
-        Action::Return(result)
-    }
-
-    pub(super) fn finish_readv(&mut self, index: usize, call: &Call, result: i64) -> Action {
-        if self.reads_boot_id(index) {
-            return self.finish_read_boot_id(self.threads[index].tid, call, result);
+        if self.file(index, fd) == File::Status {
+            return self.finish_read_status(tid, call, length);
         }
         Action::Return(result)
     }

@@ -10,10 +10,10 @@ mod file;
 mod futex;
 mod io;
 mod ipc;
+mod made_up;
 mod path;
 mod poll;
 mod process;
-mod random;
 mod signal;
 mod socket;
 mod stall;
@@ -24,6 +24,7 @@ mod time;
 mod timer;
 mod transfer;
 mod unseen;
+mod usage;
 
 use nix::sys::ptrace;
 

@@ -2,6 +2,7 @@
 
 use nix::libc;
 
+use super::usage::write_usage;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
@@ -46,14 +47,25 @@ impl Node {
         Action::block(&call.with_args(&[self.real_arg(process)]))
     }
 
+    pub(super) fn finish_wait4(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let [_process, _status, _options, usage, ..] = call.args();
+        if result > 0 {
+            write_usage(self.threads[index].tid, usage, 0);
+        }
+        self.return_visible_id(index, call, result)
+    }
+
     pub(super) fn waitid(&mut self, _: usize, call: &Call) -> Action {
         let [id_type, id, ..] = call.args();
         Action::block(&call.with_args(&[id_type, self.real_arg(id)]))
     }
 
     pub(super) fn finish_waitid(&mut self, index: usize, call: &Call, result: i64) -> Action {
-        let [_id_type, _id, info, ..] = call.args();
+        let [_id_type, _id, info, _options, usage, _] = call.args();
         let tid = self.threads[index].tid;
+        if result == 0 {
+            write_usage(tid, usage, 0);
+        }
         if result == 0 && info != 0 {
             self.show_sender(tid, info);
         }

@@ -8,6 +8,9 @@ use crate::workbench::tracer::ptrace::condition::Condition;
 /// Handles a call of the thread with this index, before the kernel makes it.
 type Enter = fn(&mut Node, usize, &Call) -> Action;
 
+/// Examines a call of the thread with this index.
+type Test = fn(&mut Node, usize, &Call) -> bool;
+
 /// Handles the result of a call that was observed or tried.
 type Exit = fn(&mut Node, usize, &Call, i64) -> Action;
 
@@ -21,6 +24,8 @@ pub(in crate::workbench::tracer) struct Syscall {
     pub(in crate::workbench::tracer) stops_as_lookup: Option<Condition>,
     /// When it stops a thread in a test with faults of the disk.
     pub(in crate::workbench::tracer) stops_for_disk_faults: Option<Condition>,
+    /// Whether a stop concerns the tracer, if the filter cannot tell. Another stop has no effect on the test.
+    pub(in crate::workbench::tracer) matters: Test,
     pub(super) enter: Enter,
     pub(super) exit: Exit,
     /// The name of the call in a report, and what it waits for.
@@ -58,6 +63,7 @@ impl Syscall {
             stops: None,
             stops_as_lookup: None,
             stops_for_disk_faults: None,
+            matters: |_, _, _| true,
             enter: |_, _, call| Action::block(call),
             exit: |_, _, _, result| Action::Return(result),
             wait: None,
@@ -69,6 +75,10 @@ impl Syscall {
 
     pub(super) const fn exit(self, exit: Exit) -> Self {
         Self { exit, ..self }
+    }
+
+    pub(super) const fn only_if(self, matters: Test) -> Self {
+        Self { matters, ..self }
     }
 
     pub(super) const fn waits(self, name: &'static str, awaited: Awaited) -> Self {

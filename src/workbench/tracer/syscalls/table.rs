@@ -48,7 +48,10 @@ const PIPE_BUF: i32 = 4096;
 
 const STREAMS: &[Syscall] = &[
     always(libc::SYS_read, Node::read).exit(Node::finish_read).waits("read", Input),
-    always(libc::SYS_readv, Node::readv).exit(Node::finish_readv).waits("readv", Input),
+    always(libc::SYS_readv, Node::readv).exit(Node::finish_made_up).waits("readv", Input),
+    pread(libc::SYS_pread64),
+    pread(libc::SYS_preadv),
+    pread(libc::SYS_preadv2),
     when(libc::SYS_write, IS_NO_SHORT_OUTPUT, Node::write).exit(Node::finish_write).waits("write", Output),
     always(libc::SYS_writev, Node::write).exit(Node::finish_write).waits("writev", Output),
     always(libc::SYS_recvfrom, Node::transfer).exit(Node::finish_transfer).waits("recvfrom", Input),
@@ -77,6 +80,9 @@ const CLOCKS: &[Syscall] = &[
     always(libc::SYS_clock_gettime, Node::clock_gettime).never_stalls(),
     always(libc::SYS_gettimeofday, Node::gettimeofday).never_stalls(),
     always(arch::SYS_TIME, Node::time),
+    always(libc::SYS_times, Node::times).never_stalls(),
+    always(libc::SYS_getrusage, Node::getrusage).never_stalls(),
+    always(libc::SYS_sysinfo, observe).exit(Node::finish_sysinfo).never_stalls(),
     // A node that runs as root would set the clock of the machine to a virtual time.
     always(libc::SYS_clock_settime, |_, _, _| Action::error(libc::EPERM)),
     always(libc::SYS_settimeofday, |_, _, _| Action::error(libc::EPERM)),
@@ -111,7 +117,7 @@ const IDS: &[Syscall] = &[
     always(libc::SYS_getpgid, Node::with_real_id::<0>).exit(Node::return_visible_id).returns_own_id(),
     always(libc::SYS_getsid, Node::with_real_id::<0>).exit(Node::return_visible_id).returns_own_id(),
     always(libc::SYS_setpgid, Node::with_two_real_ids),
-    always(libc::SYS_wait4, Node::wait4).exit(Node::return_visible_id).waits("wait4", Child),
+    always(libc::SYS_wait4, Node::wait4).exit(Node::finish_wait4).waits("wait4", Child),
     always(libc::SYS_waitid, Node::waitid).exit(Node::finish_waitid).waits("waitid", Child),
     when(libc::SYS_clock_getres, IsVirtual { arg: 0 }, Node::clock_getres),
     when(libc::SYS_ioctl, OneOf { arg: 1, values: &ID_REQUESTS }, Node::ioctl).exit(Node::finish_ioctl),
@@ -254,6 +260,11 @@ const UNAVAILABLE: &[Syscall] = &[
 /// The entry of a call that needs no other change than a real id in the argument with index `ARG`.
 const fn takes_id<const ARG: u8>(number: i64) -> Syscall {
     when(number, IsVirtual { arg: ARG }, Node::with_real_id::<ARG>)
+}
+
+/// The entry of a call that reads at an offset.
+const fn pread(number: i64) -> Syscall {
+    always(number, Node::pread).only_if(Node::reads_made_up).exit(Node::finish_made_up).never_stalls()
 }
 
 /// For a call that can block, and has no timeout.

@@ -83,7 +83,12 @@ impl Node {
     /// Reads a clock. `write` passes the time to the thread, and returns the result of the call.
     ///
     /// If the thread spins, the call returns later.
-    fn read_time(&mut self, index: usize, clock: Clock, write: impl FnOnce(Pid, u64) -> i64) -> Action {
+    pub(super) fn read_time(
+        &mut self,
+        index: usize,
+        clock: Clock,
+        write: impl FnOnce(Pid, u64) -> i64,
+    ) -> Action {
         let result = write(self.threads[index].tid, self.read_clock(clock));
         self.show_time(index);
 

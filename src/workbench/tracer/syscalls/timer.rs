@@ -10,7 +10,10 @@ use crate::workbench::tracer::ptrace::memory::{self, MICROSECOND, SECOND, TIME_B
 use crate::workbench::tracer::ptrace::procfs::{STANDARD_SIGNAL_MAX, timerfd_clock};
 use crate::workbench::tracer::threads::thread::NEVER;
 use crate::workbench::tracer::time::epoch::Clock;
-use crate::workbench::tracer::time::timers::{Timer, TimerId};
+use crate::workbench::tracer::time::timers::{OnJump, Timer, TimerId};
+
+/// The flags with which a jump of the date cancels a `timerfd`.
+const CANCEL_ON_SET: i32 = libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET;
 
 /// The setting of a timer, in nanoseconds.
 #[derive(Clone, Copy, Default)]
@@ -147,7 +150,17 @@ impl Node {
         }
         self.setting(index, id).write_itimerspec(tid, old_value);
         self.set_timer(index, id, flags, new);
-        Action::Return(0)
+
+        let Some(timer) = self.timers.find(process, id) else { return Action::Return(0) };
+        let cancels = timer.clock == Clock::Realtime && int(flags) & CANCEL_ON_SET == CANCEL_ON_SET;
+        let on_jump = if cancels { OnJump::Cancel } else { OnJump::Nothing };
+        // As in Linux, the call reports a jump that no read has reported, although it has set the timer.
+        let was_cancelled = std::mem::replace(&mut timer.on_jump, on_jump) == OnJump::Cancelled;
+        if was_cancelled && cancels && new.value != 0 {
+            Action::error(libc::ECANCELED)
+        } else {
+            Action::Return(0)
+        }
     }
 
     pub(super) fn finish_timerfd_gettime(&mut self, index: usize, call: &Call, result: i64) -> Action {

@@ -72,7 +72,8 @@ impl Node {
         }
     }
 
-    /// Notes a call at which only some [scopes](crate::workbench::tracer::FilterScope) stop. Returns whether its thread was resumed.
+    /// Notes a call at which only some [scopes](crate::workbench::tracer::FilterScope) stop, or that does not matter. Returns whether its thread was
+    /// resumed.
     ///
     /// Such a stop has no other effect, so a test is the same in each scope without stalls.
     fn pass_optional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
@@ -86,8 +87,10 @@ impl Node {
         let is_short_output = call.number() == libc::SYS_write
             && (0..=libc::STDERR_FILENO).contains(&int(fd))
             && count <= libc::PIPE_BUF as u64;
-        let is_optional =
-            (is_short_output && !self.faults.may_stall) || table::find(call).stops_for_disk_faults.is_some();
+        let syscall = table::find(call);
+        let is_optional = (is_short_output && !self.faults.may_stall)
+            || syscall.stops_for_disk_faults.is_some()
+            || !(syscall.matters)(self, index, call);
         if !is_optional || self.is_disk_call(index, call) {
             return Ok(false);
         }

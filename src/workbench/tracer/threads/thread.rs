@@ -4,7 +4,7 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::disk::Unfinished;
-use crate::workbench::tracer::files::descriptors::Watch;
+use crate::workbench::tracer::files::descriptors::{MadeUp, Watch};
 use crate::workbench::tracer::files::fifo::FifoEnds;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
@@ -116,7 +116,8 @@ pub(in crate::workbench::tracer) struct Progress {
     pub(in crate::workbench::tracer) transferred: u64,
     /// Whether the call writes to a regular file.
     pub(in crate::workbench::tracer) writes_file: bool,
-    pub(in crate::workbench::tracer) reads_boot_id: bool,
+    /// The file whose text has to be replaced after the call.
+    pub(in crate::workbench::tracer) made_up: Option<MadeUp>,
     pub(in crate::workbench::tracer) disk_call: Option<Unfinished>,
     /// What can end the wait of a call that would block.
     pub(in crate::workbench::tracer) watch: Watch,

@@ -14,12 +14,16 @@ pub(in crate::workbench::tracer) struct Boot {
     pub(in crate::workbench::tracer) id: u128,
     /// The epoch of the monotonic clock. In their first boot, all nodes have that of the test.
     monotonic: Option<i64>,
+    /// What the monotonic clock has gained by drifts since the boot, in nanoseconds.
+    monotonic_gain: i64,
+    /// The same for the date, since the start of the test. A machine keeps its date without power.
+    date_gain: i64,
 }
 
 impl Boot {
     pub(in crate::workbench::tracer) fn first(seed: u64) -> Self {
         // The generator of the node's faults has `seed` itself. The inverted seed gives other numbers.
-        Self { id: Rng::with_seed(!seed).u128(..), monotonic: None }
+        Self { id: Rng::with_seed(!seed).u128(..), ..Self::default() }
     }
 
     /// Returns the boot after this one, whose node starts at this time of the test.
@@ -27,11 +31,25 @@ impl Boot {
         let mut rng = Rng::with_seed(self.id as u64);
         // Many programs seed a generator from the time, so no two boots take exactly as long.
         let uptime = BOOT_TIME + rng.u64(..MILLISECOND);
-        Self { id: rng.u128(..), monotonic: Some(uptime.cast_signed() - now.cast_signed()) }
+        Self {
+            id: rng.u128(..),
+            monotonic: Some(uptime.cast_signed() - now.cast_signed()),
+            monotonic_gain: 0,
+            ..self
+        }
     }
 
     /// Returns the epochs of a node in this boot.
     pub(in crate::workbench::tracer) fn epochs(self, of_test: Epochs) -> Epochs {
-        Epochs { monotonic: self.monotonic.unwrap_or(of_test.monotonic), ..of_test }
+        Epochs {
+            realtime: of_test.realtime.saturating_add_signed(self.date_gain),
+            monotonic: self.monotonic.unwrap_or(of_test.monotonic) + self.monotonic_gain,
+        }
+    }
+
+    /// Notes what the clocks have gained, so that the next processes find it.
+    pub(super) const fn add_drift(&mut self, gain: i64) {
+        self.monotonic_gain += gain;
+        self.date_gain += gain;
     }
 }

@@ -151,7 +151,7 @@ impl Node {
         }
     }
 
-    fn expire_timerfd(&mut self, process: Pid, fd: i32) {
+    pub(super) fn expire_timerfd(&mut self, process: Pid, fd: i32) {
         self.note_change();
         if !self.descriptors.expire_timerfd(process, fd)
             && !self.timers.expired_files.contains(&(process, fd))

@@ -12,6 +12,9 @@ impl Node {
             self.faults.applied_offset = self.faults.offset;
             self.epochs.realtime = self.epochs.realtime.saturating_add_signed(jump);
             self.pages.iter_mut().for_each(ClockPage::invalidate);
+            for (process, fd) in self.timers.cancel_on_jump() {
+                self.expire_timerfd(process, fd);
+            }
         }
     }
 
@@ -33,12 +36,14 @@ impl Node {
         }
         self.epochs.realtime = self.epochs.realtime.saturating_add_signed(gain);
         self.epochs.monotonic += gain;
+        self.faults.boot.add_drift(gain);
 
         // A stall is a fault, whose length does not depend on the node's clocks.
         let waiting =
             self.threads.iter_mut().filter(|thread| !matches!(thread.state, State::Held(Wait::Stall)));
         for deadline in waiting.map(|thread| &mut thread.deadline).chain(self.timers.deadlines()) {
-            if *deadline != NEVER {
+            // A socket without a timeout has the deadline before `NEVER`.
+            if *deadline < NEVER - 1 {
                 *deadline = deadline.saturating_add_signed(-gain);
             }
         }

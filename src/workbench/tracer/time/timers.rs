@@ -29,6 +29,17 @@ pub(in crate::workbench::tracer) struct Timer {
     pub(in crate::workbench::tracer) period: u64,
     /// Number of expiries since the timer was set or read.
     pub(in crate::workbench::tracer) expiries: u64,
+    pub(in crate::workbench::tracer) on_jump: OnJump,
+}
+
+/// What a jump of the date does to a timer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::workbench::tracer) enum OnJump {
+    Nothing,
+    /// The timer is a `timerfd` with `TFD_TIMER_CANCEL_ON_SET`.
+    Cancel,
+    /// The date has jumped, so the next read of that timer fails.
+    Cancelled,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -48,7 +59,7 @@ impl Timer {
         clock: Clock,
         signal: i32,
     ) -> Self {
-        Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0 }
+        Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0, on_jump: OnJump::Nothing }
     }
 
     /// Selects the time that this timer follows.
@@ -91,8 +102,21 @@ impl Timers {
         !self.expired_files.is_empty()
     }
 
+    /// The next expiries in the time of the test. Timers of CPU time have none.
     pub(super) fn deadlines(&mut self) -> impl Iterator<Item = &mut u64> {
-        self.timers.iter_mut().map(|timer| &mut timer.due)
+        self.timers.iter_mut().filter(|timer| timer.clock != Clock::Processor).map(|timer| &mut timer.due)
+    }
+
+    /// Notes a jump of the date. Returns the `timerfd`s that it cancels, each with its process.
+    pub(super) fn cancel_on_jump(&mut self) -> Vec<(Pid, i32)> {
+        let mut cancelled = Vec::new();
+        for timer in self.timers.iter_mut().filter(|timer| timer.on_jump == OnJump::Cancel) {
+            timer.on_jump = OnJump::Cancelled;
+            if let TimerId::File(fd) = timer.id {
+                cancelled.push((timer.process, fd));
+            }
+        }
+        cancelled
     }
 
     pub(in crate::workbench::tracer) fn next_due(&self) -> u64 {
