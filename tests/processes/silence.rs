@@ -114,6 +114,12 @@ fn an_endless_exchange_is_unknown() {
 }
 
 #[test]
+fn a_long_chain_of_calls_is_endless_only_if_its_client_times_out() {
+    assert_report("--node-count 1", &["chain", "35000"], 0, &[]);
+    assert_report("--node-count 1", &["chain", "1000000000"], UNKNOWN, &["without end", "read"]);
+}
+
+#[test]
 fn a_growing_storm_is_unknown() {
     assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["without end", "ping"]);
 }

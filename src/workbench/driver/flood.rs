@@ -5,7 +5,8 @@
 //!
 //! - A *storm*: one instant has far more messages than its operations can cause.
 //! - An *exchange*: nodes have not waited for long, and their messages go on while the clock is held. Messages that
-//!   timers or clients cause end then, however many they are.
+//!   timers or clients cause end then, however many they are. The clock is not held before a waiting client has timed out,
+//!   because a long chain of calls can end with its response.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use serde::Deserialize;
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::BodyHeader;
+use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::thousands;
 use crate::workbench::world::World;
 
@@ -37,6 +39,10 @@ const MESSAGES_PER_OPERATION: usize = 100;
 
 /// Messages without a wait of all nodes after which the clock is held.
 const HOLD_AFTER: usize = 20_000;
+
+/// A request that is open for this time can be the cause of a chain of calls, and these further messages pass without a hold.
+const LONG_WAIT: Duration = Duration::from_secs(1);
+const CHAIN_STEP: usize = 1_000;
 
 /// Maximum steps while the clock is held.
 const HELD_STEPS_MAX: usize = 10_000;
@@ -63,6 +69,8 @@ pub(super) struct Flood {
     charged: usize,
     /// Messages since all nodes last waited for a later time.
     restless: usize,
+    /// The time at which they last did so.
+    rested: Instant,
     /// Messages and steps at this instant.
     messages: usize,
     steps: usize,
@@ -184,6 +192,10 @@ impl Flood {
             self.charged = self.charged.max(FREE_MESSAGES + usize::try_from(elapsed).unwrap_or(0));
         }
 
+        if self.restless > HOLD_AFTER && self.hold.is_none() && self.may_end_with_response(world, now) {
+            self.restless = HOLD_AFTER - CHAIN_STEP;
+        }
+
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         if self.restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some()) {
             let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
@@ -198,12 +210,26 @@ impl Flood {
         let earliest = now.max(Instant::from_micros(TIME_PER_MESSAGE.as_micros().saturating_mul(charged)));
         if due > earliest + LATENCY_MIN {
             self.restless = 0;
+            self.rested = due;
         }
         let next = earliest.max(due);
         if next > now + LATENCY_MIN {
             self.begin_instant(operations);
         }
         next
+    }
+
+    /// Whether a request has long waited for its response, and none has timed out since the nodes last rested.
+    fn may_end_with_response(&self, world: &World, now: Instant) -> bool {
+        let history = world.history();
+        let has_timed_out = |it: &Invocation| {
+            matches!(it.outcome, Outcome::Silence { .. })
+                && (self.rested..=now).contains(&it.interval.completed)
+        };
+        let waits =
+            |it: &Invocation| it.interval.completed == Instant::END && it.interval.invoked + LONG_WAIT <= now;
+        let is_starting = world.settings().node_numbers().any(|node| world.awaits_init(node));
+        is_starting || (history.iter().any(waits) && !history.iter().any(has_timed_out))
     }
 
     fn begin_instant(&mut self, operations: usize) {

@@ -91,6 +91,14 @@ def on_ping_ping(copies):
         send("n1" if me["node_id"] == "n0" else "n0", type="ping")
 
 
+def on_echo_chain(calls):
+    """Calls a service again and again before the first response."""
+    for number in range(0 if me.get("has_chained") else int(calls)):
+        send("lin-kv", type="read", key=0, msg_id=number)
+        sys.stdin.readline()
+    me["has_chained"] = True
+
+
 def on_init_chat():
     def gossip():
         while True:
