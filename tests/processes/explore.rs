@@ -172,3 +172,29 @@ fn unknown_seeds_have_a_reason_a_command_and_a_report() {
     let report = stdout.lines().find_map(|line| line.strip_prefix("    report: ")).unwrap();
     assert_eq!(read_json(&folder.join(report).with_file_name("results.json"))["verdict"], "unknown");
 }
+
+#[test]
+fn a_test_does_not_find_the_files_that_an_earlier_one_named_by_its_process_id() {
+    let node = r#"#!/usr/bin/env python3
+import json, os, sys
+
+os.mkdir(f"state-{os.getpid()}")
+for name in (f"state-{os.getpid()}/set", f"{os.getpid()}.lock", "shared.log"):
+    open(name, "a" if name == "shared.log" else "x").close()
+for line in sys.stdin:
+    message = json.loads(line)
+    body = dict(message["body"], type=message["body"]["type"] + "_ok", in_reply_to=message["body"]["msg_id"])
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+"#;
+    let folder = folder("explore-named-by-id");
+    let Some(_) = python(&folder.join("node.py"), node) else { return };
+    explore(
+        &folder,
+        "-w echo --bin ./node.py --sim --node-count 1 --time-limit 1 --seeds 2 --check-determinism",
+        0,
+    );
+
+    let mut names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
+    assert_eq!(names, ["node.py", "shared.log", "store"]);
+}

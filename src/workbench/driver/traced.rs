@@ -109,6 +109,7 @@ pub fn run(
         output.stderr.end_line(test.now, world);
     }
     world.waits_mut().has_connected_nodes = test.tracer.has_connected_nodes;
+    world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
     if test.tracer.nodes.iter().flatten().any(|node| node.uses_hardware_random) {

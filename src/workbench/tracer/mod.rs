@@ -24,7 +24,9 @@ mod syscalls;
 mod threads;
 mod time;
 
+use std::collections::BTreeSet;
 use std::io;
+use std::path::PathBuf;
 use std::process::Command;
 
 use nix::unistd::Pid;
@@ -178,6 +180,11 @@ impl Tracer {
         }
         // A thread of another node runs only if a signal from outside killed it.
         self.nodes.iter().position(has_thread).unwrap_or(running_node)
+    }
+
+    /// Takes the files and folders outside the data folders that nodes have changed, and that are named by a process id.
+    pub(crate) fn take_files_named_by_ids(&self) -> BTreeSet<PathBuf> {
+        self.ids.take_files()
     }
 
     /// The time of the next event of any node.

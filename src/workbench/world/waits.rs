@@ -1,6 +1,7 @@
-//! What the driver has seen of the waits of nodes in virtual time.
+//! What the driver has seen of the waits, connections and files of nodes in virtual time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use crate::time::Instant;
 
@@ -13,6 +14,12 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
+    /// What nodes have changed outside their data folders under a name with a process id.
+    #[cfg_attr(
+        not(all(target_os = "linux", feature = "cli")),
+        allow(dead_code, reason = "only a search reads it")
+    )]
+    pub(crate) files_named_by_ids: BTreeSet<PathBuf>,
 }
 
 /// A wait that ends in real time. Virtual time passes meanwhile, so the timeouts of all nodes and clients can expire.

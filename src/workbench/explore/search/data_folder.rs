@@ -46,6 +46,8 @@ fn short_test(driver: Driver, fixed: &Settings) -> Settings {
         rate: Some(20.0),
         time_limit,
         recovery,
+        // Process ids and random names follow from the seed, so this test must not have the seed of a later one.
+        seed: u64::MAX,
         ..default
     }
 }

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use crate::workbench::driver::processes::Ending;
@@ -84,7 +85,12 @@ impl<'a> Runner<'a> {
     /// Runs the nodes in a temporary folder. A test that was cut short is an error.
     pub(super) fn run_processes(&self, world: &mut World) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
+        let started = SystemTime::now();
         let ending = self.subject.run(world, &folder.data(), &folder.0, |_, _| {})?;
+        for path in &world.waits().files_named_by_ids {
+            remove_if_new(path, started);
+        }
+
         match ending.cut_short {
             Some(reason) => Err(io::Error::other(reason)),
             None => Ok(ProcessOutput { ending, folder }),
@@ -103,6 +109,18 @@ impl<'a> Runner<'a> {
 
     pub(super) fn is_stopped(&self) -> bool {
         self.stopped.lock().expect("no thread panicked").is_some()
+    }
+}
+
+/// Removes a file or folder that was created since a time. A later test of the seed has the same process ids, and must not
+/// find the data of this one. An older file is the user's.
+fn remove_if_new(path: &Path, since: SystemTime) {
+    /// The clock of files advances in steps of up to this length.
+    const STEP: Duration = Duration::from_millis(10);
+
+    let Ok(metadata) = fs::symlink_metadata(path) else { return };
+    if metadata.created().is_ok_and(|created| created + STEP >= since) {
+        let _ = if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
     }
 }
 

@@ -7,7 +7,8 @@ pub(super) mod identity;
 mod lookups;
 
 use std::cell::RefCell;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use nix::unistd::Pid;
@@ -27,6 +28,9 @@ const LAST: i32 = 9_999_999;
 /// Above this number of ids, those of processes and threads that have ended are forgotten.
 const KNOWN_MAX: usize = 1 << 15;
 
+/// Maximum files that are noted because an id is in their name.
+const FILES_MAX: usize = 10_000;
+
 /// See the [module](self). Clones share the table: a node can read the id of another node from a file.
 #[derive(Clone)]
 pub(super) struct Ids(Rc<RefCell<Table>>);
@@ -40,6 +44,8 @@ struct Table {
     queue: VecDeque<i32>,
     outsiders: Vec<Pid>,
     is_published: bool,
+    /// See [`Ids::note_file`].
+    files: BTreeSet<PathBuf>,
 }
 
 /// What a virtual id stands for.
@@ -101,6 +107,27 @@ impl Ids {
     /// Whether a real id has been that of a node's process or thread.
     pub(super) fn is_traced(&self, real: Pid) -> bool {
         self.0.borrow().visible.contains_key(&real)
+    }
+
+    /// Notes the first folder or file of a changed path that has a virtual id in its name, if there is one.
+    ///
+    /// The next test with this seed has the same ids, and would take that file for its own.
+    pub(super) fn note_file(&self, path: &Path) {
+        let mut table = self.0.borrow_mut();
+        let has_id = |path: &&Path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            name.split(|c: char| !c.is_ascii_digit())
+                .any(|id| id.parse().is_ok_and(|id| table.real.contains_key(&id)))
+        };
+        if let Some(named) = path.ancestors().filter(has_id).last()
+            && table.files.len() < FILES_MAX
+        {
+            table.files.insert(named.to_owned());
+        }
+    }
+
+    pub(super) fn take_files(&self) -> BTreeSet<PathBuf> {
+        std::mem::take(&mut self.0.borrow_mut().files)
     }
 
     pub(super) fn owner(&self, id: i32) -> Option<Owner> {

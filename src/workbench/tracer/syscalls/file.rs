@@ -55,6 +55,11 @@ impl Node {
         {
             self.correct_times(folder);
         }
+        if let Ok(fd @ 0..) = i32::try_from(result)
+            && may_change(call)
+        {
+            self.note_name(&paths::of_descriptor(tid, fd));
+        }
         Action::Return(result)
     }
 
@@ -108,6 +113,7 @@ impl Node {
             self.correct_times(&path);
             if let (Changed::Path(_) | Changed::PathAt(_), Some(folder)) = (file, path.parent()) {
                 self.correct_times(folder);
+                self.note_name(&path);
             }
         }
         Action::Return(result)
@@ -128,6 +134,20 @@ impl Node {
     fn correct_times_of_outputs(&self, index: usize) {
         for fd in OUTPUTS {
             self.correct_times(&paths::of_descriptor(self.threads[index].tid, fd));
+        }
+    }
+
+    /// Notes a file outside the data folder, in case it is named by a process id.
+    fn note_name(&self, path: &Path) {
+        // A link stands for itself, and not for the file that it points to. Only a descriptor has to be followed.
+        let is_descriptor =
+            path.parent().is_some_and(|folder| folder.starts_with("/proc") && folder.ends_with("fd"));
+        if self.ids.is_published()
+            && (is_descriptor || !path.is_symlink())
+            && let Ok(path) = path.canonicalize()
+            && !self.faults.is_in_folder(&path)
+        {
+            self.ids.note_file(&path);
         }
     }
 
