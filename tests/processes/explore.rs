@@ -198,3 +198,49 @@ for line in sys.stdin:
     names.sort();
     assert_eq!(names, ["node.py", "shared.log", "store"]);
 }
+
+/// Fails each read. Without an add it never ends a test, and with `varies` it counts its starts in a file.
+const WRONG_COUNTER: &str = r#"#!/usr/bin/env python3
+import json, os, sys
+
+total = 0
+if "varies" in sys.argv:
+    with open("starts", "a") as starts:
+        total = 1 + starts.write("x") + starts.tell()
+for line in sys.stdin:
+    message = json.loads(line)
+    request = message["body"]
+    total += request.get("delta", 0)
+    body = {"type": request["type"] + "_ok", "in_reply_to": request["msg_id"]}
+    while request["type"] == "read" and total == 0:
+        sum(range(100_000))
+        print(json.dumps({"src": message["dest"], "dest": "lin-kv", "body": {"type": "read", "key": 0, "msg_id": 1}}), flush=True)
+        sys.stdin.readline()
+    if request["type"] == "read":
+        body["value"] = total + 1000
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+"#;
+
+/// Reduces a test of [`WRONG_COUNTER`] with one add. Returns stdout, or `None` without Python.
+fn reduce_wrong_counter(name: &str, words: &str) -> Option<String> {
+    let folder = folder(name);
+    python(&folder.join("node.py"), WRONG_COUNTER)?;
+    let add = json!({"at": "0s", "worker": 0, "f": "add", "value": 1});
+    let plan =
+        json!({"workload": "g-counter", "nodes": 1, "workers": 1, "time_limit": "1s", "operations": [add]});
+    fs::write(folder.join("plan.json"), plan.to_string()).unwrap();
+    Some(explore(&folder, &format!("--bin ./node.py --sim --plan plan.json --seeds 1 --jobs 1 {words}"), 1).0)
+}
+
+#[test]
+fn a_reduction_ends_a_long_test_at_its_time_limit() {
+    let Some(stdout) = reduce_wrong_counter("explore-shrink-limit", "--shrink 3") else { return };
+    assert!(stdout.contains("time limit") && stdout.contains("g-counter: INVALID"), "{stdout}");
+    assert!(!stdout.contains("two runs of this test differ"), "{stdout}");
+}
+
+#[test]
+fn a_reduction_says_if_two_runs_of_its_test_differ() {
+    let Some(stdout) = reduce_wrong_counter("explore-varies", "--shrink 0 -- varies") else { return };
+    assert!(stdout.contains("two runs of this test differ"), "{stdout}");
+}

@@ -38,8 +38,14 @@ pub(super) fn reduce_and_print(
     output.note_slow_start();
 
     let run = match reduction {
-        Reduction::Reduced { run, shrunk, took } => {
+        Reduction::Reduced { run, shrunk, took, is_repeatable } => {
             print_text(args, &describe(&failure.plan, &shrunk, took))?;
+            if !is_repeatable {
+                print_line(
+                    args,
+                    "  two runs of this test differ, so it can pass when it is repeated: see --check-determinism",
+                )?;
+            }
             run
         }
         Reduction::OnlySlow(run) => {

@@ -204,11 +204,15 @@ pub fn difference(swarm: &Swarm, seed: u64, run: impl Fn(&mut World)) -> Option<
     let settings = Settings { journal_size: Settings::default().journal_size, ..swarm.settings(seed) };
     let plan = Plan { workload: swarm.workload, settings, operations: None };
     let [first, second] = [plan.clone(), plan].map(|plan| run_plan(plan, &run).0);
+    first_difference(&first, &second)
+}
 
+/// Describes the first difference between the journals of two tests, if there is one.
+fn first_difference(first: &World, second: &World) -> Option<String> {
     let pairs = first.journal().entries().iter().zip(second.journal().entries());
     let same = pairs.take_while(|(one, other)| is_same_message(one, other)).count();
-    let one = describe_event_after(&first, same);
-    let other = describe_event_after(&second, same);
+    let one = describe_event_after(first, same);
+    let other = describe_event_after(second, same);
     if one == other {
         return None;
     }

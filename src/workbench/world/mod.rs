@@ -10,6 +10,7 @@ pub(crate) mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) use self::clients::is_served;
 use self::clients::{Clients, Cluster};
@@ -44,6 +45,8 @@ pub struct World {
     starved: BTreeSet<usize>,
     waits: Waits,
     is_recorded: bool,
+    /// See [`abandon`](Self::abandon).
+    is_abandoned: AtomicBool,
 }
 
 impl World {
@@ -78,6 +81,7 @@ impl World {
             starved: BTreeSet::new(),
             waits: Waits::default(),
             is_recorded: false,
+            is_abandoned: AtomicBool::new(false),
         })
     }
 
@@ -175,7 +179,17 @@ impl World {
 
     /// Whether the test is over.
     pub fn is_over(&self) -> bool {
-        self.clients.are_done() || self.failure().is_some()
+        self.clients.are_done() || self.failure().is_some() || self.is_abandoned()
+    }
+
+    /// Ends a test whose results are not needed. The callback of a driver can call this.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Ordering::Relaxed)
     }
 
     /// Violations of the protocol, the first of each kind.

@@ -27,7 +27,7 @@ impl DataFolder {
 
         let settings = short_test(runner.driver(), &swarm.fixed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
-        let output = runner.run_processes(&mut world)?;
+        let output = runner.run_processes(&mut world, &|| true)?;
         Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
     }
 }

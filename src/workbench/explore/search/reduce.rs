@@ -6,11 +6,12 @@ use std::{io, thread};
 use super::recovery::run_with_long_recovery;
 use super::runner::{Run, Runner};
 use crate::time::Duration;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
 use crate::workbench::explore::shrink::trials::Parallel;
 use crate::workbench::explore::shrink::{Options, Shrunk, shrink_with};
-use crate::workbench::explore::{FoundFailure, explained, signature};
+use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
 use crate::workbench::world::plan::Plan;
 
 /// Maximum recovery phase while a test in real time is reduced. The test for the report has the full phase.
@@ -25,7 +26,7 @@ const REAL_TIME_ATTEMPTS: usize = 3;
 
 #[derive(Clone, Copy)]
 pub(crate) struct ReductionLimits {
-    /// No smaller plan is tried after this time.
+    /// The search for a smaller plan ends after this time, also in the middle of a test.
     pub(crate) time: RealDuration,
     /// Maximum tests that run in parallel.
     pub(crate) jobs: usize,
@@ -35,7 +36,9 @@ pub(crate) struct ReductionLimits {
 
 pub(crate) enum Reduction {
     /// The smaller plan has failed again, in `run`. `took` is the time that it took to find it.
-    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration },
+    ///
+    /// `is_repeatable` is `false` if a program in virtual time has sent other messages in a second run.
+    Reduced { run: Box<Run>, shrunk: Box<Shrunk>, took: RealDuration, is_repeatable: bool },
     /// The smaller plan passes with a long recovery, so it does not show the bug. This is a run of the whole plan.
     OnlySlow(Box<Run>),
     /// The test did not fail again.
@@ -60,7 +63,12 @@ pub(crate) fn reduce(
         Some(run) if run_with_long_recovery(runner, &run).is_some() => {
             Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan))))
         }
-        Some(run) => Reduction::Reduced { run: Box::new(run), shrunk, took },
+        Some(run) => {
+            let is_repeatable = runner.driver() != Driver::Traced
+                || first_difference(&run.world, &runner.run_for_report(with_journal(&shrunk.plan)).world)
+                    .is_none();
+            Reduction::Reduced { run: Box::new(run), shrunk, took, is_repeatable }
+        }
     };
     runner.check_stopped().map(|()| reduction)
 }
@@ -68,17 +76,32 @@ pub(crate) fn reduce(
 fn shrink(runner: &Runner<'_>, failure: &FoundFailure, limits: ReductionLimits) -> Shrunk {
     let started = Instant::now();
     let has_time = || started.elapsed() < limits.time && !runner.is_stopped();
-    let still_fails = |plan: &Plan| {
-        let fails = || fails_with(&runner.run(plan.clone()), &failure.signature);
+    let mut shrunk = shrink_while(runner, failure, limits, &has_time);
+    // The last test may have been abandoned, and then proves nothing.
+    shrunk.is_minimal &= has_time();
+    shrunk
+}
+
+fn shrink_while(
+    runner: &Runner<'_>,
+    failure: &FoundFailure,
+    limits: ReductionLimits,
+    has_time: &(dyn Fn() -> bool + Sync),
+) -> Shrunk {
+    let fails_while = |plan: &Plan, has_time: &(dyn Fn() -> bool + Sync)| {
+        let fails = || {
+            runner.run_while(plan.clone(), has_time).is_some_and(|run| fails_with(&run, &failure.signature))
+        };
         if runner.driver().is_virtual() { fails() } else { is_true_in_two_of_three(fails) }
     };
-    let mut trials = Parallel { jobs: limits.jobs, still_fails: &still_fails, has_time: &has_time };
+    let still_fails = |plan: &Plan| fails_while(plan, has_time);
+    let mut trials = Parallel { jobs: limits.jobs, still_fails: &still_fails, has_time };
     let options = |seeds, hints| Options { seeds, has_fixed_nodes: limits.keeps_nodes, hints };
     let plan = failure.plan.clone();
 
     if runner.driver().is_virtual() {
         let seeds = if runner.driver().has_processes() { PROGRAM_SEEDS_MAX } else { SIMULATED_SEEDS_MAX };
-        let hints = hints(runner, &plan);
+        let hints = hints(runner, &plan, has_time);
         return shrink_with(plan, options(seeds, hints), &mut trials);
     }
 
@@ -90,8 +113,9 @@ fn shrink(runner: &Runner<'_>, failure: &FoundFailure, limits: ReductionLimits) 
     if still_fails(&short) {
         let mut shrunk = shrink_with(short, options(1, Vec::new()), &mut trials);
         shrunk.plan.settings.recovery = recovery;
-        // With the full recovery phase, the reduced plan may not fail.
-        if still_fails(&shrunk.plan) {
+        // With the full recovery phase, the reduced plan may not fail. The work so far depends on this test, so it has
+        // no time limit.
+        if fails_while(&shrunk.plan, &|| true) {
             return shrunk;
         }
     }
@@ -113,9 +137,11 @@ fn is_true_in_two_of_three(test: impl Fn() -> bool + Sync) -> bool {
 }
 
 /// Returns the smaller plans that the explanation and the time of the failure suggest, the smallest first.
-fn hints(runner: &Runner<'_>, plan: &Plan) -> Vec<Plan> {
+fn hints(runner: &Runner<'_>, plan: &Plan, has_time: &dyn Fn() -> bool) -> Vec<Plan> {
     // The explanation needs a journal.
-    let Run { world, results, .. } = runner.run(with_journal(plan));
+    let Some(Run { world, results, .. }) = runner.run_while(with_journal(plan), has_time) else {
+        return Vec::new();
+    };
 
     let mut hints = explained(&world, &results);
     hints.extend(until_failure(&world, &results));

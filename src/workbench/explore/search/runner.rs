@@ -53,40 +53,53 @@ impl<'a> Runner<'a> {
 
     /// Runs the nodes until the test is over, and discards their output.
     pub(super) fn drive(&self, world: &mut World) {
-        self.run_nodes(world);
+        self.run_nodes(world, &|| true);
     }
 
     pub(super) fn run(&self, plan: Plan) -> Run {
-        self.run_prepared(plan, |_| {})
+        self.run_prepared(plan, |_| {}, &|| true)
+    }
+
+    /// Like [`run`](Self::run), but ends the processes and returns `None` as soon as `has_time` is `false`.
+    pub(super) fn run_while(&self, plan: Plan, has_time: &dyn Fn() -> bool) -> Option<Run> {
+        Some(self.run_prepared(plan, |_| {}, has_time)).filter(|run| !run.world.is_abandoned())
     }
 
     /// Like [`run`](Self::run), but slower: stderr has its exact place among the messages.
     pub(super) fn run_for_report(&self, plan: Plan) -> Run {
-        self.run_prepared(plan, |world| world.event_log().is_exact = true)
+        self.run_prepared(plan, |world| world.event_log().is_exact = true, &|| true)
     }
 
-    fn run_prepared(&self, plan: Plan, prepare: fn(&mut World)) -> Run {
+    fn run_prepared(&self, plan: Plan, prepare: fn(&mut World), has_time: &dyn Fn() -> bool) -> Run {
         let output = Cell::new(None);
         let (world, results) = run_plan(plan, |world| {
             prepare(world);
-            output.set(self.run_nodes(world));
+            output.set(self.run_nodes(world, has_time));
         });
         Run { world, results, output: output.take() }
     }
 
-    fn run_nodes(&self, world: &mut World) -> Option<ProcessOutput> {
+    fn run_nodes(&self, world: &mut World, has_time: &dyn Fn() -> bool) -> Option<ProcessOutput> {
         if let Subject::Simulated(simulate) = self.subject {
             simulate(world);
             return None;
         }
-        self.run_processes(world).map_err(|error| self.stop(error)).ok()
+        self.run_processes(world, has_time).map_err(|error| self.stop(error)).ok()
     }
 
     /// Runs the nodes in a temporary folder. A test that was cut short is an error.
-    pub(super) fn run_processes(&self, world: &mut World) -> io::Result<ProcessOutput> {
+    pub(super) fn run_processes(
+        &self,
+        world: &mut World,
+        has_time: &dyn Fn() -> bool,
+    ) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
         let started = SystemTime::now();
-        let ending = self.subject.run(world, &folder.data(), &folder.0, |_, _| {})?;
+        let ending = self.subject.run(world, &folder.data(), &folder.0, |world, _| {
+            if !has_time() {
+                world.abandon();
+            }
+        })?;
         for path in &world.waits().files_named_by_ids {
             remove_if_new(path, started);
         }
