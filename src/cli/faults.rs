@@ -2,6 +2,8 @@
 
 use std::io;
 
+use clap::builder::PossibleValue;
+
 use super::terminal::invalid;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Kind, Needs};
@@ -11,6 +13,8 @@ use crate::workbench::environment::settings::Settings;
 #[derive(Clone, Copy)]
 pub(super) enum Nemesis {
     Kind(Fault),
+    /// Removes a kind from those of `All`.
+    Without(Fault),
     All,
     None,
 }
@@ -20,44 +24,45 @@ impl Nemesis {
     pub(super) fn all() -> impl Iterator<Item = Self> {
         let mut faults = Fault::EVERY.to_vec();
         faults.sort_by_key(|fault| (fault.kind().group.needs(), fault.kind().group));
-        faults.into_iter().map(Self::Kind).chain([Self::All, Self::None])
+        let exclusions = faults.clone().into_iter().map(Self::Without);
+        faults.into_iter().map(Self::Kind).chain([Self::All, Self::None]).chain(exclusions)
     }
 
-    pub(super) fn help(self) -> String {
+    /// The name and the text for `--help`.
+    pub(super) fn value(self) -> PossibleValue {
         match self {
             Self::Kind(fault) => {
-                let Kind { help, group, .. } = fault.kind();
-                if group.needs() == Needs::Nothing {
-                    help.to_owned()
-                } else {
-                    format!("{help} (virtual time)")
-                }
+                let Kind { name, help, group, .. } = fault.kind();
+                let needs = if group.needs() == Needs::Nothing { "" } else { " (virtual time)" };
+                PossibleValue::new(name).help(format!("{help}{needs}"))
             }
-            Self::All => "Every kind that the test can inject".to_owned(),
-            Self::None => "No random faults".to_owned(),
-        }
-    }
-
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Kind(fault) => fault.name(),
-            Self::All => "all",
-            Self::None => "none",
+            Self::Without(fault) => PossibleValue::new(format!("no-{}", fault.name())).hide(true),
+            Self::All => {
+                PossibleValue::new("all").help("Every kind that the test can inject; all,no-clock omits one")
+            }
+            Self::None => PossibleValue::new("none").help("No random faults"),
         }
     }
 }
 
-/// Returns the kinds that values of `--nemesis` name.
-pub(super) fn kinds(nemeses: &[Nemesis], driver: Driver) -> Vec<Fault> {
-    let mut kinds = Vec::new();
+/// Returns the kinds that values of `--nemesis` name. `is_possible` selects those of `all`.
+pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) -> io::Result<Vec<Fault>> {
+    let (mut kinds, mut excluded) = (Vec::new(), Vec::new());
     for nemesis in nemeses {
         match *nemesis {
             Nemesis::Kind(fault) => kinds.push(fault),
-            Nemesis::All => kinds.extend(Fault::EVERY.iter().filter(|&&fault| driver.can_inject(fault))),
+            Nemesis::Without(fault) => excluded.push(fault),
+            Nemesis::All => kinds.extend(Fault::EVERY.iter().filter(|&&fault| is_possible(fault))),
             Nemesis::None => {}
         }
     }
-    kinds
+
+    if let (true, Some(fault)) = (kinds.is_empty(), excluded.first()) {
+        let name = fault.name();
+        return Err(invalid(format!("--nemesis no-{name} selects no fault: expected all,no-{name}")));
+    }
+    kinds.retain(|kind| !excluded.contains(kind));
+    Ok(kinds)
 }
 
 /// Refuses faults that the driver cannot inject.

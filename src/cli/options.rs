@@ -47,6 +47,9 @@ pub(super) struct LoadArgs {
     /// Distribution of latencies
     #[arg(long, value_name = "DISTRIBUTION", value_parser = distributions())]
     pub(super) latency_dist: Option<Distribution>,
+    /// Deliver the messages of each link between nodes in order and at most once, as TCP does
+    #[arg(long)]
+    ordered_links: bool,
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
@@ -76,7 +79,9 @@ impl LoadArgs {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
 
-        let default = Settings::default();
+        let mut default = Settings::default();
+        default.search.orders_links = self.ordered_links;
+        let is_possible = |fault| driver.can_inject(fault) && default.allows(fault);
         Ok(Settings {
             rate: self.rate.filter(|rate| rate.is_finite()),
             time_limit: self.time_limit.unwrap_or(default.time_limit),
@@ -84,7 +89,7 @@ impl LoadArgs {
                 mean: self.latency.unwrap_or_default(),
                 spread: self.latency_dist.unwrap_or(default.latency.spread),
             },
-            faults: faults::kinds(self.nemesis.as_deref().unwrap_or_default(), driver),
+            faults: faults::kinds(self.nemesis.as_deref().unwrap_or_default(), is_possible)?,
             fault_interval: self
                 .nemesis_interval
                 .unwrap_or(default.fault_interval)
@@ -236,11 +241,7 @@ fn distributions() -> OneOf<Distribution> {
 }
 
 fn nemeses() -> OneOf<Nemesis> {
-    OneOf(
-        Nemesis::all()
-            .map(|nemesis| (PossibleValue::new(nemesis.name()).help(nemesis.help()), nemesis))
-            .collect(),
-    )
+    OneOf(Nemesis::all().map(|nemesis| (nemesis.value(), nemesis)).collect())
 }
 
 /// Parses `--bin`.

@@ -1,9 +1,12 @@
 //! What the faults of a test did, and tests whose own timing must not change the verdict.
 
+use std::collections::BTreeMap;
+
 use messenger::kv::{Kv, Lin};
 use messenger::nodes::own;
 use messenger::workbench::checker::models::Model;
 use messenger::workbench::journal::Dropped;
+use messenger::workbench::network::Distribution;
 use messenger::workbench::report::Report;
 use messenger::workbench::settings::TxnOptions;
 use messenger::workbench::verdict::Results;
@@ -142,4 +145,24 @@ fn many_slow_nodes_do_not_wait_for_a_turn_until_the_end() {
     };
     let settings = Settings { nodes: 25, workers: 25, rate: Some(0.0), ..Settings::default() };
     assert_eq!(simulate(&ListAppend, settings, node).unwrap().unread, []);
+}
+
+#[test]
+fn ordered_links_keep_their_order_in_spite_of_latencies_and_delays() {
+    let overtaken = |orders_links| {
+        let latency = Latency { mean: Duration::from_millis(50), spread: Distribution::Exponential };
+        let planned_faults = vec!["slow 1s at 1s for 1s".parse().unwrap()];
+        let mut settings = Settings { rate: Some(100.0), latency, planned_faults, ..Settings::default() };
+        settings.search.orders_links = orders_links;
+        let mut world = World::new(&Broadcast, settings).unwrap();
+        assert!(own::simulate(&mut world));
+
+        let mut last = BTreeMap::new();
+        let entries = world.journal().entries().iter().filter(|entry| entry.src.node().is_some());
+        let arrivals =
+            entries.filter_map(|entry| Some(((entry.src, entry.dest.node()?), *entry.received.first()?)));
+        arrivals.filter(|&(link, at)| last.insert(link, at).is_some_and(|earlier| earlier >= at)).count()
+    };
+    assert!(overtaken(false) > 0);
+    assert_eq!(overtaken(true), 0);
 }

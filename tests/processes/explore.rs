@@ -1,5 +1,6 @@
 //! The command line of `messenger explore`, and what it says about a search.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -243,4 +244,26 @@ fn a_reduction_ends_a_long_test_at_its_time_limit() {
 fn a_reduction_says_if_two_runs_of_its_test_differ() {
     let Some(stdout) = reduce_wrong_counter("explore-varies", "--shrink 0 -- varies") else { return };
     assert!(stdout.contains("two runs of this test differ"), "{stdout}");
+}
+
+#[test]
+fn ordered_links_and_exclusions_remove_kinds_of_faults() {
+    let folder = folder("explore-ordered-links");
+    let kinds = |options: &str| -> BTreeSet<String> {
+        let seeds = seeds(&folder, &format!("-w echo --seeds 60 {options}"), 0);
+        let kinds = seeds.iter().flat_map(|seed| seed["settings"]["nemesis"].as_array().unwrap());
+        kinds.map(|kind| kind.as_str().unwrap().to_owned()).collect()
+    };
+    let all = kinds("--nemesis all");
+    assert!(all.difference(&kinds("--nemesis all,no-clock --nemesis no-kill")).eq(["clock", "kill"]));
+    assert!(all.difference(&kinds("--nemesis all --ordered-links")).eq(["duplicate", "reorder"]));
+    assert!(kinds("").difference(&kinds("--ordered-links")).eq(["duplicate", "reorder"]));
+
+    assert!(explore(&folder, "--nemesis no-kill", 254).1.contains("expected all,no-kill"));
+    assert!(explore(&folder, "--nemesis reorder --ordered-links", 254).1.contains("on ordered links"));
+
+    explore(&folder, "-w broadcast --planted --ordered-links", 1);
+    assert_eq!(read_json(&folder.join("store/latest/plan.json"))["ordered_links"], true);
+    explore(&folder, "--plan store/latest --planted --seeds 1", 1);
+    assert_eq!(read_json(&folder.join("store/latest/plan.json"))["ordered_links"], true);
 }

@@ -60,7 +60,9 @@ pub(super) fn complete_faults(
         if depends_on_files { DataFolder::check(runner, swarm)? } else { DataFolder::Unchecked };
 
     if has_defaults {
-        swarm.fixed.faults = default_faults(runner.driver(), data_folder, stops_nodes);
+        let mut faults = default_faults(runner.driver(), data_folder, stops_nodes);
+        faults.retain(|&fault| swarm.fixed.allows(fault));
+        swarm.fixed.faults = faults;
     }
     Ok(data_folder)
 }

@@ -15,6 +15,8 @@ mod packets;
 mod response;
 mod transit;
 
+use std::collections::BTreeMap;
+
 use self::agenda::{Agenda, Event, take_due};
 pub(crate) use self::agreements::Agreements;
 use self::failure::line_excerpt;
@@ -48,6 +50,8 @@ pub(crate) struct Cluster<E> {
     inbox_max: usize,
     pub(crate) network: Network,
     packets: Packets,
+    /// If links keep their order, the time of the last arrival for each sender and receiver.
+    last_arrivals: Option<BTreeMap<(usize, usize), Instant>>,
     services: Services,
     pub(crate) nemesis: Nemesis,
     are_faults_enabled: bool,
@@ -127,6 +131,7 @@ impl<E> Cluster<E> {
             inbox_max: limits.inbox_bytes,
             network: Network::new(seed, settings.latency, numbers.end),
             packets: Packets::new(limits.under_way_bytes),
+            last_arrivals: settings.search.orders_links.then(BTreeMap::new),
             services: Services::default(),
             nemesis: Nemesis::new(settings),
             are_faults_enabled: false,

@@ -8,6 +8,7 @@ use super::failure::FailureKind;
 use super::packets::{LinkLoad, Packet};
 use crate::json::parser::Parser;
 use crate::json::write::WriteJson as _;
+use crate::time::{Duration, Instant};
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
 use crate::workbench::environment::fault::Action;
@@ -31,12 +32,24 @@ impl<E> Cluster<E> {
         for (copy, &delay) in (1..).zip(&copies) {
             let text = if copy < copies.len() { text.clone() } else { mem::take(&mut text) };
             let key = self.packets.insert(Packet { id, sender, src, dest, text, decisions });
-            self.agenda.insert(self.now + delay, Event::Arrival(key));
+            let arrival = self.keep_order(sender, dest, self.now + delay);
+            self.agenda.insert(arrival, Event::Arrival(key));
         }
 
         if self.packets.exceed_limit() {
             self.fail_for_flood();
         }
+    }
+
+    /// Returns when a message arrives: after the earlier messages of its link, if links keep their order.
+    fn keep_order(&mut self, sender: Address, receiver: Address, arrival: Instant) -> Instant {
+        let (Some(last_arrivals), Address::Node(sender), Address::Node(receiver)) =
+            (&mut self.last_arrivals, sender, receiver)
+        else {
+            return arrival;
+        };
+        let after_last = |last: &mut Instant| *last = arrival.max(*last + Duration::from_micros(1));
+        *last_arrivals.entry((sender, receiver)).and_modify(after_last).or_insert(arrival)
     }
 
     /// Records that a partition or a loss has dropped a message. The strongest active fault of that kind gets the effect.

@@ -134,6 +134,8 @@ pub struct SearchOptions {
     pub kills_between_writes: bool,
     /// Each node has to serve requests again after the faults.
     pub requires_progress: bool,
+    /// Messages from one node to another arrive in order and at most once, as over TCP. Faults can still drop them.
+    pub orders_links: bool,
     pub(crate) scenario: Scenario,
 }
 
@@ -190,6 +192,11 @@ impl Settings {
         Duration::from_micros(u64::try_from(stretched).unwrap_or(u64::MAX))
     }
 
+    /// Whether the links of the test can have this kind of fault.
+    pub(crate) const fn allows(&self, fault: Fault) -> bool {
+        !(self.search.orders_links && matches!(fault, Fault::Duplicate | Fault::Reorder))
+    }
+
     /// The numbers of the nodes.
     pub const fn node_numbers(&self) -> Range<usize> {
         self.first_node..self.first_node + self.nodes
@@ -218,6 +225,10 @@ impl Settings {
         require_duration("time_limit", self.time_limit, Duration::ZERO)?;
         require_duration("latency.mean", self.latency.mean, Duration::ZERO)?;
         self.check_faults()?;
+        let is_refused = |&&kind: &&Fault| !self.allows(kind) && self.has_fault(|fault| fault == kind);
+        if let Some(fault) = Fault::EVERY.iter().find(is_refused) {
+            require(false, "faults", "no duplicate and no reorder on ordered links", fault.name())?;
+        }
 
         if let Topology::Tree(children) = self.topology {
             require_count("topology", children, usize::MAX)?;

@@ -136,6 +136,9 @@ impl Plan {
         if settings.search.requires_progress {
             members.push(("requires_progress", json!(true)));
         }
+        if settings.search.orders_links {
+            members.push(("ordered_links", json!(true)));
+        }
         members
     }
 
@@ -310,6 +313,8 @@ struct File {
     #[serde(default)]
     requires_progress: bool,
     #[serde(default)]
+    ordered_links: bool,
+    #[serde(default)]
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
 }
@@ -330,6 +335,7 @@ impl File {
         };
         settings.transactions.zipf_writes = self.zipf_writes.unwrap_or_default();
         settings.search.requires_progress = self.requires_progress;
+        settings.search.orders_links = self.ordered_links;
 
         if let Some(json) = &self.rate {
             settings.rate = rate(json)?;

@@ -4,7 +4,7 @@ use super::findings::Findings;
 use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::environment::settings::Settings;
 
-/// Each kind of fault is in one of the lists.
+/// Each kind of fault that the links allow is in one of the lists.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Coverage {
     /// The kinds that had an effect in a seed.
@@ -35,7 +35,7 @@ impl Coverage {
         let has_killed = Fault::EVERY.iter().any(|&fault| fault.kills() && was_injected(fault));
 
         let mut coverage = Self::default();
-        for &kind in Fault::EVERY {
+        for &kind in Fault::EVERY.iter().filter(|&&kind| fixed.allows(kind)) {
             let list = if findings.effective.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
                 &mut coverage.tried
             } else if was_injected(kind) {
