@@ -19,7 +19,7 @@ pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
     let rate = *seeds as f64 / elapsed.max(0.001);
     let decimals = if rate < 10.0 { 2 } else { 0 };
 
-    let unknown = match unknown.count() {
+    let unknown = match unknown.count().saturating_sub(unknown.harmless()) {
         0 => String::new(),
         count => format!(", {count} unknown"),
     };
@@ -107,7 +107,11 @@ pub(super) fn slow(slow: &SlowSeeds) -> Option<String> {
 pub(super) fn no_failure(findings: &Findings) -> String {
     let (seeds, unknown) = (findings.seeds, findings.unknown.count());
     if findings.verdict() == Verdict::Valid {
-        format!("no seed failed: {} of {seeds} are valid", seeds - unknown)
+        let short = match findings.unknown.harmless() {
+            0 => String::new(),
+            count => format!(", and {count} had no wrong result but lacked a success that other seeds had"),
+        };
+        format!("no seed failed: {} of {seeds} are valid{short}", seeds - unknown)
     } else {
         format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown")
     }

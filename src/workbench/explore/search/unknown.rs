@@ -64,27 +64,35 @@ impl UnknownSeeds {
 
     /// Adds a test with any verdict. Returns whether it is unknown for a new reason, and so needs a report.
     pub(super) fn add(&mut self, world: &World, results: &Results) -> bool {
-        let is_unknown = results.verdict == Verdict::Unknown;
-        if is_unknown && lacks_only_successes(world, results) {
-            let kinds = results.stats.without_success.keys().cloned().collect();
-            *self.without_success.entry(kinds).or_default() += 1;
-        }
         let succeeded = results.stats.kinds.iter().filter(|(_, counts)| counts.ok > 0);
         self.add_successes(succeeded.map(|(kind, _)| kind.clone()));
-        if !is_unknown {
+        if results.verdict != Verdict::Unknown {
             return false;
         }
 
+        let seed = world.settings().seed;
         let reason = results.explain().into_iter().next().unwrap_or_default();
-        self.add_seed(world.settings().seed, cause(results), reason)
+        if !lacks_only_successes(world, results) {
+            return self.add_seed(seed, cause(results), reason);
+        }
+
+        let kinds: Vec<_> = results.stats.without_success.keys().cloned().collect();
+        let is_new = self.add_seed(seed, cause_of_lack(&kinds), reason);
+        *self.without_success.entry(kinds).or_default() += 1;
+        self.add_successes([]);
+        // The group of a harmless seed is removed at once.
+        is_new && self.groups.iter().any(|group| group.seed == seed)
     }
 
-    /// Adds kinds of operations that have succeeded, and counts the harmless seeds again.
+    /// Adds kinds of operations that have succeeded, and counts the harmless seeds again. These need no group.
     fn add_successes(&mut self, kinds: impl IntoIterator<Item = String>) {
         self.succeeded.extend(kinds);
         let is_covered = |kinds: &[String]| kinds.iter().all(|kind| self.succeeded.contains(kind));
         let covered = self.without_success.iter().filter(|(kinds, _)| is_covered(kinds));
-        self.harmless = covered.map(|(_, count)| count).sum();
+        self.harmless = covered.clone().map(|(_, count)| count).sum();
+
+        let causes: Vec<_> = covered.map(|(kinds, _)| Some(cause_of_lack(kinds))).collect();
+        self.groups.retain(|group| !causes.contains(&group.cause));
     }
 
     fn add_seed(&mut self, seed: u64, cause: String, reason: String) -> bool {
@@ -134,9 +142,16 @@ impl UnknownSeeds {
         groups
     }
 
+    /// The number of seeds that were only too short or had too many faults for a success of each kind.
+    pub(crate) const fn harmless(&self) -> usize {
+        self.harmless
+    }
+
     /// The number of seeds whose reason had no room.
     pub(crate) fn unlisted(&self) -> usize {
-        self.groups.iter().fold(self.count, |rest, group| rest.saturating_sub(group.count))
+        self.groups
+            .iter()
+            .fold(self.count.saturating_sub(self.harmless), |rest, group| rest.saturating_sub(group.count))
     }
 
     /// Whether all of the search's seeds are unknown, or more than half of them without the harmless ones.
@@ -160,6 +175,11 @@ fn lacks_only_successes(world: &World, results: &Results) -> bool {
             .history()
             .iter()
             .any(|invocation| (invocation.is_probe || invocation.is_final) && is_served(invocation))
+}
+
+/// The cause of the seeds that [lack only successes](lacks_only_successes) of these kinds.
+fn cause_of_lack(kinds: &[String]) -> String {
+    format!("only no successful {}", kinds.join(", "))
 }
 
 /// Names the reason that the report of an unknown test states first, without nodes, times and counts.
@@ -267,9 +287,18 @@ mod tests {
     fn seeds_without_a_success_are_harmless_if_another_seed_has_it() {
         let without_success = BTreeMap::from([(vec!["cas".to_owned()], 6)]);
         let mut unknown = UnknownSeeds { count: 6, without_success, ..UnknownSeeds::default() };
+        unknown.add_group(UnknownGroup {
+            count: 6,
+            seed: 0,
+            reason: String::new(),
+            cause: Some(cause_of_lack(&["cas".to_owned()])),
+            references: References::default(),
+        });
         assert!(unknown.are_too_many(7));
+        assert_eq!(groups(&unknown), [(0, 6)]);
         unknown.add_successes(["cas".to_owned()]);
         assert!(!unknown.are_too_many(7));
+        assert_eq!((groups(&unknown), unknown.unlisted()), (vec![], 0));
         assert!(unknown.are_too_many(6));
     }
 }
