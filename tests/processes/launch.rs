@@ -103,6 +103,23 @@ fn a_go_node_repeats_with_other_variables_and_another_store() {
 }
 
 #[test]
+fn a_go_node_with_garbage_repeats_its_seed_with_stalls() {
+    let Some(go) = installed(&["go"]) else { return };
+    let folder = folder("go-stalls");
+    let node = folder.join("node");
+    let built = Command::new(go).args(["build", "-o"]).arg(&node).arg(format!("{NODES}/garbage.go")).status();
+    assert!(built.unwrap().success());
+
+    let journals = [0; 6].map(|_| {
+        let stdout =
+            valid(test(&folder, &["--sim", "--fault", "stall n0 20ms at 0s"], &[node.to_str().unwrap()]));
+        assert!(stdout.contains("stall (once): held"), "{stdout}");
+        fs::read_to_string(folder.join("latest/journal.jsonl")).unwrap()
+    });
+    assert!(journals.iter().all(|journal| *journal == journals[0]), "see {}", folder.display());
+}
+
+#[test]
 #[cfg(target_arch = "x86_64")]
 fn random_numbers_of_the_processor_get_a_note() {
     let Some(compiler) = installed(&["g++"]) else { return };

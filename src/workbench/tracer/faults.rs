@@ -161,8 +161,11 @@ impl Faults {
     /// Draws whether a thread stalls, and for how many nanoseconds.
     pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
         let stalls = self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance;
-        self.stalls += u64::from(stalls);
         stalls.then(|| self.rng.u64(1..=self.stall_max))
+    }
+
+    pub(super) const fn count_stall(&mut self) {
+        self.stalls += 1;
     }
 
     /// Returns how often each kind of fault has acted since the last call.

@@ -7,6 +7,7 @@ use nix::unistd::Pid;
 
 use super::hardware_random;
 use super::stack::Stack;
+use crate::workbench::tracer::go::collector;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::threads::thread::Thread;
@@ -26,10 +27,12 @@ impl Node {
 
         let mut stack = Stack::read(tid)?;
         let mut vdso = None;
+        let mut start = 0;
         for entry in &mut stack.auxiliary {
             match entry.kind {
                 libc::AT_SYSINFO_EHDR => vdso = Some(entry),
                 libc::AT_PHDR => self.threads[index].is_go = is_go(tid, entry.value),
+                libc::AT_ENTRY => start = entry.value,
                 libc::AT_RANDOM => {
                     let random: [u8; 16] = std::array::from_fn(|_| self.rng.u8(..));
                     memory::write(tid, entry.value, &random);
@@ -38,6 +41,9 @@ impl Node {
             }
         }
 
+        if self.threads[index].is_go {
+            self.threads[index].go_semaphore = collector::find_semaphore(tid, start);
+        }
         if let Some(vdso) = vdso {
             if let Some(addr) = map_clock_page(tid, vdso.value) {
                 self.pages.push(ClockPage::new(tid, addr));

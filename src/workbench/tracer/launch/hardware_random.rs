@@ -3,21 +3,15 @@
 //! These instructions cannot be traced, so such a program does not repeat with its seed. Only the program's own file is
 //! examined: the libraries of most runtimes contain the instructions, but do not use them by default.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::sync::Mutex;
-
 use memchr::memmem;
 use nix::unistd::Pid;
 use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object as _, ObjectSection as _, ObjectSymbol as _};
 
+use crate::workbench::tracer::ptrace::program_file::Examiner;
+
 /// Maximum bytes of an examined file. Larger files are runtimes, such as Node.js.
 const FILE_BYTES_MAX: u64 = 32 * 1024 * 1024;
-
-/// Maximum files whose result is kept.
-const FILES_MAX: usize = 256;
 
 /// The function of libstdc++ that `std::random_device` calls.
 const RANDOM_DEVICE: &str = "_ZNSt13random_device9_M_getvalEv";
@@ -28,30 +22,10 @@ const STATIC_LIBSTDCXX: &[u8] = b"random_device::random_device(";
 /// Texts in cryptographic libraries that have the instructions as a fallback: OpenSSL and its forks, and libsodium.
 const CRYPTO_LIBRARIES: [&[u8]; 2] = [b"OPENSSL_ia32cap", b"sodium_crit_enter"];
 
-/// Identifies the contents of a file.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct FileId {
-    device: u64,
-    inode: u64,
-    changed: (i64, i64),
-}
-
 /// Whether the program of a process takes random numbers from the processor.
 pub(super) fn is_used_by(process: Pid) -> bool {
-    static KNOWN: Mutex<BTreeMap<FileId, bool>> = Mutex::new(BTreeMap::new());
-
-    let path = format!("/proc/{process}/exe");
-    let Ok(file) = fs::metadata(&path) else { return false };
-    if file.len() > FILE_BYTES_MAX {
-        return false;
-    }
-
-    let mut known = KNOWN.lock().expect("no thread panicked");
-    if known.len() >= FILES_MAX {
-        known.clear();
-    }
-    let id = FileId { device: file.dev(), inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) };
-    *known.entry(id).or_insert_with(|| fs::read(&path).is_ok_and(|bytes| is_used_in(&bytes)))
+    static FILES: Examiner<bool> = Examiner::new(FILE_BYTES_MAX, is_used_in);
+    FILES.result(process)
 }
 
 fn is_used_in(file: &[u8]) -> bool {

@@ -7,5 +7,6 @@ pub(super) mod inject;
 pub(super) mod memory;
 pub(super) mod processor;
 pub(super) mod procfs;
+pub(super) mod program_file;
 pub(super) mod stop;
 pub(super) mod ticker;

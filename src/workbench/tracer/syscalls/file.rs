@@ -72,7 +72,7 @@ impl Node {
         } else {
             self.finish_transfer(index, call, result)
         };
-        self.stall_after(action)
+        self.stall_after(index, action)
     }
 
     /// `write` and `writev` for a regular file.

@@ -32,7 +32,7 @@ impl Node {
         let futex = Futex { process: self.threads[index].process, addr };
         match call.futex_command() {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => self.futex_wait(tid, call),
-            libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => self.futex_wake(futex, call),
+            libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => self.futex_wake(index, futex, call),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => self.futex_requeue(tid, futex, call),
             libc::FUTEX_WAKE_OP => self.futex_wake_op(tid, futex, call),
             // Locks with priority inheritance: the kernel keeps their owners.
@@ -70,12 +70,12 @@ impl Node {
         Action::Hold { wait, deadline, expiry: Resume::Return(failure(libc::ETIMEDOUT)) }
     }
 
-    fn futex_wake(&mut self, futex: Futex, call: &Call) -> Action {
+    fn futex_wake(&mut self, index: usize, futex: Futex, call: &Call) -> Action {
         let [_addr, _, count, _, _, bits] = call.args();
         let bits = if call.futex_command() == libc::FUTEX_WAKE_BITSET { uint(bits) } else { ALL_BITS };
         match self.wake(futex, uint(count), bits) {
             0 => Action::Return(0),
-            woken => self.stall_after_wake(woken),
+            woken => self.stall_after_wake(index, woken),
         }
     }
 

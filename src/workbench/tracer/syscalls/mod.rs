@@ -54,6 +54,7 @@ impl Node {
         }
 
         self.note_change();
+        self.end_stalls_for_collection(index);
         self.count_sleeps(index, &call);
         self.connections.note_call(self.threads[index].tid, &call);
         let syscall = table::find(&call);
@@ -63,7 +64,7 @@ impl Node {
             None => None,
         };
         let delay = deadline.map(|deadline| Action::delay(deadline, Resume::Dispatch));
-        match delay.or_else(|| syscall.may_stall.then(|| self.stall_before()).flatten()) {
+        match delay.or_else(|| syscall.may_stall.then(|| self.stall_before(index)).flatten()) {
             Some(hold) => self.perform(index, hold),
             None => self.dispatch(index),
         }

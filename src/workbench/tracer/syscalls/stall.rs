@@ -11,14 +11,14 @@ const WAKE_STALL_CHANCE: f64 = 0.3;
 
 impl Node {
     /// Draws whether a thread stalls before its call.
-    pub(super) fn stall_before(&mut self) -> Option<Action> {
-        Some(stall(self.clock + self.faults.draw_stall(STALL_CHANCE)?, Resume::Dispatch))
+    pub(super) fn stall_before(&mut self, index: usize) -> Option<Action> {
+        Some(stall(self.clock + self.draw_stall(index, STALL_CHANCE)?, Resume::Dispatch))
     }
 
     /// Returns from a write. The thread may stall first, when other nodes can already see its output.
-    pub(super) fn stall_after(&mut self, action: Action) -> Action {
+    pub(super) fn stall_after(&mut self, index: usize, action: Action) -> Action {
         if let Action::Return(result) = action
-            && let Some(nanos) = self.faults.draw_stall(STALL_CHANCE)
+            && let Some(nanos) = self.draw_stall(index, STALL_CHANCE)
         {
             return stall(self.clock + nanos, Resume::Return(result));
         }
@@ -26,11 +26,18 @@ impl Node {
     }
 
     /// Returns from a call that has woken threads. If the thread stalls, they overtake it.
-    pub(super) fn stall_after_wake(&mut self, woken: i64) -> Action {
-        match self.faults.draw_stall(WAKE_STALL_CHANCE) {
+    pub(super) fn stall_after_wake(&mut self, index: usize, woken: i64) -> Action {
+        match self.draw_stall(index, WAKE_STALL_CHANCE) {
             Some(nanos) => stall(self.clock + nanos, Resume::Return(woken)),
             None => Action::Return(woken),
         }
+    }
+
+    /// Draws whether a thread stalls, and for how many nanoseconds.
+    fn draw_stall(&mut self, index: usize, chance: f64) -> Option<u64> {
+        let nanos = self.faults.draw_stall(chance).filter(|_| !self.is_collecting(index))?;
+        self.faults.count_stall();
+        Some(nanos)
     }
 }
 

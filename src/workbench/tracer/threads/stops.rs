@@ -109,7 +109,7 @@ impl Node {
 
     /// Handles a thread that has started a thread or process.
     fn handle_child(&mut self, index: usize, is_vfork: bool) -> io::Result<()> {
-        let Thread { tid, process, parent, is_go, .. } = self.threads[index];
+        let Thread { tid, process, parent, is_go, go_semaphore, .. } = self.threads[index];
         let child = new_child(tid)?;
         let args = CloneArgs::read(tid)?;
         self.await_first_stop(child)?;
@@ -128,6 +128,7 @@ impl Node {
             thread.exit_futex = args.child_tid;
         }
         thread.is_go = is_go;
+        thread.go_semaphore = go_semaphore;
         self.threads.push(thread);
         self.make_ready(self.threads.len() - 1, Resume::Continue);
 

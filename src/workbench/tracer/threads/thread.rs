@@ -31,6 +31,8 @@ pub(in crate::workbench::tracer) struct Thread {
     pub(in crate::workbench::tracer) activity: Activity,
     /// Whether the thread belongs to a Go program.
     pub(in crate::workbench::tracer) is_go: bool,
+    /// The address of the semaphore that shows the [phases of a collection](crate::workbench::tracer::go::collector).
+    pub(in crate::workbench::tracer) go_semaphore: Option<u64>,
     /// Whether the thread is the [monitor](crate::workbench::tracer::go::monitor) of a Go program.
     pub(in crate::workbench::tracer) is_monitor: bool,
 }
@@ -187,6 +189,7 @@ impl Thread {
             exit_futex: 0,
             activity: Activity::default(),
             is_go: false,
+            go_semaphore: None,
             is_monitor: false,
         }
     }

@@ -1,0 +1,52 @@
+//! Keeps stalls away from the start and the end of a Go program's garbage collections.
+//!
+//! At the end of a collection, Go's sweeper spins without a system call until each processor has confirmed the end. With a
+//! stalled thread it would spin until a tick of real time stops it, at another instruction in each run.
+
+use nix::unistd::Pid;
+use object::read::elf::ElfFile64;
+use object::{LittleEndian, Object as _, ObjectSymbol as _};
+
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::program_file::Examiner;
+use crate::workbench::tracer::threads::thread::{NEVER, State, Thread, Wait};
+
+/// The semaphore that the runtime holds in these phases. It is 0 while it is held.
+const SEMAPHORE: &str = "runtime.worldsema";
+
+const FILE_BYTES_MAX: u64 = 512 * 1024 * 1024;
+
+/// Returns the address of the semaphore in a Go program that starts at `entry`. A stripped program has no symbol for it.
+pub(in crate::workbench::tracer) fn find_semaphore(process: Pid, entry: u64) -> Option<u64> {
+    // The distance from the entry is the same wherever the program is loaded.
+    static DISTANCES: Examiner<Option<u64>> = Examiner::new(FILE_BYTES_MAX, |file| {
+        let elf = ElfFile64::<LittleEndian>::parse(file).ok()?;
+        Some(elf.symbol_by_name(SEMAPHORE)?.address().wrapping_sub(elf.entry()))
+    });
+    DISTANCES.result(process).map(|distance| entry.wrapping_add(distance))
+}
+
+impl Node {
+    /// Whether the process of a stopped thread starts or ends a collection.
+    pub(in crate::workbench::tracer) fn is_collecting(&self, index: usize) -> bool {
+        let Thread { tid, go_semaphore, .. } = self.threads[index];
+        go_semaphore.is_some_and(|semaphore| memory::read_u32(tid, semaphore) == 0)
+    }
+
+    /// Ends the stalls in the process of a stopped thread, if it starts or ends a collection.
+    pub(in crate::workbench::tracer) fn end_stalls_for_collection(&mut self, index: usize) {
+        let process = self.threads[index].process;
+        // A thread without a deadline is held for a crash.
+        let is_stalled = |thread: &Thread| {
+            thread.process == process
+                && matches!(thread.state, State::Held(Wait::Stall))
+                && thread.deadline != NEVER
+        };
+        if self.threads.iter().any(is_stalled) && self.is_collecting(index) {
+            while let Some(stalled) = self.threads.iter().position(is_stalled) {
+                self.end_wait(stalled);
+            }
+        }
+    }
+}
