@@ -57,11 +57,11 @@ pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) ->
         }
     }
 
+    kinds.retain(|kind| !excluded.contains(kind));
     if let (true, Some(fault)) = (kinds.is_empty(), excluded.first()) {
         let name = fault.name();
-        return Err(invalid(format!("--nemesis no-{name} selects no fault: expected all,no-{name}")));
+        return Err(invalid(format!("--nemesis no-{name} leaves no fault: expected all,no-{name}")));
     }
-    kinds.retain(|kind| !excluded.contains(kind));
     Ok(kinds)
 }
 

@@ -182,6 +182,9 @@ import json, os, sys
 os.mkdir(f"state-{os.getpid()}")
 for name in (f"state-{os.getpid()}/set", f"{os.getpid()}.lock", "shared.log"):
     open(name, "a" if name == "shared.log" else "x").close()
+os.symlink("shared.log", f"link-{os.getpid()}")
+if os.path.exists("notes"):
+    os.rename("notes", f"notes-{os.getpid()}")
 for line in sys.stdin:
     message = json.loads(line)
     body = dict(message["body"], type=message["body"]["type"] + "_ok", in_reply_to=message["body"]["msg_id"])
@@ -189,15 +192,24 @@ for line in sys.stdin:
 "#;
     let folder = folder("explore-named-by-id");
     let Some(_) = python(&folder.join("node.py"), node) else { return };
+    fs::write(folder.join("notes"), "").unwrap();
+    // The times of files are coarse.
+    std::thread::sleep(std::time::Duration::from_millis(50));
     explore(
         &folder,
         "-w echo --bin ./node.py --sim --node-count 1 --time-limit 1 --seeds 2 --check-determinism",
         0,
     );
 
-    let mut names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-    names.sort();
-    assert_eq!(names, ["node.py", "shared.log", "store"]);
+    // The test of the data folder and three runs of each seed leave three names each.
+    let names = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let (renamed, mut kept): (Vec<_>, Vec<_>) = names.partition(|name| name.contains(".explore-"));
+    kept.sort();
+    assert_eq!(renamed.len(), 7 * 3, "{renamed:?}");
+    assert!(
+        matches!(&kept[..], [_, notes, log, _] if notes.starts_with("notes-") && log == "shared.log"),
+        "{kept:?}"
+    );
 }
 
 /// Fails each read. Without an add it never ends a test, and with `varies` it counts its starts in a file.

@@ -114,9 +114,11 @@ fn an_endless_exchange_is_unknown() {
 }
 
 #[test]
-fn a_long_chain_of_calls_is_endless_only_if_its_client_times_out() {
+fn a_long_chain_of_calls_is_unknown_only_if_a_request_times_out() {
     assert_report("--node-count 1", &["chain", "35000"], 0, &[]);
-    assert_report("--node-count 1", &["chain", "1000000000"], UNKNOWN, &["without end", "read"]);
+    for behaviour in [["chain", "51500"], ["chain_first", "1000000000"]] {
+        assert_report("--node-count 1", &behaviour, UNKNOWN, &["for longer than a timeout", "read"]);
+    }
 }
 
 #[test]

@@ -109,7 +109,7 @@ pub(super) fn no_failure(findings: &Findings) -> String {
     if findings.verdict() == Verdict::Valid {
         let short = match findings.unknown.harmless() {
             0 => String::new(),
-            count => format!(", and {count} had no wrong result but lacked a success that other seeds had"),
+            count => format!(", and {count} had no wrong result, but too few successes"),
         };
         format!("no seed failed: {} of {seeds} are valid{short}", seeds - unknown)
     } else {

@@ -154,7 +154,7 @@ impl Merged {
             format!(
                 "{}, {} unknown, {messages} messages; faults: {}",
                 counted(*seeds, "seed"),
-                unknown.count().saturating_sub(unknown.harmless()),
+                unknown.count(),
                 lines::fault_list(faults)
             ),
         ];

@@ -1,12 +1,13 @@
 //! Nodes that send without end in virtual time.
 //!
 //! Computing takes no time, so such nodes would stop the clock. Each message takes a minimum time for this reason. A test
-//! ends as unknown in three cases, which depend on counts alone and so repeat with the seed:
+//! ends as unknown in four cases, which depend on counts alone and so repeat with the seed:
 //!
 //! - A *storm*: one instant has far more messages than its operations can cause.
 //! - An *exchange*: nodes have not waited for long, and their messages go on while the clock is held. Messages that
-//!   timers or clients cause end then, however many they are. The clock is not held before a waiting client has timed out,
-//!   because a long chain of calls can end with its response.
+//!   timers or clients cause end then, however many they are.
+//! - A *chain*: as in an exchange, but a request is open, whose response can end the messages. The clock goes on, and the
+//!   test ends only if a request times out.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 
 use std::collections::BTreeMap;
@@ -40,8 +41,10 @@ const MESSAGES_PER_OPERATION: usize = 100;
 /// Messages without a wait of all nodes after which the clock is held.
 const HOLD_AFTER: usize = 20_000;
 
-/// A request that is open for this time can be the cause of a chain of calls, and these further messages pass without a hold.
+/// The clock is not held while a request has been open for this time: its response can end a chain of calls.
 const LONG_WAIT: Duration = Duration::from_secs(1);
+
+/// Messages of such a chain between two examinations of the requests.
 const CHAIN_STEP: usize = 1_000;
 
 /// Maximum steps while the clock is held.
@@ -71,6 +74,10 @@ pub(super) struct Flood {
     restless: usize,
     /// The time at which they last did so.
     rested: Instant,
+    /// Further messages since then, for which the clock was not held because a request was open.
+    chained: usize,
+    /// The length of a chain during which a request has timed out.
+    overdue: Option<usize>,
     /// Messages and steps at this instant.
     messages: usize,
     steps: usize,
@@ -126,7 +133,9 @@ impl Flood {
     }
 
     fn is_suspicious(&self) -> bool {
-        self.messages > SAMPLE_AFTER || self.loops.values().any(|turns| turns.messages > SAMPLE_AFTER)
+        self.messages > SAMPLE_AFTER
+            || self.chained > 0
+            || self.loops.values().any(|turns| turns.messages > SAMPLE_AFTER)
     }
 
     /// Notes the end of a turn with this number of messages. Ends the test if the nodes send without end.
@@ -142,6 +151,9 @@ impl Flood {
             self.loops.remove(&node);
         }
 
+        if let Some(messages) = self.overdue {
+            return self.fail_for_chain(world, messages);
+        }
         let is_endless = self.hold.is_some_and(|hold| self.steps - hold.steps > HELD_STEPS_MAX);
         if is_endless || self.messages > self.messages_max(world) {
             let (node, kind) = self.most_frequent(|_| true).unwrap_or((node, String::new()));
@@ -159,9 +171,14 @@ impl Flood {
         MESSAGES_MAX + per_operation * (world.history().len() - self.operations[0])
     }
 
-    /// Ends the test because of a node that is in a loop, if there is one. The loop is the cause of missing responses.
-    pub(super) fn fail_for_any_loop(&self, world: &mut World) {
-        if let Some((&node, _)) = self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER) {
+    /// Ends the test because of a chain or a loop, if there is one. It is the cause of missing responses.
+    pub(super) fn fail_for_any_loop(&mut self, world: &mut World) {
+        self.examine_chain(world);
+        if let Some(messages) = self.overdue {
+            self.fail_for_chain(world, messages);
+        } else if let Some((&node, _)) =
+            self.loops.iter().find(|(_, turns)| turns.messages > 2 * SAMPLE_AFTER)
+        {
             self.fail_for_loop(world, node);
         }
     }
@@ -192,12 +209,18 @@ impl Flood {
             self.charged = self.charged.max(FREE_MESSAGES + usize::try_from(elapsed).unwrap_or(0));
         }
 
-        if self.restless > HOLD_AFTER && self.hold.is_none() && self.may_end_with_response(world, now) {
-            self.restless = HOLD_AFTER - CHAIN_STEP;
+        // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
+        let needs_hold =
+            |restless| restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some());
+        if needs_hold(self.restless) && self.hold.is_none() {
+            self.examine_chain(world);
+            if has_long_wait(world, now) {
+                self.chained += self.restless - (HOLD_AFTER - CHAIN_STEP);
+                self.restless = HOLD_AFTER - CHAIN_STEP;
+            }
         }
 
-        // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
-        if self.restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some()) {
+        if needs_hold(self.restless) {
             let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
             if due <= now + LATENCY_MIN && operations - hold.operations < HELD_OPERATIONS_MAX {
                 return now.max(due);
@@ -209,7 +232,9 @@ impl Flood {
         let charged = self.charged.saturating_sub(FREE_MESSAGES) as u64;
         let earliest = now.max(Instant::from_micros(TIME_PER_MESSAGE.as_micros().saturating_mul(charged)));
         if due > earliest + LATENCY_MIN {
+            self.examine_chain(world);
             self.restless = 0;
+            self.chained = 0;
             self.rested = due;
         }
         let next = earliest.max(due);
@@ -219,17 +244,25 @@ impl Flood {
         next
     }
 
-    /// Whether a request has long waited for its response, and none has timed out since the nodes last rested.
-    fn may_end_with_response(&self, world: &World, now: Instant) -> bool {
-        let history = world.history();
-        let has_timed_out = |it: &Invocation| {
-            matches!(it.outcome, Outcome::Silence { .. })
-                && (self.rested..=now).contains(&it.interval.completed)
+    /// Notes a timeout during a chain. The time of its messages may be the only cause, so no node is to blame.
+    fn examine_chain(&mut self, world: &World) {
+        let has_timed_out = |invocation: &Invocation| {
+            matches!(invocation.outcome, Outcome::Silence { .. })
+                && (self.rested..Instant::END).contains(&invocation.interval.completed)
         };
-        let waits =
-            |it: &Invocation| it.interval.completed == Instant::END && it.interval.invoked + LONG_WAIT <= now;
-        let is_starting = world.settings().node_numbers().any(|node| world.awaits_init(node));
-        is_starting || (history.iter().any(waits) && !history.iter().any(has_timed_out))
+        if self.chained > 0 && (world.failure().is_some() || world.history().iter().any(has_timed_out)) {
+            self.overdue = Some(self.chained + self.restless);
+        }
+    }
+
+    fn fail_for_chain(&self, world: &mut World, messages: usize) {
+        let (node, kind) =
+            self.most_frequent(|_| true).unwrap_or((world.settings().first_node, String::new()));
+        let reason = format!(
+            "nodes send without end, or for longer than a timeout: {} messages without a wait{kind}",
+            thousands(messages)
+        );
+        world.end_at_limit(node, "messages before a response", reason);
     }
 
     fn begin_instant(&mut self, operations: usize) {
@@ -241,4 +274,12 @@ impl Flood {
             self.sample.clear();
         }
     }
+}
+
+/// Whether a node has not responded to `init`, or a client has waited for a [`LONG_WAIT`].
+fn has_long_wait(world: &World, now: Instant) -> bool {
+    let waits = |Invocation { interval, .. }: &Invocation| {
+        interval.completed == Instant::END && interval.invoked + LONG_WAIT <= now
+    };
+    world.settings().node_numbers().any(|node| world.awaits_init(node)) || world.history().iter().any(waits)
 }

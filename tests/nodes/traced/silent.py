@@ -99,6 +99,9 @@ def on_echo_chain(calls):
     me["has_chained"] = True
 
 
+on_init_chain_first = on_echo_chain
+
+
 def on_init_chat():
     def gossip():
         while True:

@@ -101,7 +101,7 @@ impl<'a> Runner<'a> {
             }
         })?;
         for path in &world.waits().files_named_by_ids {
-            remove_if_new(path, started);
+            move_aside(path, started, &folder);
         }
 
         match ending.cut_short {
@@ -125,15 +125,19 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Removes a file or folder that was created since a time. A later test of the seed has the same process ids, and must not
-/// find the data of this one. An older file is the user's.
-fn remove_if_new(path: &Path, since: SystemTime) {
+/// Appends the name of a test's folder to the name of a file or folder that the test has created.
+///
+/// A later test of the seed has the same process ids, and must not find this one's data. An older file keeps its name.
+fn move_aside(path: &Path, started: SystemTime, test: &Scratch) {
     /// The clock of files advances in steps of up to this length.
     const STEP: Duration = Duration::from_millis(10);
 
-    let Ok(metadata) = fs::symlink_metadata(path) else { return };
-    if metadata.created().is_ok_and(|created| created + STEP >= since) {
-        let _ = if metadata.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    let created = fs::symlink_metadata(path).and_then(|metadata| metadata.created());
+    if created.is_ok_and(|created| created + STEP >= started) {
+        let mut renamed = path.as_os_str().to_owned();
+        renamed.extend([".".as_ref(), test.0.file_name().unwrap_or_default()]);
+        // If this fails, the next test finds the file, as a second `messenger test` does.
+        let _ = fs::rename(path, renamed);
     }
 }
 

@@ -77,7 +77,10 @@ impl UnknownSeeds {
         }
 
         let kinds: Vec<_> = results.stats.without_success.keys().cloned().collect();
-        let is_new = self.add_seed(seed, cause_of_lack(&kinds), reason);
+        // A wait in real time is worth its warning in any case.
+        let cause =
+            if results.reasons.contains(&Reason::RealTime) { cause(results) } else { cause_of_lack(&kinds) };
+        let is_new = self.add_seed(seed, cause, reason);
         *self.without_success.entry(kinds).or_default() += 1;
         self.add_successes([]);
         // The group of a harmless seed is removed at once.

@@ -15,6 +15,8 @@ pub(in crate::workbench::tracer) enum Condition {
     },
     /// At least one of these arguments, by its index, is above its value. The comparison is unsigned.
     AnyAbove(&'static [(u8, i32)]),
+    /// At least one of these arguments is below its value.
+    AnyBelow(&'static [(u8, i32)]),
     OneOf {
         arg: u8,
         values: &'static [i32],
@@ -43,6 +45,9 @@ impl Condition {
             Self::IsVirtual { arg } => Ok(vec![rule(arg, SeccompCmpOp::Gt, REAL_MAX)?]),
             Self::AnyAbove(limits) => {
                 limits.iter().map(|&(arg, value)| rule(arg, SeccompCmpOp::Gt, value)).collect()
+            }
+            Self::AnyBelow(limits) => {
+                limits.iter().map(|&(arg, value)| rule(arg, SeccompCmpOp::Lt, value)).collect()
             }
             Self::OneOf { arg, values } => {
                 values.iter().map(|&value| rule(arg, SeccompCmpOp::Eq, value)).collect()

@@ -58,7 +58,7 @@ impl Node {
         if let Ok(fd @ 0..) = i32::try_from(result)
             && may_change(call)
         {
-            self.note_name(&paths::of_descriptor(tid, fd));
+            self.note_name(&file_name(tid, fd));
         }
         Action::Return(result)
     }
@@ -139,12 +139,10 @@ impl Node {
 
     /// Notes a file outside the data folder, in case it is named by a process id.
     fn note_name(&self, path: &Path) {
-        // A link stands for itself, and not for the file that it points to. Only a descriptor has to be followed.
-        let is_descriptor =
-            path.parent().is_some_and(|folder| folder.starts_with("/proc") && folder.ends_with("fd"));
+        // Only the folder is resolved, because a link has a name of its own.
         if self.ids.is_published()
-            && (is_descriptor || !path.is_symlink())
-            && let Ok(path) = path.canonicalize()
+            && let Some((folder, name)) = path.parent().zip(path.file_name())
+            && let Ok(path) = folder.canonicalize().map(|folder| folder.join(name))
             && !self.faults.is_in_folder(&path)
         {
             self.ids.note_file(&path);

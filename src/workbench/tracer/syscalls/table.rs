@@ -49,9 +49,10 @@ const PIPE_BUF: i32 = 4096;
 const STREAMS: &[Syscall] = &[
     always(libc::SYS_read, Node::read).exit(Node::finish_read).waits("read", Input),
     always(libc::SYS_readv, Node::readv).exit(Node::finish_made_up).waits("readv", Input),
-    pread(libc::SYS_pread64),
-    pread(libc::SYS_preadv),
-    pread(libc::SYS_preadv2),
+    // Databases read their pages with this call, so it stops only for less than 1 KiB, or at offset 0.
+    pread(libc::SYS_pread64, Condition::AnyBelow(&[(2, 1024), (3, 1)])),
+    pread(libc::SYS_preadv, Always),
+    pread(libc::SYS_preadv2, Always),
     when(libc::SYS_write, IS_NO_SHORT_OUTPUT, Node::write).exit(Node::finish_write).waits("write", Output),
     always(libc::SYS_writev, Node::write).exit(Node::finish_write).waits("writev", Output),
     always(libc::SYS_recvfrom, Node::transfer).exit(Node::finish_transfer).waits("recvfrom", Input),
@@ -263,8 +264,11 @@ const fn takes_id<const ARG: u8>(number: i64) -> Syscall {
 }
 
 /// The entry of a call that reads at an offset.
-const fn pread(number: i64) -> Syscall {
-    always(number, Node::pread).only_if(Node::reads_made_up).exit(Node::finish_made_up).never_stalls()
+const fn pread(number: i64, condition: Condition) -> Syscall {
+    when(number, condition, Node::pread)
+        .only_if(Node::reads_made_up)
+        .exit(Node::finish_made_up)
+        .never_stalls()
 }
 
 /// For a call that can block, and has no timeout.
