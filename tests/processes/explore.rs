@@ -191,7 +191,7 @@ for line in sys.stdin:
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
 "#;
     let folder = folder("explore-named-by-id");
-    let Some(_) = python(&folder.join("node.py"), node) else { return };
+    let Some(()) = python(&folder.join("node.py"), node) else { return };
     fs::write(folder.join("notes"), "").unwrap();
     // The times of files are coarse.
     std::thread::sleep(std::time::Duration::from_millis(50));
