@@ -122,6 +122,17 @@ fn a_long_chain_of_calls_is_unknown_only_if_a_request_times_out() {
 }
 
 #[test]
+fn retries_during_a_fault_are_no_chain() {
+    let Some(python) = interpreter() else { return };
+    let options = "-w echo --sim --seed 1 --node-count 2 --time-limit 12 --fault".split(' ');
+    let args: Vec<_> =
+        options.chain(["pause n1 at 1s for 8s", "--bin", python, "--", NODE, "retry"]).collect();
+
+    let (status, stdout) = outcome(&test(&folder("silence-retry"), &args));
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
 fn a_growing_storm_is_unknown() {
     assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["without end", "ping"]);
 }

@@ -172,7 +172,7 @@ impl Flood {
     }
 
     /// Ends the test because of a chain or a loop, if there is one. It is the cause of missing responses.
-    pub(super) fn fail_for_any_loop(&mut self, world: &mut World) {
+    pub(super) fn fail_for_chain_or_loop(&mut self, world: &mut World) {
         self.examine_chain(world);
         if let Some(messages) = self.overdue {
             self.fail_for_chain(world, messages);
@@ -226,6 +226,7 @@ impl Flood {
                 return now.max(due);
             }
             self.restless = 0;
+            self.chained = 0;
         }
         self.hold = None;
 
@@ -244,13 +245,22 @@ impl Flood {
         next
     }
 
-    /// Notes a timeout during a chain. The time of its messages may be the only cause, so no node is to blame.
+    /// Notes a timeout during a chain. The time of its messages may be the only cause, so the verdict is unknown.
+    ///
+    /// A fault explains the timeout of a request that began before its end.
     fn examine_chain(&mut self, world: &World) {
-        let has_timed_out = |invocation: &Invocation| {
-            matches!(invocation.outcome, Outcome::Silence { .. })
-                && (self.rested..Instant::END).contains(&invocation.interval.completed)
+        if self.chained == 0 {
+            return;
+        }
+        let fault_ends = world.faults().iter().map(|fault| fault.to.unwrap_or(Instant::END));
+        let healed = fault_ends.max().unwrap_or_default();
+        let has_timed_out = |Invocation { outcome, interval, .. }: &Invocation| {
+            matches!(outcome, Outcome::Silence { .. })
+                && interval.invoked >= healed
+                && (self.rested..Instant::END).contains(&interval.completed)
         };
-        if self.chained > 0 && (world.failure().is_some() || world.history().iter().any(has_timed_out)) {
+        // A missing response to `init` is a failure of the world.
+        if world.failure().is_some() || world.history().iter().any(has_timed_out) {
             self.overdue = Some(self.chained + self.restless);
         }
     }

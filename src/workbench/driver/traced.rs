@@ -341,7 +341,7 @@ impl Test<'_> {
         if !lacks_responses(world) {
             return Ok(());
         }
-        self.flood.fail_for_any_loop(world);
+        self.flood.fail_for_chain_or_loop(world);
 
         // The last step of time may have ended waits.
         for number in world.settings().node_numbers() {

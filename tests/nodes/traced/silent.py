@@ -102,6 +102,21 @@ def on_echo_chain(calls):
 on_init_chain_first = on_echo_chain
 
 
+def on_echo_retry():
+    """Before each response, n0 calls a service again and again until n1 has answered a question."""
+    if me["node_id"] != "n0":
+        return
+    send("n1", type="question")
+    send("lin-kv", type="read", key=0, msg_id=0)
+    while (kind := json.loads(sys.stdin.readline())["body"]["type"]) != "answer":
+        if kind == "error":
+            send("lin-kv", type="read", key=0, msg_id=0)
+
+
+def on_question_retry():
+    send("n0", type="answer")
+
+
 def on_init_chat():
     def gossip():
         while True:
