@@ -12,7 +12,7 @@ use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::program_file::Examiner;
 use crate::workbench::tracer::threads::thread::{NEVER, State, Thread, Wait};
 
-/// The semaphore that the runtime holds in these phases. It is 0 while it is held.
+/// The semaphore that the runtime holds in these phases, and whenever it stops all goroutines. It is 0 while it is held.
 const SEMAPHORE: &str = "runtime.worldsema";
 
 const FILE_BYTES_MAX: u64 = 512 * 1024 * 1024;
@@ -28,13 +28,13 @@ pub(in crate::workbench::tracer) fn find_semaphore(process: Pid, entry: u64) -> 
 }
 
 impl Node {
-    /// Whether the process of a stopped thread starts or ends a collection.
-    pub(in crate::workbench::tracer) fn is_collecting(&self, index: usize) -> bool {
+    /// Whether the process of a stopped thread holds the [`SEMAPHORE`].
+    pub(in crate::workbench::tracer) fn holds_world_semaphore(&self, index: usize) -> bool {
         let Thread { tid, go_semaphore, .. } = self.threads[index];
         go_semaphore.is_some_and(|semaphore| memory::read_u32(tid, semaphore) == 0)
     }
 
-    /// Ends the stalls in the process of a stopped thread, if it starts or ends a collection.
+    /// Ends the stalls in the process of a stopped thread, if it holds the [`SEMAPHORE`].
     pub(in crate::workbench::tracer) fn end_stalls_for_collection(&mut self, index: usize) {
         let process = self.threads[index].process;
         // A thread without a deadline is held for a crash.
@@ -43,7 +43,7 @@ impl Node {
                 && matches!(thread.state, State::Held(Wait::Stall))
                 && thread.deadline != NEVER
         };
-        if self.threads.iter().any(is_stalled) && self.is_collecting(index) {
+        if self.threads.iter().any(is_stalled) && self.holds_world_semaphore(index) {
             while let Some(stalled) = self.threads.iter().position(is_stalled) {
                 self.end_wait(stalled);
             }

@@ -35,7 +35,7 @@ impl Node {
 
     /// Draws whether a thread stalls, and for how many nanoseconds.
     fn draw_stall(&mut self, index: usize, chance: f64) -> Option<u64> {
-        let nanos = self.faults.draw_stall(chance).filter(|_| !self.is_collecting(index))?;
+        let nanos = self.faults.draw_stall(chance).filter(|_| !self.holds_world_semaphore(index))?;
         self.faults.count_stall();
         Some(nanos)
     }
