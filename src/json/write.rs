@@ -119,6 +119,14 @@ pub(crate) fn write_next_key(name: &str, out: &mut Vec<u8>) {
     write_name(",", name, ":", out);
 }
 
+/// Like [`write_member`], for a constant name, which the compiler joins with the comma and the colon.
+#[cfg(feature = "workbench")]
+#[inline(always)]
+pub(crate) fn write_field(name: &'static str, value: &(impl WriteJson + ?Sized), out: &mut Vec<u8>) {
+    write_next_key(name, out);
+    value.write_json(out);
+}
+
 /// Appends a comma and a member.
 pub(crate) fn write_member(name: &str, value: &impl WriteJson, out: &mut Vec<u8>) {
     out.push(b',');

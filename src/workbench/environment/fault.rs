@@ -625,7 +625,11 @@ impl fmt::Display for Time {
         if rest == 0 {
             return write!(f, "{seconds}s");
         }
-        let fraction = format!("{rest:06}");
-        write!(f, "{seconds}.{}s", fraction.trim_end_matches('0'))
+        let (mut fraction, mut digits) = (rest, 6);
+        while fraction.is_multiple_of(10) {
+            fraction /= 10;
+            digits -= 1;
+        }
+        write!(f, "{seconds}.{fraction:0digits$}s")
     }
 }

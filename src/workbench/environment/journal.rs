@@ -16,7 +16,7 @@ pub(crate) use self::event_log::EventLog;
 use crate::json::parser::Parser;
 use crate::json::text::beginning;
 use crate::json::value::Integer;
-use crate::json::write::{Raw, write_member};
+use crate::json::write::{Raw, write_field};
 use crate::time::Instant;
 use crate::wire::envelope::UncheckedEnvelope;
 use crate::wire::lines::Line;
@@ -252,24 +252,24 @@ impl Entry {
 
     /// Appends the message as a line of a journal file.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let received: Vec<_> = self.received.iter().map(|at| at.as_micros()).collect();
+        let received: SmallVec<[u64; 2]> = self.received.iter().map(|at| at.as_micros()).collect();
 
         let start = out.len();
-        write_member("id", &self.id, out);
-        write_member("sent_us", &self.sent.as_micros(), out);
-        write_member("received_us", &received, out);
-        write_member("lost", &self.is_lost(), out);
+        write_field("id", &self.id, out);
+        write_field("sent_us", &self.sent.as_micros(), out);
+        write_field("received_us", &*received, out);
+        write_field("lost", &self.is_lost(), out);
         if let Some(dropped) = self.dropped {
-            write_member("dropped", &dropped.name(), out);
+            write_field("dropped", &dropped.name(), out);
         }
         if let Some(fault) = self.fault {
-            write_member("fault", &fault, out);
+            write_field("fault", &fault, out);
         }
-        write_member("src", &self.src, out);
-        write_member("dest", &self.dest, out);
-        write_member("body", &Raw(self.body.as_bytes()), out);
+        write_field("src", &self.src, out);
+        write_field("dest", &self.dest, out);
+        write_field("body", &Raw(self.body.as_bytes()), out);
         if self.id == 0 {
-            write_member("version", &1, out);
+            write_field("version", &1, out);
         }
 
         end_object(start, out);

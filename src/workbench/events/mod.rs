@@ -9,8 +9,9 @@ pub(crate) mod log;
 pub(crate) mod record;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod released;
+pub(crate) mod write;
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 
 use crate::time::Instant;
 pub(crate) use crate::workbench::environment::journal::{Event, EventKind};
@@ -28,12 +29,12 @@ pub(crate) fn events(world: &World) -> Vec<Event<'_>> {
         kind: EventKind::Note { node: Some(failure.node), text: &failure.reason },
     });
     let entries = world.journal().entries();
-    let mut list = List::default();
+    let mut list = List { unread: vec![Vec::new(); world.settings().node_numbers().end], ..List::default() };
     for event in world.journal().events.iter().chain(failure) {
         list.advance(event.at);
         match event.kind {
             EventKind::Receive { message } => match entries[message].dest.node() {
-                Some(node) => list.unread.entry(node).or_default().push(event.kind),
+                Some(node) => list.receive(node, event.kind),
                 None => list.push(event.kind),
             },
             EventKind::Send { message } => list.push_output(entries[message].src.node(), event.kind),
@@ -71,8 +72,10 @@ fn operation_events(history: &[Invocation]) -> Vec<Event<'static>> {
 struct List<'a> {
     events: Vec<Event<'a>>,
     now: Instant,
-    /// The messages that each node has received at this instant, since its last output.
-    unread: BTreeMap<usize, Vec<EventKind<'a>>>,
+    /// By the number of a node, the messages that it has received at this instant, since its last output.
+    unread: Vec<Vec<EventKind<'a>>>,
+    /// The nodes that have received a message at this instant. A node can be listed several times.
+    receivers: Vec<usize>,
 }
 
 impl<'a> List<'a> {
@@ -87,16 +90,27 @@ impl<'a> List<'a> {
         self.events.push(Event { at: self.now, kind });
     }
 
+    fn receive(&mut self, node: usize, kind: EventKind<'a>) {
+        self.unread[node].push(kind);
+        self.receivers.push(node);
+    }
+
     fn push_output(&mut self, node: Option<usize>, kind: EventKind<'a>) {
-        for received in node.and_then(|node| self.unread.remove(&node)).into_iter().flatten() {
-            self.push(received);
+        if let Some(node) = node {
+            self.push_unread(node);
         }
         self.push(kind);
     }
 
+    fn push_unread(&mut self, node: usize) {
+        let Some(unread) = self.unread.get_mut(node).filter(|unread| !unread.is_empty()) else { return };
+        self.events.extend(unread.drain(..).map(|kind| Event { at: self.now, kind }));
+    }
+
     fn push_all_unread(&mut self) {
-        for received in std::mem::take(&mut self.unread).into_values().flatten() {
-            self.push(received);
+        self.receivers.sort_unstable_by_key(|&node| Reverse(node));
+        while let Some(node) = self.receivers.pop() {
+            self.push_unread(node);
         }
     }
 }

@@ -3,11 +3,13 @@
 use std::collections::{HashMap, HashSet};
 use std::io::{self, Write};
 
+use foldhash::fast::RandomState;
+
 use super::address::Address;
 use super::data::Data;
 use super::interval::{Interval, UNKNOWN_NODE};
 use super::operation::{Invocation, NO_ANSWER, Outcome};
-use crate::json::write::WriteJson;
+use crate::json::write::{WriteJson as _, write_field};
 use crate::time::Instant;
 
 /// The `f` of the last line in a history file that reached its limit. The process of this line is `nemesis`.
@@ -57,7 +59,7 @@ struct Position {
 pub(crate) fn events(history: &[Invocation]) -> impl Iterator<Item = Event<'_>> {
     let without_invocations = overlapping_processes(history);
     // For each process: the time and the turn of its last completion.
-    let mut last_completions: HashMap<usize, (Instant, usize)> = HashMap::new();
+    let mut last_completions: HashMap<usize, (Instant, usize), RandomState> = HashMap::default();
     let mut positions = Vec::with_capacity(2 * history.len());
     for (operation, invocation) in history.iter().enumerate() {
         let Interval { invoked, completed } = invocation.interval;
@@ -82,7 +84,7 @@ pub(crate) fn events(history: &[Invocation]) -> impl Iterator<Item = Event<'_>> 
 
 /// Returns the processes whose operations overlap. They come from a file that had only completions of operations.
 fn overlapping_processes(history: &[Invocation]) -> HashSet<usize> {
-    let mut last_completions = HashMap::new();
+    let mut last_completions = HashMap::with_hasher(RandomState::default());
     let mut overlapping = HashSet::new();
     for &Invocation { process, interval, .. } in history {
         if let Some(previous) = last_completions.insert(process, interval.completed)
@@ -122,34 +124,27 @@ impl<'a> Event<'a> {
 
     fn write(&self, index: usize, line: &mut Vec<u8>) {
         let Invocation { process, node, operation, is_final, is_probe, .. } = self.invocation;
-        let mut member = |name: &str, value: &dyn WriteJson| {
-            line.push(if line.is_empty() { b'{' } else { b',' });
-            line.push(b'"');
-            line.extend_from_slice(name.as_bytes());
-            line.extend_from_slice(b"\":");
-            value.write_json(line);
-        };
-
-        member("index", &index);
-        member("time", &(1_000 * self.at.as_micros()));
-        member("type", &self.kind);
-        member("process", process);
+        line.extend_from_slice(br#"{"index":"#);
+        index.write_json(line);
+        write_field("time", &(1_000 * self.at.as_micros()), line);
+        write_field("type", self.kind, line);
+        write_field("process", process, line);
         if *node != UNKNOWN_NODE {
-            member("node", &Address::Node(*node));
+            write_field("node", &Address::Node(*node), line);
         }
-        member("f", &operation.f);
-        member("value", self.value);
+        write_field("f", operation.f, line);
+        write_field("value", self.value, line);
         if let Some(error) = self.error {
-            member("error", &error);
+            write_field("error", error, line);
         }
         if *is_final {
-            member("final", &true);
+            write_field("final", &true, line);
         }
         if *is_probe {
-            member("probe", &true);
+            write_field("probe", &true, line);
         }
         if index == 0 {
-            member("version", &VERSION);
+            write_field("version", &VERSION, line);
         }
         line.extend_from_slice(b"}\n");
     }

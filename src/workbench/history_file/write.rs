@@ -6,6 +6,7 @@ use std::mem;
 use super::pairing::Recorded;
 use crate::json::write::WriteJson as _;
 use crate::workbench::checker::UNKNOWN_NODE;
+use crate::workbench::history::address::Address;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{self, Event, Invocation, Outcome};
 use crate::workbench::workload::Workload;
@@ -60,10 +61,18 @@ fn write_event(
     line: &mut Vec<u8>,
 ) -> io::Result<()> {
     let Event { kind, invocation, .. } = event;
-    let time = 1_000 * event.at.as_micros();
-    let process = invocation.process;
     let f = invocation.operation.f;
-    write!(line, "{{:index {index}, :time {time}, :type :{kind}, :process {process}, :f :{f}, :value ")?;
+    line.extend_from_slice(b"{:index ");
+    index.write_json(line);
+    line.extend_from_slice(b", :time ");
+    (1_000 * event.at.as_micros()).write_json(line);
+    line.extend_from_slice(b", :type :");
+    line.extend_from_slice(kind.as_bytes());
+    line.extend_from_slice(b", :process ");
+    invocation.process.write_json(line);
+    line.extend_from_slice(b", :f :");
+    line.extend_from_slice(f.as_bytes());
+    line.extend_from_slice(b", :value ");
 
     let micro_operations = if matches!(f, "txn" | "send" | "poll") { &MICRO_OPERATIONS[..] } else { &[] };
     let (value, more) = workload.export(f, event.value);
@@ -80,7 +89,8 @@ fn write_event(
         write_text(error, line);
     }
     if invocation.node != UNKNOWN_NODE {
-        write!(line, ", :node \"n{}\"", invocation.node)?;
+        line.extend_from_slice(b", :node ");
+        Address::Node(invocation.node).write_json(line);
     }
     if invocation.is_final {
         line.extend_from_slice(b", :final? true");
@@ -142,6 +152,11 @@ fn write_value(value: &Data, depth: usize, micro_operations: &[&str], out: &mut 
 
 /// Writes a string with the escapes that Clojure needs. Clojure does not read all escapes of JSON.
 fn write_text(text: &str, out: &mut Vec<u8>) {
+    // Most texts need no escape, and are then the same as in JSON.
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\') {
+        return text.write_json(out);
+    }
+
     out.push(b'"');
     for c in text.chars() {
         match c {

@@ -6,10 +6,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use super::files::{write_buffered, write_texts};
-use crate::workbench::events::record::{self, Record};
+use crate::workbench::events::record;
+use crate::workbench::events::write::write_events;
 use crate::workbench::events::{Event, EventKind, events};
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{CUT, Invocation, Names, write_jsonl};
+use crate::workbench::history::{CUT, Invocation, write_jsonl};
 use crate::workbench::history_file::write_edn;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
@@ -119,16 +120,6 @@ fn write_journal(world: &World, file: &mut impl Write) -> io::Result<()> {
         line.clear();
         entry.write(&mut line);
         file.write_all(&line)?;
-    }
-    Ok(())
-}
-
-fn write_events(events: &[Event<'_>], world: &World, file: &mut impl Write) -> io::Result<()> {
-    let names = Names::of_clients(world.clients().clone());
-    for (index, &event) in events.iter().enumerate() {
-        let version = (index == 0).then_some(record::VERSION);
-        serde_json::to_writer(&mut *file, &Record { version, ..Record::new(event, world, &names) })?;
-        file.write_all(b"\n")?;
     }
     Ok(())
 }

@@ -21,7 +21,7 @@
 //!
 //! An operation that is due while its worker waits for a response starts after that response.
 
-use std::io;
+use std::io::{self, Write as _};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -29,6 +29,7 @@ use serde_json::{Value as Json, json};
 use thiserror::Error;
 
 use crate::json::parser::Parser;
+use crate::json::write::{WriteJson as _, write_field};
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
@@ -89,11 +90,11 @@ impl Plan {
             writeln!(out, "  \"{name}\": {value},")?;
         }
 
-        let faults = self.settings.planned_faults.iter().map(|fault| json!(fault.to_string()).to_string());
-        write_rows("faults", faults, &mut out)?;
+        let faults = self.settings.planned_faults.iter().map(PlannedFault::to_string);
+        write_rows("faults", faults, String::write_json, &mut out)?;
         if let Some(operations) = operations {
             writeln!(out, ",")?;
-            write_rows("operations", operations.map(|operation| operation.to_json()), &mut out)?;
+            write_rows("operations", operations, PlannedOperation::write, &mut out)?;
         }
         writeln!(out, "\n}}")
     }
@@ -209,12 +210,19 @@ fn parse_operations(
 }
 
 /// Writes `"faults": […]`, with a line for each row.
-fn write_rows(name: &str, rows: impl Iterator<Item = String>, out: &mut impl io::Write) -> io::Result<()> {
+fn write_rows<T>(
+    name: &str,
+    rows: impl Iterator<Item = T>,
+    write: impl Fn(&T, &mut Vec<u8>),
+    out: &mut impl io::Write,
+) -> io::Result<()> {
     write!(out, "  \"{name}\": [")?;
-    let mut separator = "\n    ";
+    let mut line = b"\n    ".to_vec();
     for row in rows {
-        write!(out, "{separator}{row}")?;
-        separator = ",\n    ";
+        write(&row, &mut line);
+        out.write_all(&line)?;
+        line.clear();
+        line.extend_from_slice(b",\n    ");
     }
     write!(out, "]")
 }
@@ -268,10 +276,13 @@ fn availability(json: &Json) -> Result<Availability, PlanError> {
 }
 
 impl PlannedOperation {
-    fn to_json(&self) -> String {
-        let Self { at, worker, operation } = self;
-        let Operation { f, value } = operation;
-        format!(r#"{{"at":"{}","worker":{worker},"f":"{f}","value":{value}}}"#, Time(*at))
+    fn write(&self, out: &mut Vec<u8>) {
+        let Self { at, worker, operation: Operation { f, value } } = self;
+        let _ = write!(out, r#"{{"at":"{}""#, Time(*at));
+        write_field("worker", worker, out);
+        write_field("f", *f, out);
+        write_field("value", value, out);
+        out.push(b'}');
     }
 }
 

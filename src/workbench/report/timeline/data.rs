@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
+use smallvec::SmallVec;
 
 use super::lanes::Lanes;
 use super::opening::opening;
@@ -103,16 +104,19 @@ fn dropping_fault<'a>(world: &'a World, entry: &Entry) -> Option<&'a Window> {
     world.faults().get(entry.fault?)
 }
 
-pub(super) fn operations(world: &World, lanes: &Lanes) -> impl Iterator<Item = String> {
+/// Appends a line for each operation.
+pub(super) fn write_operations(world: &World, lanes: &Lanes, out: &mut Vec<u8>) {
     let count = world.history().len().clamp(1, OPERATIONS_MAX);
     let length_max = (RESULTS_MAX / count).min(RESULT_MAX);
-    world.history().iter().take(count).map(move |invocation| operation(invocation, lanes, length_max))
+    for invocation in world.history().iter().take(count) {
+        write_operation(invocation, lanes, length_max, out);
+    }
 }
 
-/// Returns `[client, lane, node, invoked, completed, type, f, request, final, result]`.
+/// Appends `[client, lane, node, invoked, completed, type, f, request, final, result]`.
 ///
 /// A result that is equal to the request is left out.
-fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> String {
+fn write_operation(invocation: &Invocation, lanes: &Lanes, length_max: usize, out: &mut Vec<u8>) {
     let Invocation { process, node, operation, interval, outcome, is_final, .. } = invocation;
     let client = &lanes.clients[process];
     let node = lanes.nodes.binary_search(node).ok();
@@ -122,47 +126,48 @@ fn operation(invocation: &Invocation, lanes: &Lanes, length_max: usize) -> Strin
         Completion::Info => 2,
     };
 
-    let request = shortened(&operation.value, length_max);
-    let result = match outcome {
-        Outcome::Ok(value) if *value == operation.value => None,
-        Outcome::Ok(value) => Some(shortened(value, length_max)),
-        Outcome::Fail(reason) | Outcome::Info(reason) => Some(to_json(&**reason)),
-        Outcome::Silence { .. } => Some(to_json("no response in time")),
-    };
-
-    let mut row = array(&[
-        &client.name,
-        &client.lane,
-        &node,
-        &interval.invoked.as_micros(),
-        &interval.completed.min(lanes.end).as_micros(),
-        &completion,
-        &operation.f,
-        &Raw(request.as_bytes()),
-        is_final,
-    ]);
-    if let Some(result) = result {
-        row.pop();
-        row.extend([",", &result, "]"]);
+    out.push(b'[');
+    client.name.write_json(out);
+    write_item(&client.lane, out);
+    write_item(&node, out);
+    write_item(&interval.invoked.as_micros(), out);
+    write_item(&interval.completed.min(lanes.end).as_micros(), out);
+    write_item(&completion, out);
+    write_item(operation.f, out);
+    write_shortened(&operation.value, length_max, out);
+    write_item(is_final, out);
+    match outcome {
+        Outcome::Ok(value) if *value == operation.value => {}
+        Outcome::Ok(value) => write_shortened(value, length_max, out),
+        Outcome::Fail(reason) | Outcome::Info(reason) => write_item(&**reason, out),
+        Outcome::Silence { .. } => write_item("no response in time", out),
     }
-    row
+    out.extend_from_slice(b"]\n");
 }
 
-/// Returns a value as JSON. For a long value, returns a string with the beginning of the JSON.
-fn shortened(value: &Data, length_max: usize) -> String {
-    // An integer and its comma take at least two bytes, so these integers are too long.
-    if let Some(integers) = value.as_ints()
-        && integers.len() > length_max / 2
-    {
-        let start = to_json(&integers[..=count_fitting(integers, length_max)]);
-        return excerpt(&start, length_max, &counted(integers.len(), "value"));
-    }
+/// Appends a value as the next item. For a long value, appends a string with the beginning of its JSON.
+fn write_shortened(value: &Data, length_max: usize, out: &mut Vec<u8>) {
+    out.push(b',');
+    let start = out.len();
+    let size = match value.as_ints() {
+        // An integer and its comma take at least two bytes, so these integers are too long.
+        Some(integers) if integers.len() > length_max / 2 => {
+            integers[..=count_fitting(integers, length_max)].write_json(out);
+            counted(integers.len(), "value")
+        }
+        _ => {
+            value.write_json(out);
+            if out.len() - start <= length_max {
+                return;
+            }
+            counted(out.len() - start, "byte")
+        }
+    };
 
-    let json = to_json(value);
-    if json.len() <= length_max {
-        return json;
-    }
-    excerpt(&json, length_max, &counted(json.len(), "byte"))
+    let json = str::from_utf8(&out[start..]).unwrap_or_default();
+    let excerpt = [&beginning(json, length_max), " (", &size, ")"].concat();
+    out.truncate(start);
+    excerpt.write_json(out);
 }
 
 /// Returns how many integers fit into `length_max` bytes, each with a comma.
@@ -175,29 +180,35 @@ fn count_fitting(integers: &[i64], length_max: usize) -> usize {
     fitting.count()
 }
 
-/// Returns a JSON string with the beginning of a value and the size of the whole value.
-fn excerpt(json: &str, length_max: usize, size: &str) -> String {
-    to_json(&format!("{} ({size})", beginning(json, length_max)))
-}
-
-pub(super) fn messages(world: &World) -> impl Iterator<Item = String> {
+/// Appends a line for each message.
+pub(super) fn write_messages(world: &World, out: &mut Vec<u8>) {
     // The journal of a recorded history has only `init` messages, which are not part of the history.
     let entries = if world.is_recorded() { &[] } else { world.journal().entries() };
     let is_large = entries.iter().map(|entry| entry.body.len()).sum::<usize>() > BODIES_MAX;
-    entries.iter().map(move |entry| message(world, entry, is_large))
+    for entry in entries {
+        write_message(world, entry, is_large, out);
+    }
 }
 
-/// Returns `[id, sent, [received], why it was dropped, src, dest, body]`.
-fn message(world: &World, entry: &Entry, is_large: bool) -> String {
+/// Appends `[id, sent, [received], why it was dropped, src, dest, body]`.
+fn write_message(world: &World, entry: &Entry, is_large: bool, out: &mut Vec<u8>) {
     let Entry { id, sent, src, dest, body, .. } = entry;
-    let received: Vec<u64> = entry.received.iter().map(|at| at.as_micros()).collect();
+    let received: SmallVec<[u64; 2]> = entry.received.iter().map(|at| at.as_micros()).collect();
     let dropped = entry.dropped.map(|cause| match dropping_fault(world, entry) {
         Some(window) => format!("dropped by {} {}", window.fault.name(), window.target),
         None => format!("dropped: {}", cause.name()),
     });
     let body = if is_large && body.len() > BODY_MAX { short_body(body).into() } else { Cow::from(&**body) };
 
-    array(&[id, &sent.as_micros(), &received, &dropped, src, dest, &Raw(body.as_bytes())])
+    out.push(b'[');
+    id.write_json(out);
+    write_item(&sent.as_micros(), out);
+    write_item(&*received, out);
+    write_item(&dropped, out);
+    write_item(src, out);
+    write_item(dest, out);
+    write_item(&Raw(body.as_bytes()), out);
+    out.extend_from_slice(b"]\n");
 }
 
 /// Returns a shortened body: its type, its `msg_id` and `in_reply_to`, and the beginning of its text.
@@ -214,12 +225,8 @@ fn short_body(body: &str) -> String {
     short.to_string()
 }
 
-fn array(items: &[&dyn WriteJson]) -> String {
-    to_json(items)
-}
-
-fn to_json<T: WriteJson + ?Sized>(value: &T) -> String {
-    let mut json = Vec::with_capacity(256);
-    value.write_json(&mut json);
-    String::from_utf8(json).unwrap_or_default()
+/// Appends a comma and an item of an array.
+fn write_item(item: &(impl WriteJson + ?Sized), out: &mut Vec<u8>) {
+    out.push(b',');
+    item.write_json(out);
 }

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::data::OPERATIONS_MAX;
 use crate::json::text::beginning;
+use crate::json::write::WriteJson as _;
 use crate::time::Instant;
 use crate::workbench::events::{Event, EventKind};
 use crate::workbench::text::format::printable;
@@ -14,16 +15,16 @@ const TEXT_MAX: usize = 4_000;
 /// If all texts together have more bytes, each is cut to an equal share, because a larger page takes seconds to open.
 const TEXTS_MAX: usize = 32 << 20;
 
-/// Returns `microseconds since the previous event,kind,index` for each event. `events.js` has the names of the kinds.
-pub(super) fn rows(events: &[Event<'_>]) -> impl Iterator<Item = String> {
+/// Appends a line `microseconds since the previous event,kind,index` for each event. `events.js` has the names of the kinds.
+pub(super) fn write_rows(events: &[Event<'_>], out: &mut Vec<u8>) {
     let mut previous = Instant::START;
-    let mut texts = 0..;
-    events.iter().filter_map(move |event| {
+    let mut texts = 0;
+    for event in events {
         let (kind, index) = match event.kind {
             EventKind::Invoke { operation } | EventKind::Complete { operation }
                 if operation >= OPERATIONS_MAX =>
             {
-                return None;
+                continue;
             }
             EventKind::Invoke { operation } => (0, operation),
             EventKind::Complete { operation } => (1, operation),
@@ -32,12 +33,17 @@ pub(super) fn rows(events: &[Event<'_>]) -> impl Iterator<Item = String> {
             EventKind::Drop { message, .. } => (4, message),
             EventKind::FaultStart { fault } => (5, fault),
             EventKind::FaultEnd { fault } => (6, fault),
-            EventKind::Stderr { .. } => (7, texts.next()?),
-            EventKind::Note { .. } => (8, texts.next()?),
+            EventKind::Stderr { .. } => (7, texts),
+            EventKind::Note { .. } => (8, texts),
         };
+        texts += usize::from(matches!(event.kind, EventKind::Stderr { .. } | EventKind::Note { .. }));
+
         let pause = event.at - std::mem::replace(&mut previous, event.at);
-        Some(format!("{},{kind},{index}", pause.as_micros()))
-    })
+        pause.as_micros().write_json(out);
+        out.extend_from_slice(&[b',', b'0' + kind, b',']);
+        index.write_json(out);
+        out.push(b'\n');
+    }
 }
 
 /// Returns `[node, text]` for each line of stderr and each note.
@@ -92,6 +98,8 @@ mod tests {
             at: Instant::from_micros(at),
             kind: EventKind::Complete { operation },
         });
-        assert_eq!(rows(&events).collect::<Vec<_>>(), ["1,1,199999", "6,1,0"]);
+        let mut rows = Vec::new();
+        write_rows(&events, &mut rows);
+        assert_eq!(rows, b"1,1,199999\n6,1,0\n");
     }
 }

@@ -71,11 +71,11 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
                 div #timeline-detail aria-live="polite" {}
             }
 
-            script #timeline-data type="application/json" { (json_lines([data::overview(report, &lanes)])) }
-            script #timeline-operations type="text/plain" { (json_lines(data::operations(world, &lanes))) }
-            script #timeline-messages type="text/plain" { (json_lines(data::messages(world))) }
-            script #timeline-events type="text/plain" { (json_lines(events::rows(&events))) }
-            script #timeline-texts type="text/plain" { (json_lines(events::texts(&events))) }
+            script #timeline-data type="application/json" { (json_lines(|out| write_lines([data::overview(report, &lanes)], out))) }
+            script #timeline-operations type="text/plain" { (json_lines(|out| data::write_operations(world, &lanes, out))) }
+            script #timeline-messages type="text/plain" { (json_lines(|out| data::write_messages(world, out))) }
+            script #timeline-events type="text/plain" { (json_lines(|out| events::write_rows(&events, out))) }
+            script #timeline-texts type="text/plain" { (json_lines(|out| write_lines(events::texts(&events), out))) }
 
             @for picture in visible {
                 (figure(picture))
@@ -165,16 +165,14 @@ fn operation_list() -> Markup {
     }
 }
 
-/// Returns JSON values, one per line, as the content of a `script` element.
+/// Returns the JSON values that `write` appends, one per line, as the content of a `script` element.
 ///
 /// Browsers decode no entities there. `<` and `&` occur only in the strings of JSON, so they get the escapes of JSON. So does
 /// the end of `]]>`, which XML forbids. A carriage return occurs only between tokens, and would end the line.
-fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
-    let mut content = String::from("\n");
-    for line in lines {
-        content.push_str(&line);
-        content.push('\n');
-    }
+fn json_lines(write: impl FnOnce(&mut Vec<u8>)) -> Markup {
+    let mut content = vec![b'\n'];
+    write(&mut content);
+    let mut content = String::from_utf8(content).unwrap_or_default();
 
     if memchr::memchr3(b'&', b'<', b'\r', content.as_bytes()).is_some() {
         content = content.replace('&', "\\u0026").replace('<', "\\u003c").replace('\r', " ");
@@ -185,13 +183,21 @@ fn json_lines(lines: impl IntoIterator<Item = String>) -> Markup {
     PreEscaped(content)
 }
 
+fn write_lines(lines: impl IntoIterator<Item = String>, out: &mut Vec<u8>) {
+    for line in lines {
+        out.extend_from_slice(line.as_bytes());
+        out.push(b'\n');
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn json_cannot_end_its_script_element() {
-        let content = json_lines([r#"["</script>&]]>"]"#.to_owned(), "\r1".to_owned()]);
+        let content =
+            json_lines(|out| write_lines([r#"["</script>&]]>"]"#.to_owned(), "\r1".to_owned()], out));
         assert_eq!(content.into_string(), "\n[\"\\u003c/script>\\u0026]]\\u003e\"]\n 1\n");
     }
 }
