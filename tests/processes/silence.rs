@@ -121,15 +121,35 @@ fn a_long_chain_of_calls_is_unknown_only_if_a_request_times_out() {
     }
 }
 
+/// Tests a behaviour of the node with one fault, and returns the status and the summary.
+fn test_with_fault(options: &str, fault: &str, behaviour: &[&str]) -> Option<(Option<i32>, String)> {
+    let options = format!("-w echo --sim --seed 1 {options} --fault");
+    let args: Vec<_> = options.split(' ').chain([fault, "--bin", interpreter()?, "--", NODE]).collect();
+    let folder = folder(&format!("silence-{}", behaviour[0]));
+    Some(outcome(&test(&folder, &[&args, behaviour].concat())))
+}
+
 #[test]
 fn retries_during_a_fault_are_no_chain() {
-    let Some(python) = interpreter() else { return };
-    let options = "-w echo --sim --seed 1 --node-count 2 --time-limit 12 --fault".split(' ');
-    let args: Vec<_> =
-        options.chain(["pause n1 at 1s for 8s", "--bin", python, "--", NODE, "retry"]).collect();
-
-    let (status, stdout) = outcome(&test(&folder("silence-retry"), &args));
+    let options = "--node-count 2 --time-limit 12";
+    let Some((status, stdout)) = test_with_fault(options, "pause n1 at 1s for 8s", &["retry"]) else {
+        return;
+    };
     assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
+fn an_earlier_fault_does_not_explain_a_timeout_in_a_chain() {
+    let (options, fault) =
+        ("--node-count 2 --time-limit 12 --availability total", "pause n1 at 1s for 100ms");
+    let Some((status, stdout)) = test_with_fault(options, fault, &["late_chain", "24000"]) else { return };
+    assert!(status == Some(UNKNOWN) && stdout.contains("for longer than a timeout"), "{stdout}");
+}
+
+#[test]
+fn slow_responses_do_not_hide_an_endless_exchange() {
+    let options = "--node-count 3 --concurrency 4n --rate 20 --time-limit 8";
+    assert_report(options, &["ping_and_delay"], UNKNOWN, &["without end", "ping"]);
 }
 
 #[test]

@@ -7,7 +7,7 @@
 //! - An *exchange*: nodes have not waited for long, and their messages go on while the clock is held. Messages that
 //!   timers or clients cause end then, however many they are.
 //! - A *chain*: as in an exchange, but a request is open, whose response can end the messages. The clock goes on, and the
-//!   test ends only if a request times out.
+//!   test ends only if a request times out, or if the messages go on after the response.
 //! - A *loop*: a node writes in turn after turn, and never waits.
 
 use std::collections::BTreeMap;
@@ -72,10 +72,12 @@ pub(super) struct Flood {
     charged: usize,
     /// Messages since all nodes last waited for a later time.
     restless: usize,
-    /// The time at which they last did so.
+    /// The time at which they last did so, or at which a fault last explained their messages.
     rested: Instant,
     /// Further messages since then, for which the clock was not held because a request was open.
     chained: usize,
+    /// The time of the first such message. Only requests that were open then can be the cause of the chain.
+    chain_start: Instant,
     /// The length of a chain during which a request has timed out.
     overdue: Option<usize>,
     /// Messages and steps at this instant.
@@ -210,11 +212,18 @@ impl Flood {
         }
 
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
-        let needs_hold =
-            |restless| restless > HOLD_AFTER && world.faults().iter().all(|fault| fault.to.is_some());
+        let has_fault = world.faults().iter().any(|fault| fault.to.is_none());
+        if self.chained == 0 {
+            self.chain_start = now;
+            if has_fault {
+                self.rested = now;
+            }
+        }
+
+        let needs_hold = |restless| restless > HOLD_AFTER && !has_fault;
         if needs_hold(self.restless) && self.hold.is_none() {
             self.examine_chain(world);
-            if has_long_wait(world, now) {
+            if has_long_wait(world, self.chain_start) {
                 self.chained += self.restless - (HOLD_AFTER - CHAIN_STEP);
                 self.restless = HOLD_AFTER - CHAIN_STEP;
             }
@@ -246,17 +255,12 @@ impl Flood {
     }
 
     /// Notes a timeout during a chain. The time of its messages may be the only cause, so the verdict is unknown.
-    ///
-    /// A fault explains the timeout of a request that began before its end.
     fn examine_chain(&mut self, world: &World) {
         if self.chained == 0 {
             return;
         }
-        let fault_ends = world.faults().iter().map(|fault| fault.to.unwrap_or(Instant::END));
-        let healed = fault_ends.max().unwrap_or_default();
         let has_timed_out = |Invocation { outcome, interval, .. }: &Invocation| {
             matches!(outcome, Outcome::Silence { .. })
-                && interval.invoked >= healed
                 && (self.rested..Instant::END).contains(&interval.completed)
         };
         // A missing response to `init` is a failure of the world.
@@ -286,10 +290,10 @@ impl Flood {
     }
 }
 
-/// Whether a node has not responded to `init`, or a client has waited for a [`LONG_WAIT`].
-fn has_long_wait(world: &World, now: Instant) -> bool {
+/// Whether a node has not responded to `init`, or a client still waits that had waited for a [`LONG_WAIT`] at this time.
+fn has_long_wait(world: &World, at: Instant) -> bool {
     let waits = |Invocation { interval, .. }: &Invocation| {
-        interval.completed == Instant::END && interval.invoked + LONG_WAIT <= now
+        interval.completed == Instant::END && interval.invoked + LONG_WAIT <= at
     };
     world.settings().node_numbers().any(|node| world.awaits_init(node)) || world.history().iter().any(waits)
 }

@@ -102,8 +102,27 @@ def on_echo_chain(calls):
 on_init_chain_first = on_echo_chain
 
 
+def on_echo_late_chain(calls):
+    if me["node_id"] == "n0" and not me.get("has_chained"):
+        time.sleep(2.9)
+        on_echo_chain(calls)
+
+
+def on_echo_ping_and_delay():
+    if me["node_id"] == "n2":
+        response = {"type": "echo_ok", "in_reply_to": request.pop("msg_id"), "echo": request["echo"]}
+        me["delayed"] = me.get("delayed", 0) + 1
+        threading.Timer(2 + me["delayed"] % 4 * 0.8, send, [message["src"]], response).start()
+    elif me["node_id"] == "n0":
+        on_echo_ping(1)
+
+
+def on_ping_ping_and_delay():
+    on_ping_ping(1)
+
+
 def on_echo_retry():
-    """Before each response, n0 calls a service again and again until n1 has answered a question."""
+    """Before each response, n0 calls a service again and again until n1 has responded to its request."""
     if me["node_id"] != "n0":
         return
     send("n1", type="question")
