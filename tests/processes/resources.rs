@@ -40,8 +40,8 @@ fn a_node_that_reaches_the_file_size_limit_is_unknown() {
 
 #[test]
 fn an_own_node_that_reaches_the_file_size_limit_is_unknown() {
-    // A new log has 72 KiB.
-    assert_unknown(&test_with_file_size_limit(128, "own", &[]));
+    // A new log has 72 KiB. At the default rate, a test of a second can have only reads, which write no log.
+    assert_unknown(&test_with_file_size_limit(128, "own", &["--rate", "100"]));
 }
 
 #[test]
