@@ -67,10 +67,9 @@ pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) ->
 
 /// Refuses faults that the driver cannot inject.
 pub(super) fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
-    let is_refused = |&&kind: &&Fault| !driver.can_inject(kind) && settings.has_fault(|fault| fault == kind);
     let is_armed =
         driver == Driver::RealTime && settings.planned_faults.iter().any(|fault| fault.action.is_armed());
-    let fault = match Fault::EVERY.iter().find(is_refused) {
+    let fault = match settings.find_fault(|kind| !driver.can_inject(kind)) {
         Some(fault) => format!("the fault {}", fault.name()),
         None if is_armed => "a kill between two writes".to_owned(),
         None => return Ok(()),

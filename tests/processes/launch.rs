@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::{folder, installed, messenger, run_text};
@@ -82,13 +82,20 @@ fn a_node_sees_the_variables_of_the_user_and_its_data_folder() {
     }
 }
 
+/// Builds a Go node that makes garbage. Returns `None` without Go.
+fn build_garbage_node(folder: &Path) -> Option<PathBuf> {
+    let node = folder.join("node");
+    let mut build = Command::new(installed(&["go"])?);
+    assert!(
+        build.args(["build", "-o"]).arg(&node).arg(format!("{NODES}/garbage.go")).status().unwrap().success()
+    );
+    Some(node)
+}
+
 #[test]
 fn a_go_node_repeats_with_other_variables_and_another_store() {
-    let Some(go) = installed(&["go"]) else { return };
     let folder = folder("go");
-    let node = folder.join("node");
-    let built = Command::new(go).args(["build", "-o"]).arg(&node).arg(format!("{NODES}/garbage.go")).status();
-    assert!(built.unwrap().success());
+    let Some(node) = build_garbage_node(&folder) else { return };
 
     let journals = [1, 6, 70, 200].map(|length| {
         let store = folder.join("s".repeat(length));
@@ -104,11 +111,8 @@ fn a_go_node_repeats_with_other_variables_and_another_store() {
 
 #[test]
 fn a_go_node_with_garbage_repeats_its_seed_with_stalls() {
-    let Some(go) = installed(&["go"]) else { return };
     let folder = folder("go-stalls");
-    let node = folder.join("node");
-    let built = Command::new(go).args(["build", "-o"]).arg(&node).arg(format!("{NODES}/garbage.go")).status();
-    assert!(built.unwrap().success());
+    let Some(node) = build_garbage_node(&folder) else { return };
 
     let journals = [0; 6].map(|_| {
         let stdout =

@@ -213,23 +213,8 @@ impl Flood {
 
         // During a fault, a correct node can retry without a pause, for example to get the lock of a paused node.
         let has_fault = world.faults().iter().any(|fault| fault.to.is_none());
-        if self.chained == 0 {
-            self.chain_start = now;
-            if has_fault {
-                self.rested = now;
-            }
-        }
-
-        let needs_hold = |restless| restless > HOLD_AFTER && !has_fault;
-        if needs_hold(self.restless) && self.hold.is_none() {
-            self.examine_chain(world);
-            if has_long_wait(world, self.chain_start) {
-                self.chained += self.restless - (HOLD_AFTER - CHAIN_STEP);
-                self.restless = HOLD_AFTER - CHAIN_STEP;
-            }
-        }
-
-        if needs_hold(self.restless) {
+        self.follow_chain(world, now, has_fault);
+        if self.restless > HOLD_AFTER && !has_fault {
             let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
             if due <= now + LATENCY_MIN && operations - hold.operations < HELD_OPERATIONS_MAX {
                 return now.max(due);
@@ -252,6 +237,25 @@ impl Flood {
             self.begin_instant(operations);
         }
         next
+    }
+
+    /// Moves messages from `restless` to `chained` while an open request can be their cause, so that the clock is not held.
+    fn follow_chain(&mut self, world: &World, now: Instant, has_fault: bool) {
+        if self.chained == 0 {
+            self.chain_start = now;
+            if has_fault {
+                self.rested = now;
+            }
+        }
+        if has_fault || self.restless <= HOLD_AFTER || self.hold.is_some() {
+            return;
+        }
+
+        self.examine_chain(world);
+        if has_long_wait(world, self.chain_start) {
+            self.chained += self.restless - (HOLD_AFTER - CHAIN_STEP);
+            self.restless = HOLD_AFTER - CHAIN_STEP;
+        }
     }
 
     /// Notes a timeout during a chain. The time of its messages may be the only cause, so the verdict is unknown.

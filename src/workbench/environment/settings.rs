@@ -192,6 +192,11 @@ impl Settings {
         Duration::from_micros(u64::try_from(stretched).unwrap_or(u64::MAX))
     }
 
+    /// Returns the first kind of fault that the test has and that matches.
+    pub(crate) fn find_fault(&self, matches: impl Fn(Fault) -> bool) -> Option<Fault> {
+        Fault::EVERY.iter().copied().find(|&kind| matches(kind) && self.has_fault(|fault| fault == kind))
+    }
+
     /// Whether the links of the test can have this kind of fault.
     pub(crate) const fn allows(&self, fault: Fault) -> bool {
         !(self.search.orders_links && matches!(fault, Fault::Duplicate | Fault::Reorder))
@@ -225,8 +230,7 @@ impl Settings {
         require_duration("time_limit", self.time_limit, Duration::ZERO)?;
         require_duration("latency.mean", self.latency.mean, Duration::ZERO)?;
         self.check_faults()?;
-        let is_refused = |&&kind: &&Fault| !self.allows(kind) && self.has_fault(|fault| fault == kind);
-        if let Some(fault) = Fault::EVERY.iter().find(is_refused) {
+        if let Some(fault) = self.find_fault(|kind| !self.allows(kind)) {
             require(false, "faults", "no duplicate and no reorder on ordered links", fault.name())?;
         }
 

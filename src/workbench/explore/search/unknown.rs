@@ -82,14 +82,19 @@ impl UnknownSeeds {
             if results.reasons.contains(&Reason::RealTime) { cause(results) } else { cause_of_lack(&kinds) };
         let is_new = self.add_seed(seed, cause, reason);
         *self.without_success.entry(kinds).or_default() += 1;
-        self.add_successes([]);
+        self.count_harmless();
         // The group of a harmless seed is removed at once.
         is_new && self.groups.iter().any(|group| group.seed == seed)
     }
 
-    /// Adds kinds of operations that have succeeded, and counts the harmless seeds again. These need no group.
+    /// Adds kinds of operations that have succeeded.
     fn add_successes(&mut self, kinds: impl IntoIterator<Item = String>) {
         self.succeeded.extend(kinds);
+        self.count_harmless();
+    }
+
+    /// Counts the harmless seeds again, and removes their groups.
+    fn count_harmless(&mut self) {
         let is_covered = |kinds: &[String]| kinds.iter().all(|kind| self.succeeded.contains(kind));
         let covered = self.without_success.iter().filter(|(kinds, _)| is_covered(kinds));
         self.harmless = covered.clone().map(|(_, count)| count).sum();

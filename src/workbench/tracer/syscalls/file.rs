@@ -50,15 +50,14 @@ impl Node {
         let tid = self.threads[index].tid;
         if let Ok(fd @ 0..) = i32::try_from(result)
             && may_change(call)
-            && self.correct_times(&paths::of_descriptor(tid, fd))
-            && let Some(folder) = file_name(tid, fd).parent()
         {
-            self.correct_times(folder);
-        }
-        if let Ok(fd @ 0..) = i32::try_from(result)
-            && may_change(call)
-        {
-            self.note_name(&file_name(tid, fd));
+            let name = file_name(tid, fd);
+            if self.correct_times(&paths::of_descriptor(tid, fd))
+                && let Some(folder) = name.parent()
+            {
+                self.correct_times(folder);
+            }
+            self.note_name(&name);
         }
         Action::Return(result)
     }

@@ -9,7 +9,7 @@ use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, to_arg};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
-use crate::workbench::tracer::threads::thread::NEVER;
+use crate::workbench::tracer::threads::thread::{NEVER, NO_SOCKET_TIMEOUT};
 
 const DNS_PORT: u16 = 53;
 
@@ -88,8 +88,8 @@ impl Node {
 
         // Any deadline but `NEVER` shows that the timeout has been read.
         thread.deadline = match memory::read_timeval(thread.tid, value) {
-            Some(timeout @ 1..) => self.clock.saturating_add(timeout).min(NEVER - 1),
-            _ => NEVER - 1,
+            Some(timeout @ 1..) => self.clock.saturating_add(timeout).min(NO_SOCKET_TIMEOUT),
+            _ => NO_SOCKET_TIMEOUT,
         };
         true
     }

@@ -5,7 +5,7 @@ use std::fs;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::thread::{NEVER, State, Thread, Wait};
+use super::thread::{NEVER, NO_SOCKET_TIMEOUT, State, Thread, Wait};
 use crate::time::Instant;
 use crate::workbench::history::Names;
 use crate::workbench::tracer::arch::{Call, int, uint};
@@ -170,9 +170,8 @@ impl Activity {
             == (other.verb, &other.object, &other.call, other.has_deadline())
     }
 
-    /// `NEVER - 1` is no deadline either: `set_socket_deadline` marks a socket without a timeout with it.
     const fn has_deadline(&self) -> bool {
-        self.deadline < NEVER - 1
+        self.deadline < NO_SOCKET_TIMEOUT
     }
 
     fn describe(&self, threads: usize, names: &Names) -> String {

@@ -72,8 +72,8 @@ impl Node {
         }
     }
 
-    /// Notes a call at which only some [scopes](crate::workbench::tracer::FilterScope) stop, or that does not matter. Returns whether its thread was
-    /// resumed.
+    /// Notes a call at which only some [scopes](crate::workbench::tracer::FilterScope) stop, or that does not matter.
+    /// Returns whether its thread was resumed.
     ///
     /// Such a stop has no other effect, so a test is the same in each scope without stalls.
     fn pass_optional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {

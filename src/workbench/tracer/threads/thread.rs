@@ -10,6 +10,9 @@ use crate::workbench::tracer::files::fifo::FifoEnds;
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
 pub(in crate::workbench::tracer) const NEVER: u64 = u64::MAX;
 
+/// The deadline of a call whose socket is known to have no timeout.
+pub(in crate::workbench::tracer) const NO_SOCKET_TIMEOUT: u64 = NEVER - 1;
+
 pub(in crate::workbench::tracer) struct Thread {
     pub(in crate::workbench::tracer) tid: Pid,
     /// The process that the thread belongs to.

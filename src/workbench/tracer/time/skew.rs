@@ -2,7 +2,7 @@
 
 use super::vdso::ClockPage;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::threads::thread::{NEVER, State, Wait};
+use crate::workbench::tracer::threads::thread::{NO_SOCKET_TIMEOUT, State, Wait};
 
 impl Node {
     /// Lets the date jump to the offset of the active faults. Waits keep their deadlines.
@@ -42,8 +42,7 @@ impl Node {
         let waiting =
             self.threads.iter_mut().filter(|thread| !matches!(thread.state, State::Held(Wait::Stall)));
         for deadline in waiting.map(|thread| &mut thread.deadline).chain(self.timers.deadlines()) {
-            // A socket without a timeout has the deadline before `NEVER`.
-            if *deadline < NEVER - 1 {
+            if *deadline < NO_SOCKET_TIMEOUT {
                 *deadline = deadline.saturating_add_signed(-gain);
             }
         }
