@@ -5,6 +5,8 @@ use std::net::{TcpListener, UdpSocket};
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixListener};
 
+use serde_json::json;
+
 use crate::support::{folder, interpreter, messenger, run};
 use crate::workbench::{outcome, test};
 
@@ -144,6 +146,34 @@ fn an_earlier_fault_does_not_explain_a_timeout_in_a_chain() {
         ("--node-count 2 --time-limit 12 --availability total", "pause n1 at 1s for 100ms");
     let Some((status, stdout)) = test_with_fault(options, fault, &["late_chain", "24000"]) else { return };
     assert!(status == Some(UNKNOWN) && stdout.contains("for longer than a timeout"), "{stdout}");
+}
+
+/// Checks that a test of two nodes is valid. Each operation has a time, a node, and the number of calls that it causes.
+#[track_caller]
+fn assert_chains_are_valid(name: &str, operations: &[(&str, usize, usize)], faults: &[&str]) {
+    let Some(python) = interpreter() else { return };
+    let operations = operations
+        .iter()
+        .map(|(at, node, calls)| json!({"at": at, "worker": node, "f": "echo", "value": calls.to_string()}));
+    let plan = json!({"workload": "echo", "nodes": 2, "faults": faults, "operations": operations.collect::<Vec<_>>()});
+    let folder = folder(name);
+    let path = folder.join("plan.json");
+    fs::write(&path, plan.to_string()).unwrap();
+
+    let args = ["--sim", "--plan", path.to_str().unwrap(), "--bin", python, "--", NODE, "planned"];
+    let (status, stdout) = outcome(&test(&folder, &args));
+    assert_eq!(status, Some(0), "{stdout}");
+}
+
+#[test]
+fn two_long_chains_in_a_row_are_not_endless() {
+    assert_chains_are_valid("silence-two-chains", &[("0s", 0, 25_000), ("1.8s", 1, 20_000)], &[]);
+}
+
+#[test]
+fn a_request_that_a_kill_has_lost_is_no_timeout_of_a_chain() {
+    let operations = [("0s", 1, 0), ("2s", 0, 35_000), ("7s", 1, 1)];
+    assert_chains_are_valid("silence-chain-after-kill", &operations, &["kill n1 at 0.5s for 0.5s"]);
 }
 
 #[test]

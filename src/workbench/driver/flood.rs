@@ -16,6 +16,7 @@ use serde::Deserialize;
 
 use crate::json::text::excerpt;
 use crate::time::{Duration, Instant};
+use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::BodyHeader;
 use crate::workbench::history::{Invocation, Outcome};
 use crate::workbench::text::format::thousands;
@@ -47,7 +48,7 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 /// Messages of such a chain between two examinations of the requests.
 const CHAIN_STEP: usize = 1_000;
 
-/// Maximum steps while the clock is held.
+/// Maximum steps while the clock is held, unless a request is open. Its calls may be as many as fit into its timeout.
 const HELD_STEPS_MAX: usize = 10_000;
 
 /// Operations after which a held clock continues. Clients without a rate never wait.
@@ -76,7 +77,7 @@ pub(super) struct Flood {
     rested: Instant,
     /// Further messages since then, for which the clock was not held because a request was open.
     chained: usize,
-    /// The time of the first such message. Only requests that were open then can be the cause of the chain.
+    /// The time of the first such message. Only requests that had waited for a [`LONG_WAIT`] then keep the clock going.
     chain_start: Instant,
     /// The length of a chain during which a request has timed out.
     overdue: Option<usize>,
@@ -96,6 +97,8 @@ pub(super) struct Flood {
 struct Hold {
     steps: usize,
     operations: usize,
+    /// Maximum further steps.
+    steps_max: usize,
 }
 
 /// Consecutive turns in which a node wrote much and did not wait.
@@ -156,7 +159,7 @@ impl Flood {
         if let Some(messages) = self.overdue {
             return self.fail_for_chain(world, messages);
         }
-        let is_endless = self.hold.is_some_and(|hold| self.steps - hold.steps > HELD_STEPS_MAX);
+        let is_endless = self.hold.is_some_and(|hold| self.steps - hold.steps > hold.steps_max);
         if is_endless || self.messages > self.messages_max(world) {
             let (node, kind) = self.most_frequent(|_| true).unwrap_or((node, String::new()));
             let reason = format!(
@@ -215,7 +218,14 @@ impl Flood {
         let has_fault = world.faults().iter().any(|fault| fault.to.is_none());
         self.follow_chain(world, now, has_fault);
         if self.restless > HOLD_AFTER && !has_fault {
-            let hold = *self.hold.get_or_insert(Hold { steps: self.steps, operations });
+            let hold = *self.hold.get_or_insert_with(|| {
+                let is_served = world.history().iter().all(Invocation::is_complete);
+                Hold {
+                    steps: self.steps,
+                    operations,
+                    steps_max: if is_served { HELD_STEPS_MAX } else { 2 * MESSAGES_MAX },
+                }
+            });
             if due <= now + LATENCY_MIN && operations - hold.operations < HELD_OPERATIONS_MAX {
                 return now.max(due);
             }
@@ -263,9 +273,10 @@ impl Flood {
         if self.chained == 0 {
             return;
         }
-        let has_timed_out = |Invocation { outcome, interval, .. }: &Invocation| {
-            matches!(outcome, Outcome::Silence { .. })
-                && (self.rested..Instant::END).contains(&interval.completed)
+        let has_timed_out = |request: &Invocation| {
+            matches!(request.outcome, Outcome::Silence { .. })
+                && (self.rested..Instant::END).contains(&request.interval.completed)
+                && !is_lost_in_crash(world, request)
         };
         // A missing response to `init` is a failure of the world.
         if world.failure().is_some() || world.history().iter().any(has_timed_out) {
@@ -300,4 +311,15 @@ fn has_long_wait(world: &World, at: Instant) -> bool {
         interval.completed == Instant::END && interval.invoked + LONG_WAIT <= at
     };
     world.settings().node_numbers().any(|node| world.awaits_init(node)) || world.history().iter().any(waits)
+}
+
+/// Whether the node of a request was down while the request was open.
+fn is_lost_in_crash(world: &World, Invocation { node, interval, .. }: &Invocation) -> bool {
+    world.faults().iter().any(|fault| {
+        matches!(fault.action.fault(), Fault::Kill | Fault::PowerLoss | Fault::StrictPowerLoss)
+            && !fault.is_armed
+            && fault.nodes.contains(node)
+            && fault.from < interval.completed
+            && fault.to.is_none_or(|to| to > interval.invoked)
+    })
 }

@@ -108,6 +108,13 @@ def on_echo_late_chain(calls):
         on_echo_chain(calls)
 
 
+def on_echo_planned():
+    """Makes as many calls as the request says. With 0, it sleeps instead."""
+    me["has_chained"] = False
+    on_echo_chain(request["echo"])
+    time.sleep(request["echo"] == "0")
+
+
 def on_echo_ping_and_delay():
     if me["node_id"] == "n2":
         response = {"type": "echo_ok", "in_reply_to": request.pop("msg_id"), "echo": request["echo"]}
