@@ -141,7 +141,7 @@ impl Draw<'_> {
     /// Moves the busiest node to the front: for half of the varied faults, and in a scenario for two thirds.
     fn aim(&mut self, nodes: &mut [usize]) {
         let is_aimed = match self.options.scenario {
-            Scenario::Mixed => self.options.varies_faults && self.rng.bool(),
+            Scenario::Mixed | Scenario::Contention => self.options.varies_faults && self.rng.bool(),
             _ => self.rng.u8(..3) > 0,
         };
         if is_aimed && let Some(index) = nodes.iter().position(|&node| node == self.busiest) {

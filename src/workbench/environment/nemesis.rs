@@ -387,7 +387,7 @@ fn shapes(settings: &Settings) -> &'static [Shape] {
     }
 
     match settings.search.scenario {
-        Scenario::Mixed | Scenario::StaleLeader => {}
+        Scenario::Mixed | Scenario::StaleLeader | Scenario::Contention => {}
         Scenario::Takeovers => return &[Shape::Halves],
         Scenario::RestartingBridge => return &[Shape::Bridge],
     }

@@ -1,4 +1,4 @@
-//! Combinations of faults for replication with a leader or with quorums.
+//! Combinations of faults for replication with a leader or with quorums, and for races between threads.
 //!
 //! Independent draws seldom give such a combination, and further faults would hide its effect.
 
@@ -19,6 +19,8 @@ pub(crate) enum Scenario {
     RestartingBridge,
     /// One node at a time is paused or has a wrong clock, and operations are many, so a deposed leader gets requests.
     StaleLeader,
+    /// Few nodes get many requests at once, and their threads stall, so that several wait for one lock.
+    Contention,
 }
 
 impl Scenario {
@@ -33,6 +35,11 @@ impl Scenario {
             9..13 if has_pauses => Self::StaleLeader,
             _ => Self::Mixed,
         }
+    }
+
+    /// The same for a workload that needs no leader.
+    pub(crate) fn draw_without_leader(kinds: &[Fault], rng: &mut Rng) -> Self {
+        if kinds.contains(&Fault::Stall) && rng.u8(..8) == 0 { Self::Contention } else { Self::Mixed }
     }
 
     /// Draws at least one of these kinds. A fault can hide the effect of another, so most tests lack most kinds.
@@ -56,7 +63,8 @@ impl Scenario {
             (Self::Mixed, kind) if kind.kills() => 1.6 * base,
             (Self::Mixed, _) => base,
             (Self::Takeovers | Self::RestartingBridge, Fault::Partition)
-            | (Self::StaleLeader, Fault::Pause) => 1.0,
+            | (Self::StaleLeader, Fault::Pause)
+            | (Self::Contention, Fault::Stall) => 1.0,
             (Self::Takeovers, Fault::Duplicate) => 0.6,
             (Self::RestartingBridge, kind) if kind.kills() => 1.0,
             (Self::StaleLeader, Fault::Clock | Fault::Stall) => 0.5,

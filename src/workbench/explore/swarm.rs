@@ -67,8 +67,7 @@ impl Swarm {
         let rng_for = |setting: u64| Rng::with_seed(mix(seed ^ mix(setting)));
 
         let kinds = if self.drawn.subset_of_faults { &self.fixed.faults } else { self.drawn.faults };
-        let scenario =
-            if self.has_scenarios() { Scenario::draw(kinds, &mut rng_for(7)) } else { Scenario::Mixed };
+        let scenario = self.scenario(kinds, &mut rng_for(7));
         let choices = Choices::of(scenario);
 
         if self.drawn.nodes {
@@ -110,9 +109,15 @@ impl Swarm {
         settings
     }
 
-    /// Whether the tests can have quorums, and the seed determines the pace of their faults.
-    fn has_scenarios(&self) -> bool {
-        self.workload.may_need_a_leader() && self.drawn.pace && (self.drawn.nodes || self.fixed.nodes >= 3)
+    /// Draws a scenario whose settings the seed determines.
+    fn scenario(&self, kinds: &[Fault], rng: &mut Rng) -> Scenario {
+        let Drawn { nodes, rate, pace, time_limit, .. } = self.drawn;
+        let has_quorums = nodes || self.fixed.nodes >= 3;
+        match self.workload.may_need_a_leader() {
+            true if pace && has_quorums => Scenario::draw(kinds, rng),
+            false if pace && rate && time_limit => Scenario::draw_without_leader(kinds, rng),
+            _ => Scenario::Mixed,
+        }
     }
 }
 
@@ -158,6 +163,13 @@ impl Choices {
                 seconds: &[6, 12],
                 operations: 200.0..=400.0,
                 latencies: &[10, 30, 100],
+            },
+            Scenario::Contention => Self {
+                nodes: &[1, 2, 3],
+                clients_per_node: &[6],
+                seconds: &[1, 2],
+                operations: 400.0..=600.0,
+                latencies: &[0, 1, 10],
             },
         }
     }
