@@ -1,4 +1,4 @@
-//! The ids of processes and the times of files in virtual time.
+//! The ids of processes, and the times of files and loops in virtual time.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,6 +22,21 @@ fn run_before_echo(python: &str, folder: &Path, statements: &str, options: &[&st
     let script = format!("import json, os, sys\nos.chdir(sys.argv[1])\n{statements}{ECHO}");
     let program = ["--bin", python, "--", "-c", &script, folder.to_str().unwrap()];
     assert_valid(folder, &[&["-w", "echo", "--sim", "--time-limit", "1"], options, &program].concat());
+}
+
+#[test]
+fn a_program_that_calibrates_itself_in_its_start_computes_for_long_only_once() {
+    const CALIBRATE: &str = "
+import time
+def steps_in_five_microseconds(steps=1):
+    start = time.monotonic_ns()
+    sum(range(steps))
+    return steps if time.monotonic_ns() - start > 5000 else steps_in_five_microseconds(2 * steps)
+steps_in_five_microseconds()
+assert max(steps_in_five_microseconds() for _ in range(300)) == 1";
+
+    let Some(python) = interpreter() else { return };
+    run_before_echo(python, &folder("calibration"), CALIBRATE, &["--node-count", "1"]);
 }
 
 #[test]

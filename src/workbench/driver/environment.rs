@@ -24,10 +24,15 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    pub(super) fn new(program: &Program) -> Self {
-        let link = link_to(&program.data).ok();
+    /// `link` is a path from [`new_link`] that no running test has.
+    pub(super) fn new(program: &Program, link: PathBuf) -> Self {
+        let link = create_link(&link, &program.data).is_ok().then_some(link);
         let data = link.as_ref().unwrap_or(&program.data).clone();
         Self { program: Program { data, ..program.clone() }, link }
+    }
+
+    pub(super) const fn has_link(&self) -> bool {
+        self.link.is_some()
     }
 
     /// Creates the data folder of a node, and the command that starts the node.
@@ -54,12 +59,15 @@ impl Drop for Environment {
     }
 }
 
-/// Creates a folder and a link to it. The link is not in `TMPDIR`, whose length differs between shells.
-fn link_to(folder: &Path) -> io::Result<PathBuf> {
-    let link = PathBuf::from(format!("/tmp/messenger-data-{:016x}", fastrand::u64(..)));
+/// Returns a random path for a link. It is not in `TMPDIR`, whose length differs between shells.
+pub(super) fn new_link() -> PathBuf {
+    format!("/tmp/messenger-data-{:016x}", fastrand::u64(..)).into()
+}
+
+/// Creates a folder and a link to it.
+fn create_link(link: &Path, folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
-    symlink(path::absolute(folder)?, &link)?;
-    Ok(link)
+    symlink(path::absolute(folder)?, link)
 }
 
 fn append_to_variable(command: &mut Command, name: &str, suffix: &str) {

@@ -20,14 +20,16 @@ impl Injector {
     pub(super) fn new(settings: &Settings, program: &Program) -> io::Result<Self> {
         let mut by_node = BTreeMap::new();
         for node in settings.node_numbers() {
-            let mut faults =
-                Faults::new(&program.data_folder(node)?, node_seed(!settings.seed, node, Instant::START))?;
+            let [seed, boot_seed] = [settings.seed, settings.search.start_seed.unwrap_or(settings.seed)]
+                .map(|seed| node_seed(!seed, node, Instant::START));
+            let mut faults = Faults::new(&program.data_folder(node)?, seed, boot_seed)?;
             if settings.has_fault(|fault| fault == Fault::StrictPowerLoss) {
                 faults.watch_disk(Loss::DataAndNames);
             } else if settings.has_fault(|fault| fault == Fault::PowerLoss) {
                 faults.watch_disk(Loss::Data);
             }
             faults.may_stall = settings.has_fault(|fault| fault == Fault::Stall);
+            faults.delays_monitor = settings.search.start_seed.is_some();
             by_node.insert(node, faults);
         }
         Ok(Self { by_node })

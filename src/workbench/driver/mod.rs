@@ -14,6 +14,8 @@ mod injection;
 mod last_lines;
 #[cfg(unix)]
 mod load;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod originals;
 #[cfg(unix)]
 pub mod processes;
 #[cfg(unix)]

@@ -8,10 +8,11 @@ use std::sync::LazyLock;
 use std::{fs, io, thread};
 
 use super::LINE_MAX;
-use super::environment::{Environment, HARDWARE_RANDOM_NOTE};
+use super::environment::{Environment, HARDWARE_RANDOM_NOTE, new_link};
 use super::flood::{Flood, TurnEnd};
 use super::init_hint::Written;
 use super::injection::{self, Injector};
+pub(crate) use super::originals::Originals;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
@@ -21,7 +22,9 @@ use crate::wire::lines::{LineBuffer, NextLine};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
-use crate::workbench::tracer::{FilterScope, Tracer, sleeper};
+#[cfg(feature = "cli")]
+pub(crate) use crate::workbench::tracer::allow_clock_trap;
+use crate::workbench::tracer::{ClockTrap, FilterScope, Reach, Tracer, sleeper};
 use crate::workbench::verdict::lacks_responses;
 use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
@@ -84,26 +87,46 @@ fn explain(error: &io::Error) -> String {
 pub fn run(
     world: &mut World,
     program: &Program,
+    each_turn: impl FnMut(&World, Instant),
+) -> io::Result<Ending> {
+    run_with(world, program, None, each_turn)
+}
+
+/// Like [`run`]. With `originals`, a test that has a start seed begins with copies, and fails if a node cannot be copied.
+///
+/// All tests of the same originals need the same path for their data, because a program may resolve it in its start.
+pub(crate) fn run_with(
+    world: &mut World,
+    program: &Program,
+    mut originals: Option<&mut Originals>,
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
     let nodes = world.settings().node_numbers();
+    let (seed, start_seed) = (world.settings().seed, world.settings().search.start_seed);
+    let link = originals.as_ref().map_or_else(new_link, |originals| originals.link.clone());
     world.event_log().shows_stderr = program.shows_stderr;
     let mut test = Test {
         program,
-        seed: world.settings().seed,
-        tracer: Tracer::new(nodes.end, world.settings().seed, injection::scope(world))?,
-        environment: Environment::new(program),
+        seed,
+        tracer: Tracer::new(nodes.end, start_seed.unwrap_or(seed), injection::scope(world))?,
+        environment: Environment::new(program, link),
         injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
         flood: Flood::default(),
+        // This is last, because the tracer starts a thread.
+        trap: ClockTrap::set(),
     };
     for node in nodes.clone() {
         test.outputs.insert(node, Output::new(program, node)?);
-        test.start(node, world)?;
+        match start_seed {
+            Some(start_seed) => test.start_ahead(node, start_seed, originals.as_deref_mut(), world)?,
+            None => test.start(node, seed, world)?,
+        }
     }
 
     let result = test.drive(world, &mut each_turn);
+    test.trap.release();
     let result = result.and_then(|()| test.examine_silence(world));
     for output in test.outputs.values_mut() {
         output.stderr.end_line(test.now, world);
@@ -130,6 +153,7 @@ struct Test<'a> {
     outputs: BTreeMap<usize, Output>,
     now: Instant,
     flood: Flood,
+    trap: ClockTrap,
 }
 
 /// What a node wrote.
@@ -178,10 +202,11 @@ fn is_excused(world: &World) -> bool {
 }
 
 impl Test<'_> {
-    fn start(&mut self, node: usize, world: &World) -> io::Result<()> {
+    fn start(&mut self, node: usize, seed: u64, world: &World) -> io::Result<()> {
         let command = self.environment.command(node)?;
-        if let Err(error) = self.tracer.start(node, &command, node_seed(self.seed, node, self.now)) {
+        if let Err(error) = self.tracer.start(node, &command, node_seed(seed, node, self.now)) {
             // Start the program without a tracer to get the system's error for this program.
+            self.trap.release();
             return Err(self.program.spawn(node).err().unwrap_or(error));
         }
 
@@ -193,6 +218,56 @@ impl Test<'_> {
         output.started = self.now;
         output.lines = LineBuffer::new(LINE_MAX);
         output.written = Written::default();
+        Ok(())
+    }
+
+    /// Runs the start of a node until it waits. It has no input meanwhile, so nothing of the test can change the start.
+    fn start_ahead(
+        &mut self,
+        node: usize,
+        start_seed: u64,
+        originals: Option<&mut Originals>,
+        world: &World,
+    ) -> io::Result<()> {
+        match originals {
+            Some(originals) => self.copy(node, start_seed, originals, world)?,
+            None => self.start(node, start_seed, world)?,
+        }
+        self.tracer.settle_ahead(node)?;
+        if let Some(started) = &mut self.tracer.nodes[node] {
+            started.begin_test(node_seed(self.seed, node, self.now));
+        }
+        Ok(())
+    }
+
+    /// Makes a node a copy of its original. Starts the original if there is none.
+    fn copy(
+        &mut self,
+        node: usize,
+        start_seed: u64,
+        originals: &mut Originals,
+        world: &World,
+    ) -> io::Result<()> {
+        if !self.environment.has_link() {
+            return Err(io::Error::other("no link to its data folder can be created in /tmp"));
+        }
+
+        let conditions = self.tracer.conditions(node);
+        let original = if let Some(original) = originals.take(&conditions) {
+            original
+        } else {
+            self.start(node, start_seed, world)?;
+            self.tracer.settle_ahead(node)?;
+            let original = self.tracer.take_original(node)?;
+            self.injector.kill(self.tracer.nodes[node].take(), node);
+            original
+        };
+
+        self.tracer.copy(node, &self.environment.command(node)?, &original)?;
+        originals.keep(conditions, original);
+        if let Some(copy) = &mut self.tracer.nodes[node] {
+            self.injector.attach(copy, node, world);
+        }
         Ok(())
     }
 
@@ -228,7 +303,7 @@ impl Test<'_> {
             self.now = next;
             self.tracer.advance(self.now);
             world.handle_timeout(self.now);
-            each_turn(world, self.now);
+            self.trap.run_now_and_then(|| each_turn(world, self.now));
         }
         Ok(())
     }
@@ -236,7 +311,7 @@ impl Test<'_> {
     fn apply(&mut self, command: ProcessCommand, world: &mut World) -> io::Result<()> {
         match command {
             ProcessCommand::Kill(node) => self.kill(node, world),
-            ProcessCommand::Start(node) => self.start(node, world)?,
+            ProcessCommand::Start(node) => self.start(node, self.seed, world)?,
             ProcessCommand::Pause(node) => self.set_paused(node, true),
             ProcessCommand::Resume(node) => self.set_paused(node, false),
             ProcessCommand::LosePower(node, loss) => self.injector.lose_power(node, loss, world),
@@ -300,6 +375,7 @@ impl Test<'_> {
         for (fault, count) in node.faults.take_effects().into_iter().filter(|&(_, count)| count > 0) {
             world.note_effect(number, fault, count);
         }
+        world.waits_mut().reaches_machine |= node.reach == Reach::Machine;
         let output = self.outputs.get_mut(&number).expect("each node has one");
         let mut line_count = 0;
         for (stderr, stdout) in node.pipes.parts() {

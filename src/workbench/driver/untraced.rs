@@ -25,3 +25,29 @@ pub fn check() -> Result<(), String> {
 pub fn run(_: &mut World, _: &Program, _: impl FnMut(&World, Instant)) -> io::Result<Ending> {
     check().map_err(io::Error::other).map(|()| Ending::default())
 }
+
+/// This system has no started nodes to copy.
+#[cfg(feature = "cli")]
+#[derive(Default)]
+pub(crate) struct Originals {}
+
+#[cfg(feature = "cli")]
+impl Originals {
+    #[allow(clippy::unused_self, reason = "other systems have originals")]
+    pub(crate) const fn has_long_start(&self) -> bool {
+        false
+    }
+}
+
+#[cfg(feature = "cli")]
+pub(crate) fn run_with(
+    world: &mut World,
+    program: &Program,
+    _: Option<&mut Originals>,
+    each_turn: impl FnMut(&World, Instant),
+) -> io::Result<Ending> {
+    run(world, program, each_turn)
+}
+
+#[cfg(feature = "cli")]
+pub(crate) const fn allow_clock_trap() {}

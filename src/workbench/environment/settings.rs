@@ -136,6 +136,10 @@ pub struct SearchOptions {
     pub requires_progress: bool,
     /// Messages from one node to another arrive in order and at most once, as over TCP. Faults can still drop them.
     pub orders_links: bool,
+    /// The seed of all that a program in virtual time sees before its first input: random bytes, its ids and the date.
+    ///
+    /// Tests with one start seed can share the starts of their nodes. With `None`, `init` arrives during the start.
+    pub start_seed: Option<u64>,
     pub(crate) scenario: Scenario,
 }
 
@@ -165,6 +169,15 @@ pub struct InvalidSetting {
 }
 
 impl Settings {
+    /// Changes the seed. A test with another seed has its own start.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) const fn set_seed(&mut self, seed: u64) {
+        if seed != self.seed {
+            self.seed = seed;
+            self.search.start_seed = None;
+        }
+    }
+
     /// Whether the test can have a fault of a kind that matches.
     pub(crate) fn has_fault(&self, matches: impl Fn(Fault) -> bool) -> bool {
         let planned = self.planned_faults.iter().map(|planned| planned.action.fault());

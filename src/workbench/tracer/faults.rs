@@ -28,6 +28,8 @@ pub(crate) struct Faults {
     rng: Rng,
     /// Whether the test has stalls.
     pub(crate) may_stall: bool,
+    /// Whether Go's monitor sleeps longer during a stall. A plan without a start seed has to keep its order of threads.
+    pub(crate) delays_monitor: bool,
     /// The longest stall of a thread, in nanoseconds.
     stall_max: u64,
     /// Whether the node has not responded to `init`. Then it does not stall, because that would use up its time.
@@ -54,11 +56,11 @@ pub(crate) struct Faults {
 
 impl Faults {
     /// Returns the state of a node without an active fault.
-    pub(crate) fn new(folder: &Path, seed: u64) -> io::Result<Self> {
+    pub(crate) fn new(folder: &Path, seed: u64, boot_seed: u64) -> io::Result<Self> {
         Ok(Self {
             folder: folder.canonicalize()?,
             rng: Rng::with_seed(seed),
-            boot: Boot::first(seed),
+            boot: Boot::first(boot_seed),
             ..Self::default()
         })
     }
@@ -162,6 +164,16 @@ impl Faults {
     pub(super) fn draw_stall(&mut self, chance: f64) -> Option<u64> {
         let stalls = self.stall_max > 0 && !self.is_starting && self.rng.f64() < chance;
         stalls.then(|| self.rng.u64(1..=self.stall_max))
+    }
+
+    /// Makes the next draw if it gives no stall, and returns whether it did so.
+    pub(super) fn skips_stall(&mut self, chance: f64) -> bool {
+        let before = self.rng.clone();
+        let stalls = self.draw_stall(chance).is_some();
+        if stalls {
+            self.rng = before;
+        }
+        !stalls
     }
 
     pub(super) const fn count_stall(&mut self) {

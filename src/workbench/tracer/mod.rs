@@ -11,6 +11,7 @@
 
 mod action;
 mod arch;
+mod copy;
 mod disk;
 mod faults;
 mod files;
@@ -31,11 +32,16 @@ use std::process::Command;
 
 use nix::unistd::Pid;
 
+pub(crate) use self::copy::Original;
 pub(crate) use self::faults::Faults;
 pub(crate) use self::files::connections::are_connected;
-use self::ids::Ids;
+use self::ids::{Ids, Numbering};
 pub(crate) use self::launch::stub::sleeper;
-pub(crate) use self::node::Node;
+use self::node::Start;
+pub(crate) use self::node::{Node, Reach};
+pub(crate) use self::ptrace::clock_trap::ClockTrap;
+#[cfg(feature = "cli")]
+pub(crate) use self::ptrace::clock_trap::allow_clock_trap;
 use self::ptrace::filter::filter;
 pub(crate) use self::ptrace::filter::{FilterScope, TracedWrites};
 use self::ptrace::processor::Processor;
@@ -55,6 +61,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The nodes of a test. The tracer belongs to the OS thread that created it.
 pub(crate) struct Tracer {
     pub(crate) nodes: Vec<Option<Node>>,
+    /// The seed of the epochs and ids.
+    seed: u64,
+    scope: FilterScope,
     now: Instant,
     /// The latest time that a node has seen, in nanoseconds. As on one machine, no node sees an earlier time.
     clock: u64,
@@ -70,11 +79,23 @@ pub(crate) struct Tracer {
     _processor: Option<Processor>,
 }
 
+/// What a program can see of the tracer during its start. Starts under equal conditions give equal nodes.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Conditions {
+    number: usize,
+    seed: u64,
+    scope: FilterScope,
+    clock: u64,
+    numbering: Numbering,
+}
+
 impl Tracer {
     pub(crate) fn new(nodes: usize, seed: u64, scope: FilterScope) -> io::Result<Self> {
         let processor = Processor::take();
         Ok(Self {
             nodes: (0..nodes).map(|_| None).collect(),
+            seed,
+            scope,
             now: Instant::START,
             clock: 0,
             epochs: Epochs::new(seed),
@@ -90,16 +111,36 @@ impl Tracer {
     /// Starts a program as a node, and kills the node's earlier processes.
     pub(crate) fn start(&mut self, number: usize, command: &Command, seed: u64) -> io::Result<()> {
         self.nodes[number] = None;
-        self.nodes[number] = Some(Node::start(
-            command,
-            number as u64,
-            seed,
-            self.epochs,
-            self.ids.clone(),
-            &self.filter,
-            nanos(self.now),
-        )?);
+        self.nodes[number] = Some(Node::start(self.start_of(number, command, seed), &self.filter)?);
         Ok(())
+    }
+
+    /// Lets a new node run until it waits, before the test begins.
+    pub(crate) fn settle_ahead(&mut self, number: usize) -> io::Result<()> {
+        self.nodes[number].as_mut().expect("it has started").effort.starts_ahead = true;
+        self.settle(number)
+    }
+
+    /// Keeps a node that waits after its start, for copies. The node cannot run afterwards, also not after an error.
+    pub(crate) fn take_original(&mut self, number: usize) -> io::Result<Original> {
+        Original::take(self.nodes[number].as_mut().expect("it has started"))
+    }
+
+    /// Makes a copy a node, in place of a [`start`](Self::start) with the [`Conditions`] of the original's start.
+    pub(crate) fn copy(&mut self, number: usize, command: &Command, original: &Original) -> io::Result<()> {
+        self.nodes[number] = None;
+        self.nodes[number] = Some(original.copy(self.start_of(number, command, 0))?);
+        Ok(())
+    }
+
+    /// The conditions of the next start of a node, at the beginning of a test.
+    pub(crate) fn conditions(&self, number: usize) -> Conditions {
+        let Self { seed, scope, clock, .. } = *self;
+        Conditions { number, seed, scope, clock, numbering: self.ids.numbering() }
+    }
+
+    fn start_of<'a>(&self, number: usize, command: &'a Command, seed: u64) -> Start<'a> {
+        Start { command, number, seed, epochs: self.epochs, ids: self.ids.clone(), now: nanos(self.now) }
     }
 
     /// Lets a node run until it waits.

@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 use super::faults::Faults;
 use super::files::connections::Connections;
 use super::files::descriptors::Descriptors;
+use super::files::inodes::PipeInodes;
 use super::files::pipes::Pipes;
 use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
@@ -30,6 +31,7 @@ pub(crate) struct Node {
     pub(super) main: Pid,
     pub(crate) pipes: Pipes,
     pub(super) descriptors: Descriptors,
+    pub(super) pipe_inodes: PipeInodes,
     pub(super) connections: Connections,
     /// The exit status of the node's first process.
     pub(crate) status: Option<ExitStatus>,
@@ -37,6 +39,7 @@ pub(crate) struct Node {
     pub(crate) unsupported: Option<String>,
     /// Whether a program of the node takes random numbers from the processor.
     pub(crate) uses_hardware_random: bool,
+    pub(crate) reach: Reach,
     pub(crate) is_paused: bool,
     /// The threads, in the order of their starts.
     pub(super) threads: Vec<Thread>,
@@ -67,8 +70,29 @@ pub(crate) struct Node {
     pub(crate) faults: Faults,
 }
 
+/// The widest part of the machine that a node has changed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reach {
+    Memory,
+    DataFolder,
+    /// Other files, or sockets with an address. Other tests can see these.
+    Machine,
+}
+
+/// What a node has before its program runs.
+pub(super) struct Start<'a> {
+    pub(super) command: &'a Command,
+    pub(super) number: usize,
+    /// The seed of its random bytes.
+    pub(super) seed: u64,
+    pub(super) epochs: Epochs,
+    pub(super) ids: Ids,
+    /// The time of the test, in nanoseconds.
+    pub(super) now: u64,
+}
+
 /// What the tracer has seen of the scheduler of a Go program.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct GoScheduler {
     /// Whether the running thread has waited for an epoll instance before its turn.
     pub(super) follows_poll: bool,
@@ -83,27 +107,28 @@ impl Node {
     ///
     /// # Errors
     /// If the program cannot be started or traced.
-    pub(super) fn start(
-        command: &Command,
-        number: u64,
-        seed: u64,
-        epochs: Epochs,
-        ids: Ids,
-        filter: &[[u8; 8]],
-        now: u64,
-    ) -> io::Result<Self> {
-        let (mut child, main) = launch(command, filter)?;
-        let pipes = Pipes::take(&mut child)?;
-        ids.add(main);
+    pub(super) fn start(start: Start<'_>, filter: &[[u8; 8]]) -> io::Result<Self> {
+        let (mut child, main) = launch(start.command, filter)?;
+        let mut node = Self::new(main, Pipes::take(&mut child)?, start)?;
+        node.ids.add(main);
+        node.begin_program(main)?;
+        node.make_ready(0, Resume::Continue);
+        Ok(node)
+    }
 
-        let mut node = Self {
+    /// Returns a node with one stopped thread.
+    pub(super) fn new(main: Pid, pipes: Pipes, start: Start<'_>) -> io::Result<Self> {
+        let Start { command, number, seed, epochs, ids, now } = start;
+        Ok(Self {
             main,
-            descriptors: Descriptors::new(pipes.stdin_inode()?, number),
+            descriptors: Descriptors::new(pipes.stdin_inode()?, number as u64),
+            pipe_inodes: PipeInodes::default(),
             connections: Connections::default(),
             pipes,
             status: None,
             unsupported: None,
             uses_hardware_random: false,
+            reach: Reach::Memory,
             is_paused: false,
             threads: vec![Thread::new(main, main, main)],
             early: Vec::new(),
@@ -124,11 +149,16 @@ impl Node {
             file_times: FileTimes::new(command),
             rng: Rng::with_seed(seed),
             faults: Faults::default(),
-        };
+        })
+    }
 
-        node.begin_program(main)?;
-        node.make_ready(0, Resume::Continue);
-        Ok(node)
+    /// Prepares a node for its test, after a start that other tests share. Its further random bytes have this seed.
+    pub(crate) fn begin_test(&mut self, seed: u64) {
+        self.effort.starts_ahead = false;
+        self.rng = Rng::with_seed(seed);
+        // These steps remove the differences between a copy and a new start.
+        self.pages.iter_mut().for_each(ClockPage::invalidate);
+        self.note_change();
     }
 
     /// Gives a node that has not run yet the faults of its earlier processes.

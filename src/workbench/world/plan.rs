@@ -140,6 +140,9 @@ impl Plan {
         if settings.search.orders_links {
             members.push(("ordered_links", json!(true)));
         }
+        if let Some(seed) = settings.search.start_seed {
+            members.push(("start_seed", json!(seed)));
+        }
         members
     }
 
@@ -325,6 +328,7 @@ struct File {
     requires_progress: bool,
     #[serde(default)]
     ordered_links: bool,
+    start_seed: Option<u64>,
     #[serde(default)]
     faults: Vec<String>,
     operations: Option<Vec<Row>>,
@@ -347,6 +351,7 @@ impl File {
         settings.transactions.zipf_writes = self.zipf_writes.unwrap_or_default();
         settings.search.requires_progress = self.requires_progress;
         settings.search.orders_links = self.ordered_links;
+        settings.search.start_seed = self.start_seed;
 
         if let Some(json) = &self.rate {
             settings.rate = rate(json)?;

@@ -14,6 +14,12 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
+    /// Whether a node has changed a file outside its data folder, or has used a socket with an address.
+    #[cfg_attr(
+        not(all(target_os = "linux", feature = "cli")),
+        allow(dead_code, reason = "only a search reads it")
+    )]
+    pub(crate) reaches_machine: bool,
     /// What nodes have changed outside their data folders under a name with a process id.
     #[cfg_attr(
         not(all(target_os = "linux", feature = "cli")),

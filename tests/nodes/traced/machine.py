@@ -27,6 +27,20 @@ def test_adjtimex_does_not_reach_the_real_clock():
         assert abs(seconds + microseconds / 1e6 - time.time()) < 0.001
 
 
+def test_inodes_of_pipes_follow_from_the_process_id():
+    reader, writer = os.pipe()
+    status = ctypes.create_string_buffer(256)
+    empty_path, inode = 0x1000, 0x100
+    assert ctypes.CDLL(None).statx(writer, b"", empty_path, inode, status) == 0
+    inodes = [os.fstat(reader).st_ino, struct.unpack_from("Q", status, 32)[0], os.fstat(0).st_ino]
+    assert inodes[0] == inodes[1] != inodes[2]
+    assert {number >> 24 for number in inodes} == {os.getpid()}
+    for path in (f"/dev/fd/{reader}", f"/proc/self/fd/{reader}", f"/proc/{os.getpid()}/fd/{writer}"):
+        assert os.stat(path).st_ino == inodes[0] != os.lstat(path).st_ino
+    assert os.stat("/dev/stdin").st_ino == inodes[2]
+    assert os.stat(__file__).st_ino >> 24 != os.getpid()
+
+
 def test_processor_is_always_the_first():
     for processor in range(os.cpu_count()):
         # The machine may not offer this processor.

@@ -48,6 +48,15 @@ pub(crate) const SYS_RENAMEAT: i64 = 38;
 /// The index of `child_tid` among the arguments of `clone`.
 pub(crate) const CLONE_CHILD_TID: usize = 4;
 
+/// The index of `tls` among the arguments of `clone`.
+pub(crate) const CLONE_TLS: usize = 3;
+
+/// Bytes that the return of a signal's handler takes from the stack.
+pub(crate) const RETURN_ADDRESS_BYTES: u64 = 0;
+
+/// The offset of `data` in a `struct epoll_event`.
+pub(crate) const EPOLL_DATA_OFFSET: u64 = 8;
+
 /// Whether a process has to trap reads of the processor's clock again after each `execve`. It can since Linux 6.12.
 pub(crate) const EXEC_RESETS_CLOCK_TRAP: bool = true;
 

@@ -42,6 +42,15 @@ pub(crate) const SYS_UTIMES: i64 = libc::SYS_utimes;
 /// The index of `child_tid` among the arguments of `clone`.
 pub(crate) const CLONE_CHILD_TID: usize = 3;
 
+/// The index of `tls` among the arguments of `clone`.
+pub(crate) const CLONE_TLS: usize = 4;
+
+/// Bytes that the return of a signal's handler takes from the stack.
+pub(crate) const RETURN_ADDRESS_BYTES: u64 = 8;
+
+/// The offset of `data` in a `struct epoll_event`.
+pub(crate) const EPOLL_DATA_OFFSET: u64 = 4;
+
 /// Whether a process has to trap reads of the processor's clock again after each `execve`.
 pub(crate) const EXEC_RESETS_CLOCK_TRAP: bool = false;
 

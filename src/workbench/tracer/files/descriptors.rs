@@ -22,7 +22,7 @@ pub(in crate::workbench::tracer) const WATCHED_MAX: usize = 4;
 const RANDOM_DEVICES: [(u32, u32); 2] = [(1, 8), (1, 9)];
 
 /// The major number of `/dev/null`, `/dev/zero` and other devices that never block.
-const MEMORY_DEVICES: u32 = 1;
+pub(in crate::workbench::tracer) const MEMORY_DEVICES: u32 = 1;
 
 /// See the [module](self). It uses copies of the descriptors if the system allows it, because `/proc` is slower.
 pub(in crate::workbench::tracer) struct Descriptors {
@@ -86,12 +86,17 @@ impl Watch {
         match self {
             Self::Anything => true,
             Self::Signal => false,
-            Self::Events(events) => {
-                let mut fds: SmallVec<[_; WATCHED_MAX]> =
-                    events.iter().map(|(fd, flags)| PollFd::new(fd, *flags)).collect();
-                poll(&mut fds, Some(&Timespec::default())) != Ok(0)
-            }
+            Self::Events(_) => self.poll().is_none_or(|events| events.iter().any(|event| !event.is_empty())),
         }
+    }
+
+    /// Returns the present events of each watched descriptor, if they are known.
+    pub(in crate::workbench::tracer) fn poll(&self) -> Option<SmallVec<[PollFlags; WATCHED_MAX]>> {
+        let Self::Events(events) = self else { return None };
+        let mut fds: SmallVec<[_; WATCHED_MAX]> =
+            events.iter().map(|(fd, flags)| PollFd::new(fd, *flags)).collect();
+        poll(&mut fds, Some(&Timespec::default())).ok()?;
+        Some(fds.iter().map(PollFd::revents).collect())
     }
 }
 

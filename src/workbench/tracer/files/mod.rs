@@ -3,6 +3,7 @@
 pub(super) mod connections;
 pub(super) mod descriptors;
 pub(super) mod fifo;
+pub(super) mod inodes;
 mod outside;
 pub(super) mod paths;
 pub(super) mod pipes;

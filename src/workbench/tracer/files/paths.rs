@@ -1,7 +1,7 @@
 //! Paths that a thread passes to a system call.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt as _;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
@@ -39,7 +39,11 @@ pub(in crate::workbench::tracer) fn resolve(tid: Pid, folder: i32, addr: u64) ->
     let Some(path) = read::<{ libc::PATH_MAX as usize }>(tid, addr).filter(|path| !path.is_empty()) else {
         return of_descriptor(tid, folder);
     };
-    let path = PathBuf::from(OsString::from_vec(path));
+    of_thread(tid, folder, OsStr::from_bytes(&path).as_ref())
+}
+
+/// The same for a path that the tracer has.
+pub(in crate::workbench::tracer) fn of_thread(tid: Pid, folder: i32, path: &Path) -> PathBuf {
     let own = OWN_PATHS.iter().find_map(|(prefix, place)| Some((place, path.strip_prefix(prefix).ok()?)));
     match own {
         Some((place, rest)) => {

@@ -5,6 +5,7 @@ use std::os::fd::AsFd;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout};
 
 use rustix::buffer::spare_capacity;
+use rustix::fs::fstat;
 use rustix::pipe::{fcntl_getpipe_size, fcntl_setpipe_size};
 
 /// Maximum bytes of a node's stdout, and of its stderr, that are read before the node has to wait.
@@ -31,6 +32,13 @@ pub(crate) struct Pipes {
     pub(in crate::workbench::tracer) has_output: bool,
 }
 
+/// What a node has written and the driver has not taken.
+pub(in crate::workbench::tracer) struct Output {
+    out: Vec<u8>,
+    err: Vec<u8>,
+    marks: Vec<Mark>,
+}
+
 /// Numbers of bytes that a node had written at one moment.
 #[derive(Clone, Copy, Default)]
 struct Mark {
@@ -41,10 +49,20 @@ struct Mark {
 impl Pipes {
     /// Takes the pipes of a process, and makes the tracer's ends non-blocking.
     pub(in crate::workbench::tracer) fn take(child: &mut Child) -> io::Result<Self> {
+        let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
+        let ((stdin, stdout), stderr) = pipes.expect("the process is started with pipes");
+        Self::new(stdin, stdout, stderr)
+    }
+
+    pub(in crate::workbench::tracer) fn new(
+        stdin: ChildStdin,
+        stdout: ChildStdout,
+        stderr: ChildStderr,
+    ) -> io::Result<Self> {
         Ok(Self {
-            stdin: nonblocking(child.stdin.take())?,
-            stdout: nonblocking(child.stdout.take())?,
-            stderr: nonblocking(child.stderr.take())?,
+            stdin: nonblocking(stdin)?,
+            stdout: nonblocking(stdout)?,
+            stderr: nonblocking(stderr)?,
             out: Vec::new(),
             err: Vec::new(),
             marks: Vec::new(),
@@ -54,7 +72,23 @@ impl Pipes {
     }
 
     pub(in crate::workbench::tracer) fn stdin_inode(&self) -> io::Result<u64> {
-        Ok(rustix::fs::fstat(&self.stdin)?.st_ino)
+        Ok(fstat(&self.stdin)?.st_ino)
+    }
+
+    /// The inodes of stdin, stdout and stderr.
+    pub(in crate::workbench::tracer) fn inodes(&self) -> io::Result<[u64; 3]> {
+        Ok([self.stdin_inode()?, fstat(&self.stdout)?.st_ino, fstat(&self.stderr)?.st_ino])
+    }
+
+    pub(in crate::workbench::tracer) fn output(&self) -> Output {
+        Output { out: self.out.clone(), err: self.err.clone(), marks: self.marks.clone() }
+    }
+
+    /// Begins new pipes with the output of another node.
+    pub(in crate::workbench::tracer) fn begin_with(&mut self, output: &Output) {
+        self.out.clone_from(&output.out);
+        self.err.clone_from(&output.err);
+        self.marks.clone_from(&output.marks);
     }
 
     /// Writes as many bytes to the node's stdin as fit. Returns the number of written bytes.
@@ -115,8 +149,7 @@ fn unread(pipe: impl AsFd) -> usize {
     rustix::io::ioctl_fionread(pipe).unwrap_or(0) as usize
 }
 
-fn nonblocking<P: AsFd>(pipe: Option<P>) -> io::Result<P> {
-    let pipe = pipe.expect("the process is started with pipes");
+fn nonblocking<P: AsFd>(pipe: P) -> io::Result<P> {
     rustix::io::ioctl_fionbio(&pipe, true)?;
     Ok(pipe)
 }

@@ -20,6 +20,11 @@ pub(in crate::workbench::tracer) const DELAY: u64 = 1_000_000;
 /// Additional delay of a monitor without work, in nanoseconds.
 const IDLE_DELAY: u64 = 1_000_000_000;
 
+/// Additional delay of a monitor while a thread of its process is stalled, in nanoseconds.
+///
+/// The program has spare processors in a test with stalls, so goroutines rarely wait for the monitor.
+const STALL_DELAY: u64 = 9 * DELAY;
+
 impl Node {
     /// Marks a thread that is about to sleep for `length` nanoseconds, if it is the monitor.
     pub(in crate::workbench::tracer) fn detect_monitor(&mut self, index: usize, length: u64) {
@@ -35,8 +40,15 @@ impl Node {
 
     /// The time at which the wait of a held thread ends, in nanoseconds.
     pub(in crate::workbench::tracer) fn due(&self, thread: &Thread) -> u64 {
-        let is_idle = thread.is_monitor && !self.needs_monitor(thread.process);
-        thread.deadline.saturating_add(if is_idle { IDLE_DELAY } else { 0 })
+        let is_stalled = |other: &Thread| {
+            other.process == thread.process && matches!(other.state, State::Held(Wait::Stall))
+        };
+        let delay = match thread.is_monitor {
+            true if !self.needs_monitor(thread.process) => IDLE_DELAY,
+            true if self.faults.delays_monitor && self.threads.iter().any(is_stalled) => STALL_DELAY,
+            _ => 0,
+        };
+        thread.deadline.saturating_add(delay)
     }
 
     /// Whether goroutines may wait for a processor: a thread is busy, or blocked threads may hold all processors.

@@ -48,6 +48,14 @@ struct Table {
     files: BTreeSet<PathBuf>,
 }
 
+/// The part of the table that decides the ids of later processes.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Numbering {
+    next: i32,
+    outsiders: Vec<Pid>,
+    is_published: bool,
+}
+
 /// What a virtual id stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
@@ -69,12 +77,19 @@ impl Ids {
 
     /// Gives a new process or thread the next id.
     pub(super) fn add(&self, tid: Pid) {
+        let id = self.0.borrow_mut().take_free_id();
+        self.add_as(tid, id);
+    }
+
+    /// Gives a process or thread an id. It takes the place of the id's earlier owner.
+    pub(super) fn add_as(&self, tid: Pid, id: i32) {
         let mut table = self.0.borrow_mut();
-        let id = table.take_free_id();
         if let Some(earlier) = table.visible.insert(tid, id) {
             table.real.remove(&earlier);
         }
-        table.real.insert(id, tid);
+        if let Some(earlier) = table.real.insert(id, tid) {
+            table.visible.remove(&earlier);
+        }
         table.queue.push_back(id);
 
         // Two steps for each new id make up for the ids that are still in use.
@@ -83,6 +98,18 @@ impl Ids {
                 table.forget_if_ended();
             }
         }
+    }
+
+    pub(super) fn numbering(&self) -> Numbering {
+        let Table { next, ref outsiders, is_published, .. } = *self.0.borrow();
+        Numbering { next, outsiders: outsiders.clone(), is_published }
+    }
+
+    pub(super) fn continue_with(&self, numbering: &Numbering) {
+        let mut table = self.0.borrow_mut();
+        table.next = numbering.next;
+        table.outsiders.clone_from(&numbering.outsiders);
+        table.is_published = numbering.is_published;
     }
 
     /// Returns the id that nodes see. Values that stay: 0, errors, the id of `init`, and virtual ids.
@@ -180,6 +207,10 @@ impl Lookups {
         if self.0.contains(&parent) {
             self.0.push(child);
         }
+    }
+
+    pub(super) fn contains(&self, process: Pid) -> bool {
+        self.0.contains(&process)
     }
 
     pub(super) fn remove(&mut self, process: Pid) {

@@ -21,10 +21,6 @@ pub(in crate::workbench::tracer) enum Condition {
         arg: u8,
         values: &'static [i32],
     },
-    Lacks {
-        arg: u8,
-        flag: i32,
-    },
     /// The argument has at least one of these flags.
     HasAny {
         arg: u8,
@@ -52,7 +48,6 @@ impl Condition {
             Self::OneOf { arg, values } => {
                 values.iter().map(|&value| rule(arg, SeccompCmpOp::Eq, value)).collect()
             }
-            Self::Lacks { arg, flag } => Ok(vec![rule(arg, SeccompCmpOp::MaskedEq(to_arg(flag)), 0)?]),
             Self::HasAny { arg, flags } => {
                 flags.iter().map(|&flag| rule(arg, SeccompCmpOp::MaskedEq(to_arg(flag)), flag)).collect()
             }

@@ -10,7 +10,7 @@ use crate::workbench::tracer::arch::{self, TARGET};
 use crate::workbench::tracer::syscalls::table;
 
 /// The calls that a filter stops, in addition to those that virtual time needs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct FilterScope {
     pub(crate) writes: TracedWrites,
     /// Whether it stops every call that can change the data folder. That includes all writes.
@@ -18,7 +18,7 @@ pub(crate) struct FilterScope {
 }
 
 /// The short writes to stdout and stderr that a filter stops.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum TracedWrites {
     #[default]
     None,

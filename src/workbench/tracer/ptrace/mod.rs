@@ -1,5 +1,6 @@
 //! Stops, examines and changes traced threads, by ptrace, seccomp and `/proc`.
 
+pub(super) mod clock_trap;
 pub(super) mod condition;
 pub(super) mod control;
 pub(super) mod filter;

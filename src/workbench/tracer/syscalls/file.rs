@@ -9,7 +9,7 @@ use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::files::descriptors::File;
 use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::files::times::Phase;
-use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::node::{Node, Reach};
 use crate::workbench::tracer::ptrace::procfs::file_name;
 
 /// Stdout and stderr. A short write to them does not stop the thread, even if a shell has redirected it to a file.
@@ -92,7 +92,7 @@ impl Node {
     }
 
     pub(super) fn finish_change_file(
-        &self,
+        &mut self,
         index: usize,
         call: &Call,
         result: i64,
@@ -136,15 +136,19 @@ impl Node {
         }
     }
 
-    /// Notes a file outside the data folder, in case it is named by a process id.
-    fn note_name(&self, path: &Path) {
+    /// Notes a changed file. Outside the data folder, it may be named by a process id.
+    fn note_name(&mut self, path: &Path) {
         // Only the folder is resolved, because a link has a name of its own.
-        if self.ids.is_published()
-            && let Some((folder, name)) = path.parent().zip(path.file_name())
-            && let Ok(path) = folder.canonicalize().map(|folder| folder.join(name))
-            && !self.faults.is_in_folder(&path)
-        {
-            self.ids.note_file(&path);
+        let Some((folder, name)) = path.parent().zip(path.file_name()) else { return };
+        let Ok(path) = folder.canonicalize().map(|folder| folder.join(name)) else { return };
+
+        if self.faults.is_in_folder(&path) {
+            self.reach = self.reach.max(Reach::DataFolder);
+        } else if path != Path::new("/dev/null") {
+            self.reach = Reach::Machine;
+            if self.ids.is_published() {
+                self.ids.note_file(&path);
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 use nix::libc;
 
 use super::status::read_status;
+use super::table::is_short_output;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::files::descriptors::File;
@@ -99,12 +100,24 @@ impl Node {
         let [fd, ..] = call.args();
         let (process, tid) = (self.threads[index].process, self.threads[index].tid);
         match self.file(index, fd) {
+            File::Stream { is_nonblocking: false } if self.needs_no_result(index, call) => Action::Make,
             File::Stream { is_nonblocking: false } => self.transfer(index, call),
             // A terminal looks for signals before it writes, so a call that is only tried never succeeds.
             File::Terminal if self.descriptors.is_full(process, tid, int(fd)) => Action::block(call),
             File::Regular => self.write_file(index, call),
             _ => Action::Make,
         }
+    }
+
+    /// Whether a write to a stream has only stopped for a stall, and is not followed by one.
+    ///
+    /// If the pipe is full, a tick finds the blocked call, as in a test without stalls.
+    fn needs_no_result(&mut self, index: usize, call: &Call) -> bool {
+        let progress = &self.threads[index].progress;
+        is_short_output(call)
+            && !progress.is_repeated
+            && progress.untraced.is_none()
+            && self.skips_stall_after()
     }
 
     /// `fsync`, `fdatasync` and `syncfs`. They succeed without the kernel, unless the descriptor is unsuitable.

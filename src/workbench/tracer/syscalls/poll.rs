@@ -10,13 +10,20 @@ use crate::workbench::tracer::arch::{self, Call, int, to_arg, uint};
 use crate::workbench::tracer::files::descriptors::{WATCHED_MAX, Watch};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory::{self, MILLISECOND};
-use crate::workbench::tracer::threads::thread::{NEVER, Resume, Wait};
+use crate::workbench::tracer::threads::thread::{NEVER, Resume, Thread, Wait};
 
 /// A timeout in milliseconds that never ends.
 const NO_TIMEOUT: u64 = to_arg(-1);
 
 /// Maximum descriptors of a process in Linux. `select` ignores higher numbers.
 const DESCRIPTORS_MAX: u32 = 1 << 20;
+
+/// For each set of `select`: the event that it waits for, and the other events that it reports.
+const SELECTS: [(PollFlags, PollFlags); 3] = [
+    (PollFlags::IN, PollFlags::HUP.union(PollFlags::ERR)),
+    (PollFlags::OUT, PollFlags::ERR),
+    (PollFlags::PRI, PollFlags::empty()),
+];
 
 /// Descriptors, each with the events that a call waits for.
 type Events = SmallVec<[(i32, PollFlags); WATCHED_MAX]>;
@@ -35,16 +42,19 @@ impl Node {
         if !has_mask && int(events_max) > 0 {
             match self.watch(index) {
                 watch @ Watch::Events(_) if watch.may_succeed() => return Action::Make,
-                watch @ Watch::Events(_) => {
-                    let progress = &mut self.threads[index].progress;
-                    progress.watch = watch;
-                    progress.checked = self.changes;
-                    return Action::Hold { wait: Wait::Kernel, deadline, expiry: Resume::TimeOut(0) };
-                }
+                watch @ Watch::Events(_) => return self.hold_at_entry(index, watch, deadline),
                 _ => {}
             }
         }
         self.try_poll(call.with_args(&[epoll, events, events_max, NO_TIMEOUT]), Some(deadline))
+    }
+
+    /// Holds a thread before its poll, until the watch has an event.
+    fn hold_at_entry(&mut self, index: usize, watch: Watch, deadline: u64) -> Action {
+        let progress = &mut self.threads[index].progress;
+        progress.watch = watch;
+        progress.checked = self.changes;
+        Action::Hold { wait: Wait::Kernel, deadline, expiry: Resume::TimeOut(0) }
     }
 
     pub(super) fn epoll_pwait2(&mut self, index: usize, call: &Call) -> Action {
@@ -79,7 +89,45 @@ impl Node {
         } else {
             self.deadline_after_timespec(tid, timeout)
         };
-        self.try_poll(call.with_args(&[count, read_set, write_set, error_set, 0]), deadline)
+        let waits_until = deadline.filter(|&deadline| deadline > self.clock);
+        waits_until.and_then(|deadline| self.select_in_tracer(index, call, deadline)).unwrap_or_else(|| {
+            self.try_poll(call.with_args(&[count, read_set, write_set, error_set, 0]), deadline)
+        })
+    }
+
+    /// Handles a `select` with one stop, if the tracer can poll its descriptors.
+    ///
+    /// The kernel cannot make the call without a second stop, because it would report the real time that is left.
+    fn select_in_tracer(&mut self, index: usize, call: &Call, deadline: u64) -> Option<Action> {
+        let [_count, read_set, write_set, error_set, _timeout, mask] = call.args();
+        let Thread { tid, process, .. } = self.threads[index];
+        // The last argument points to the address of a mask.
+        if call.number() == libc::SYS_pselect6 && mask != 0 && memory::peek(tid, mask) != 0 {
+            return None;
+        }
+        let awaited = selected_events(tid, call).filter(|events| !events.is_empty())?;
+        let watch = self.descriptors.watch(process, &awaited);
+
+        let mut sets = [0; 3];
+        for (&(fd, flags), reported) in awaited.iter().zip(watch.poll()?) {
+            let kind = SELECTS.iter().position(|&(awaited, _)| awaited == flags)?;
+            sets[kind] |= u64::from(reported.intersects(flags | SELECTS[kind].1)) << fd;
+        }
+        if sets == [0; 3] {
+            // `poll` reports a closed peer for each set, but `select` only for reading.
+            return (!watch.may_succeed()).then(|| self.hold_at_entry(index, watch, deadline));
+        }
+
+        for (addr, set) in
+            [read_set, write_set, error_set].into_iter().zip(sets).filter(|&(addr, _)| addr != 0)
+        {
+            memory::write_words(tid, addr, [set]);
+        }
+        // Only a call that has waited has a deadline. Another one is that of a stall or a delay.
+        if self.threads[index].progress.is_repeated {
+            self.write_time_left(index);
+        }
+        Some(Action::Return(sets.into_iter().map(|set| i64::from(set.count_ones())).sum()))
     }
 
     /// After a timeout, the sets of a `select` are empty.
@@ -148,8 +196,7 @@ fn selected_events(tid: Pid, call: &Call) -> Option<Events> {
     }
 
     let mut events = Events::new();
-    for (set, flags) in [(read_set, PollFlags::IN), (write_set, PollFlags::OUT), (error_set, PollFlags::PRI)]
-    {
+    for (set, (flags, _)) in [read_set, write_set, error_set].into_iter().zip(SELECTS) {
         let [bits] = if set == 0 { [0] } else { memory::read_words(tid, set) };
         events.extend((0..int(count)).filter(|fd| bits >> fd & 1 == 1).map(|fd| (fd, flags)));
     }

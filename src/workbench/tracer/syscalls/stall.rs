@@ -25,6 +25,11 @@ impl Node {
         action
     }
 
+    /// Draws ahead whether [`stall_after`](Self::stall_after) would let a thread return at once. Then it is not needed.
+    pub(super) fn skips_stall_after(&mut self) -> bool {
+        self.faults.skips_stall(STALL_CHANCE)
+    }
+
     /// Returns from a call that has woken threads. If the thread stalls, they overtake it.
     pub(super) fn stall_after_wake(&mut self, index: usize, woken: i64) -> Action {
         match self.draw_stall(index, WAKE_STALL_CHANCE) {

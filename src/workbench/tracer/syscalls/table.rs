@@ -14,9 +14,9 @@ use super::syscall::Awaited::{Array, Child, Epoll, Input, Output, Sets, Shared, 
 use super::syscall::{Awaited, Syscall, always, for_disk_faults, lookup, when};
 use super::{cpu, disk, timer};
 use crate::workbench::tracer::action::Action;
-use crate::workbench::tracer::arch::{self, Call};
+use crate::workbench::tracer::arch::{self, Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::ptrace::condition::Condition::{self, Always, HasAny, IsVirtual, Lacks, OneOf};
+use crate::workbench::tracer::ptrace::condition::Condition::{self, Always, HasAny, IsVirtual, OneOf};
 
 const GROUPS: [&[Syscall]; 11] =
     [THREADS, STREAMS, POLLS, CLOCKS, TIMERS, IDS, SIGNALS, LOOKUPS, FILES, LOCKS, UNAVAILABLE];
@@ -46,6 +46,14 @@ const THREADS: &[Syscall] = &[
 const IS_NO_SHORT_OUTPUT: Condition = Condition::AnyAbove(&[(0, libc::STDERR_FILENO), (2, PIPE_BUF)]);
 const PIPE_BUF: i32 = 4096;
 
+/// The opposite of [`IS_NO_SHORT_OUTPUT`]. Any other `write` stops in each scope.
+pub(in crate::workbench::tracer) fn is_short_output(call: &Call) -> bool {
+    let [fd, _buffer, count, ..] = call.args();
+    call.number() == libc::SYS_write
+        && (0..=libc::STDERR_FILENO).contains(&int(fd))
+        && count <= to_arg(PIPE_BUF)
+}
+
 const STREAMS: &[Syscall] = &[
     always(libc::SYS_read, Node::read).exit(Node::finish_read).waits("read", Input),
     always(libc::SYS_readv, Node::readv).exit(Node::finish_made_up).waits("readv", Input),
@@ -61,7 +69,8 @@ const STREAMS: &[Syscall] = &[
     always(libc::SYS_sendto, Node::transfer).exit(Node::finish_transfer).waits("sendto", Output),
     always(libc::SYS_sendmsg, Node::transfer).exit(Node::finish_transfer).waits("sendmsg", Output),
     always(libc::SYS_sendmmsg, block).waits("sendmmsg", Output),
-    always(libc::SYS_connect, Node::connect).waits("connect", Input),
+    always(libc::SYS_connect, Node::connect).exit(Node::finish_connect).waits("connect", Input),
+    noted(libc::SYS_bind),
     always(libc::SYS_listen, Node::listen),
     always(libc::SYS_accept, block).waits("accept", Shared("a connection")),
     always(libc::SYS_accept4, block).waits("accept", Shared("a connection")),
@@ -171,11 +180,12 @@ const LOOKUPS: &[Syscall] = &[
     // These stop each process, because they can return its id.
     always(arch::SYS_READLINK, Node::readlink::<0>).is_lookup(),
     always(libc::SYS_readlinkat, Node::readlink::<1>).is_lookup(),
-    lookup(arch::SYS_STAT, Always, Node::look_up::<0>),
     lookup(arch::SYS_LSTAT, Always, Node::look_up::<0>),
-    // With `AT_EMPTY_PATH`, these examine a descriptor.
-    lookup(libc::SYS_newfstatat, Lacks { arg: 3, flag: libc::AT_EMPTY_PATH }, Node::look_up::<1>),
-    lookup(libc::SYS_statx, Lacks { arg: 2, flag: libc::AT_EMPTY_PATH }, Node::look_up::<1>),
+    // These stop each process, too, because they can examine a pipe.
+    stat::<0>(arch::SYS_STAT),
+    stat::<1>(libc::SYS_newfstatat),
+    stat::<1>(libc::SYS_statx),
+    noted(libc::SYS_fstat),
     lookup(arch::SYS_ACCESS, Always, Node::look_up::<0>),
     lookup(libc::SYS_faccessat, Always, Node::look_up::<1>),
     lookup(libc::SYS_faccessat2, Always, Node::look_up::<1>),
@@ -241,6 +251,10 @@ const FCNTL_COMMANDS: [i32; 3] = [libc::F_SETLKW, libc::F_OFD_SETLKW, libc::F_SE
 const LOCKS: &[Syscall] = &[
     always(libc::SYS_flock, block).waits("flock", FILE_LOCK),
     when(libc::SYS_fcntl, OneOf { arg: 1, values: &FCNTL_COMMANDS }, Node::fcntl).waits("fcntl", FILE_LOCK),
+    noted(libc::SYS_semget),
+    noted(libc::SYS_msgget),
+    noted(libc::SYS_shmget),
+    noted(libc::SYS_mq_open),
     always(libc::SYS_semop, block).waits("semop", SEMAPHORE),
     always(libc::SYS_semtimedop, Node::semtimedop).waits("semop", SEMAPHORE),
     always(libc::SYS_msgsnd, block).waits("msgsnd", QUEUE),
@@ -261,6 +275,16 @@ const UNAVAILABLE: &[Syscall] = &[
 /// The entry of a call that needs no other change than a real id in the argument with index `ARG`.
 const fn takes_id<const ARG: u8>(number: i64) -> Syscall {
     when(number, IsVirtual { arg: ARG }, Node::with_real_id::<ARG>)
+}
+
+/// The entry of a call for the status of the path in the argument with index `PATH`.
+const fn stat<const PATH: usize>(number: i64) -> Syscall {
+    always(number, Node::stat::<PATH>).only_if(Node::is_lookup).exit(Node::finish_stat)
+}
+
+/// The entry of a call that the tracer only has to see. Its stop has no effect on the test.
+const fn noted(number: i64) -> Syscall {
+    always(number, |_, _, _| Action::Make).only_if(|_, _, _| false)
 }
 
 /// The entry of a call that reads at an offset.

@@ -92,7 +92,7 @@ impl Node {
         let result = write(self.threads[index].tid, self.read_clock(clock));
         self.show_time(index);
 
-        let catch_up = (self.clock > self.now + LEAD_MAX).then_some(self.clock);
+        let catch_up = (self.clock > self.now + LEAD_MAX && !self.effort.starts_ahead).then_some(self.clock);
         match self.spin(index).or(catch_up) {
             Some(deadline) => Action::delay(deadline, Resume::Return(result)),
             None => Action::Return(result),

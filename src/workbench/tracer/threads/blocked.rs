@@ -7,7 +7,10 @@
 
 use std::io;
 
+use nix::libc;
+
 use super::thread::{NEVER, Position, Resume, State, Wait};
+use crate::workbench::tracer::arch;
 use crate::workbench::tracer::files::descriptors::Watch;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::control::EINTR;
@@ -80,6 +83,16 @@ impl Node {
         Ok(())
     }
 
+    /// Lets the blocked threads of a copy try their calls again, so that they wait for the files of the copy.
+    pub(in crate::workbench::tracer) fn repeat_blocked_calls(&mut self) {
+        for index in 0..self.threads.len() {
+            if matches!(self.threads[index].state, State::Held(Wait::Kernel)) {
+                self.threads[index].progress.is_repeated = true;
+                self.make_ready(index, Resume::Dispatch);
+            }
+        }
+    }
+
     /// Makes the first thread ready whose blocked call may succeed. Returns whether there is one.
     pub(super) fn wake_unblocked(&mut self) -> bool {
         self.drain();
@@ -107,8 +120,10 @@ impl Node {
                 } else if !thread.progress.watch.may_succeed() {
                     None
                 } else if thread.position == Position::Entry {
-                    // No other thread is ready, so this thread gets the events.
-                    Some(Resume::Continue)
+                    // No other thread is ready, so this thread gets the events. Those of `select` come from the tracer.
+                    let is_select = matches!(thread.call().number(), arch::SYS_SELECT | libc::SYS_pselect6);
+                    thread.progress.is_repeated |= is_select;
+                    Some(if is_select { Resume::Dispatch } else { Resume::Continue })
                 } else {
                     Some(Resume::Repeat)
                 }

@@ -94,6 +94,7 @@ impl Node {
             }
             // Time advances even if other threads are ready, because they may be in busy loops, too.
             Some(Interrupted::Busy) => {
+                self.effort.note_computing();
                 thread.call = None;
                 thread.position = Position::Program;
                 thread.hold(Wait::Turn, self.clock + self.effort.delay(), Resume::Continue);

@@ -29,8 +29,13 @@ const FINITE_DELAYS: u32 = 150;
 const ENDLESS_MAX: u64 = MILLISECOND / 2;
 const ENDLESS_DELAY: u64 = 8 * DELAY;
 
+/// Number of slow reads of a clock after a thread has been found busy in the start of its node.
+///
+/// The program may time ever longer loops until one takes a few microseconds. No loop would before the next limit.
+const SLOW_READS: u32 = 1_000;
+
 /// The work of a node.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(in crate::workbench::tracer) struct Effort {
     /// Number of calls since time advanced or a thread was held at a limit.
     calls: u32,
@@ -42,8 +47,12 @@ pub(in crate::workbench::tracer) struct Effort {
     is_busy: bool,
     /// When all threads first waited on their own after the latest delay.
     rests_since: Option<u64>,
+    /// Number of further reads of a clock that are slow.
+    slow_reads: u32,
     /// Whether the node has read its stdin. Until then, it may compile or load its program, so the first limits stay.
     pub(in crate::workbench::tracer) has_started: bool,
+    /// Whether the node starts before its test, whose time cannot follow the node's clock yet.
+    pub(in crate::workbench::tracer) starts_ahead: bool,
 }
 
 impl Effort {
@@ -73,6 +82,24 @@ impl Effort {
 
     pub(in crate::workbench::tracer) const fn is_busy(&self) -> bool {
         self.is_busy
+    }
+
+    /// Notes that a thread has computed for too long without a call.
+    pub(super) const fn note_computing(&mut self) {
+        if !self.has_started {
+            self.slow_reads = SLOW_READS;
+        }
+    }
+
+    pub(in crate::workbench::tracer) const fn has_slow_reads(&self) -> bool {
+        self.slow_reads > 0 && !self.has_started
+    }
+
+    /// Counts a read of a clock. Returns whether it is slow.
+    pub(in crate::workbench::tracer) const fn count_read(&mut self) -> bool {
+        let is_slow = self.has_slow_reads();
+        self.slow_reads = self.slow_reads.saturating_sub(1);
+        is_slow
     }
 
     /// Counts a call. At a limit, returns the time for which its thread has to be held.

@@ -9,11 +9,11 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 
 use super::thread::{Resume, State, Thread};
-use crate::workbench::tracer::arch::{CLONE_CHILD_TID, Call, int, to_arg};
+use crate::workbench::tracer::arch::{CLONE_CHILD_TID, CLONE_TLS, Call, int, to_arg};
 use crate::workbench::tracer::node::{Node, ignore_killed};
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::state_letter;
-use crate::workbench::tracer::ptrace::stop::{Stop, new_child, wait};
+use crate::workbench::tracer::ptrace::stop::{Stop, new_child, run_to_edge, wait};
 use crate::workbench::tracer::signals::Receiver;
 use crate::workbench::tracer::syscalls::table;
 
@@ -77,33 +77,36 @@ impl Node {
     ///
     /// Such a stop has no other effect, so a test is the same in each scope without stalls.
     fn pass_optional_stop(&mut self, index: usize, call: &Call) -> io::Result<bool> {
-        let [fd, _buffer, count, ..] = call.args();
+        let [fd, ..] = call.args();
         if matches!(call.number(), libc::SYS_write | libc::SYS_writev) && int(fd) == libc::STDERR_FILENO {
             self.pipes.mark();
         }
         self.note_unseen_writes(index, call);
+        self.note_reach(index, call);
 
-        // The opposite of `IS_NO_SHORT_OUTPUT` in the table: any other `write` stops in each scope.
-        let is_short_output = call.number() == libc::SYS_write
-            && (0..=libc::STDERR_FILENO).contains(&int(fd))
-            && count <= libc::PIPE_BUF as u64;
         let syscall = table::find(call);
-        let is_optional = (is_short_output && !self.faults.may_stall)
+        let is_optional = (table::is_short_output(call) && !self.faults.may_stall)
             || syscall.stops_for_disk_faults.is_some()
             || !(syscall.matters)(self, index, call);
         if !is_optional || self.is_disk_call(index, call) {
             return Ok(false);
         }
 
-        let Thread { tid, progress, activity, .. } = &self.threads[index];
+        let Thread { tid, ref progress, ref activity, .. } = self.threads[index];
         if progress.untraced.is_some() || progress.is_repeated {
             return Ok(false);
         }
-        // The stop has cancelled the interrupt.
-        if activity.interrupted.is_some() {
-            ptrace::interrupt(*tid)?;
+        let is_interrupted = activity.interrupted.is_some();
+
+        if let Some(inode) = self.examined_pipe(index, call) {
+            run_to_edge(tid)?;
+            self.show_pipe_inode(index, call, inode);
         }
-        ptrace::cont(*tid, None)?;
+        // The stop has cancelled the interrupt.
+        if is_interrupted {
+            ptrace::interrupt(tid)?;
+        }
+        ptrace::cont(tid, None)?;
         Ok(true)
     }
 
@@ -126,6 +129,9 @@ impl Node {
         };
         if args.has(libc::CLONE_CHILD_CLEARTID) {
             thread.exit_futex = args.child_tid;
+        }
+        if args.has(libc::CLONE_SETTLS) {
+            thread.tls = args.tls;
         }
         thread.is_go = is_go;
         thread.go_semaphore = go_semaphore;
@@ -248,6 +254,8 @@ struct CloneArgs {
     flags: u64,
     /// The address for `CLONE_CHILD_CLEARTID`.
     child_tid: u64,
+    /// The address for `CLONE_SETTLS`.
+    tls: u64,
 }
 
 impl CloneArgs {
@@ -256,12 +264,13 @@ impl CloneArgs {
         Ok(match call.number() {
             libc::SYS_clone => {
                 let args @ [flags, ..] = call.args();
-                Self { flags, child_tid: args[CLONE_CHILD_TID] }
+                Self { flags, child_tid: args[CLONE_CHILD_TID], tls: args[CLONE_TLS] }
             }
             libc::SYS_clone3 => {
                 let [args, ..] = call.args();
-                let [flags, _pidfd, child_tid] = memory::read_words(tid, args);
-                Self { flags, child_tid }
+                let [flags, _pidfd, child_tid, _parent_tid, _signal, _stack, _stack_size, tls] =
+                    memory::read_words(tid, args);
+                Self { flags, child_tid, tls }
             }
             _ => Self::default(),
         })

@@ -31,6 +31,8 @@ pub(in crate::workbench::tracer) struct Thread {
     pub(in crate::workbench::tracer) signal: PendingSignal,
     /// Address of a futex that is cleared and woken when the thread exits.
     pub(super) exit_futex: u64,
+    /// Address of the thread-local storage with which the thread has started, or 0.
+    pub(in crate::workbench::tracer) tls: u64,
     pub(in crate::workbench::tracer) activity: Activity,
     /// Whether the thread belongs to a Go program.
     pub(in crate::workbench::tracer) is_go: bool,
@@ -190,10 +192,24 @@ impl Thread {
             expiry: Resume::Continue,
             signal: PendingSignal::None,
             exit_futex: 0,
+            tls: 0,
             activity: Activity::default(),
             is_go: false,
             go_semaphore: None,
             is_monitor: false,
+        }
+    }
+
+    /// Returns this held thread with the ids of a copy, which is stopped at the entry of the same call.
+    pub(in crate::workbench::tracer) fn copied(&self, tid: Pid, process: Pid) -> Self {
+        Self {
+            tid,
+            process,
+            parent: process,
+            position: Position::Entry,
+            progress: Progress::default(),
+            activity: Activity { processor_time: 0, ..self.activity },
+            ..*self
         }
     }
 

@@ -9,17 +9,21 @@ use nix::unistd::Pid;
 
 use super::epoch::Clock;
 use super::timers::{Timer, TimerId};
-use super::vdso::READ_TIME;
+use super::vdso::{READ_TIME, READS_MAX};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::signals::Receiver;
 use crate::workbench::tracer::threads::thread::{NEVER, Position, Resume, Wait};
 
+/// The time of a read that is [slow](crate::workbench::tracer::threads::effort::Effort::has_slow_reads).
+const SLOW_READ_TIME: u64 = 10 * READ_TIME;
+
 impl Node {
     /// Advances the node's clock by a read, and returns what this clock shows.
     pub(in crate::workbench::tracer) const fn read_clock(&mut self, clock: Clock) -> u64 {
-        self.clock += READ_TIME;
-        self.processor_clock += READ_TIME;
+        let time = if self.effort.count_read() { SLOW_READ_TIME } else { READ_TIME };
+        self.clock += time;
+        self.processor_clock += time;
         match clock {
             Clock::Realtime => self.epochs.realtime + self.clock,
             Clock::Monotonic => self.epochs.monotonic_at(self.clock),
@@ -41,7 +45,8 @@ impl Node {
     pub(in crate::workbench::tracer) fn show_time(&mut self, index: usize) {
         let thread = &self.threads[index];
         if let Some(page) = self.pages.iter_mut().find(|page| page.process == thread.process) {
-            page.show(thread.tid, self.epochs, self.clock);
+            let reads_max = if self.effort.has_slow_reads() { 0 } else { READS_MAX };
+            page.show(thread.tid, self.epochs, self.clock, reads_max);
         }
     }
 

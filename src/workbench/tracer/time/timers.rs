@@ -98,6 +98,14 @@ impl Timers {
         self.expired_files.retain(|&(owner, fd)| owner != process || !matches(TimerId::File(fd)));
     }
 
+    /// Returns the timers for a copy of the node's only process. The kernel has no part in them, except in a `timerfd`.
+    pub(in crate::workbench::tracer) fn copied(&self, process: Pid) -> Self {
+        Self {
+            timers: self.timers.iter().map(|&timer| Timer { process, ..timer }).collect(),
+            expired_files: self.expired_files.iter().map(|&(_, fd)| (process, fd)).collect(),
+        }
+    }
+
     pub(in crate::workbench::tracer) const fn has_expired_files(&self) -> bool {
         !self.expired_files.is_empty()
     }

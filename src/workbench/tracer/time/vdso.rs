@@ -23,7 +23,7 @@ use crate::workbench::tracer::ptrace::stop::wait;
 pub(super) const READ_TIME: u64 = 1_100;
 
 /// Maximum reads of a clock page after the tracer has written it. The next read is a system call.
-const READS_MAX: u64 = 255;
+pub(super) const READS_MAX: u64 = 255;
 
 /// The page has the times of the clocks with lower ids than this one.
 const CLOCK_IDS: usize = 8;
@@ -72,8 +72,8 @@ impl ClockPage {
         self.counted = u64::MAX;
     }
 
-    /// Writes a time of the test to the page, unless the page shows it.
-    pub(super) fn show(&mut self, tid: Pid, epochs: Epochs, now: u64) {
+    /// Writes a time of the test to the page, unless the page shows it. After `reads_max` reads, the next is a call.
+    pub(super) fn show(&mut self, tid: Pid, epochs: Epochs, now: u64, reads_max: u64) {
         if self.shown.is_some_and(|shown| shown + self.counted == now) {
             return;
         }
@@ -86,7 +86,7 @@ impl ClockPage {
         let until_next_second = SECOND - 1 - (realtime % SECOND).max(monotonic % SECOND);
 
         // The first pair is the elapsed time and its limit. The clocks of CPU time have pairs that are never read.
-        let mut fields = [[0, until_next_second.min(READS_MAX * READ_TIME)]; 1 + CLOCK_IDS];
+        let mut fields = [[0, until_next_second.min(reads_max * READ_TIME)]; 1 + CLOCK_IDS];
         for (id, field) in (0..).zip(&mut fields[1..]) {
             let time = if Clock::from_id(id) == Some(Clock::Realtime) { realtime } else { monotonic };
             *field = [time / SECOND, time % SECOND];
