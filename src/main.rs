@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 #[cfg(unix)]
 fn main() -> ExitCode {
-    messenger::cli::main()
+    messenger::cli::main_with_system_allocator()
 }
 
 #[cfg(not(unix))]

@@ -123,6 +123,13 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Like [`main`], but tests in virtual time are faster. The program's allocator must never read a clock.
+#[doc(hidden)]
+pub fn main_with_system_allocator() -> ExitCode {
+    crate::workbench::traced::allow_clock_trap();
+    main()
+}
+
 fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
     let success = |()| ExitCode::SUCCESS;
     match cli.command {

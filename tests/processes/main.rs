@@ -10,6 +10,8 @@ mod bench;
 mod check;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod class;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod copies;
 mod course;
 mod course_page;
 mod data;

@@ -73,6 +73,9 @@ pub(crate) struct ExploreArgs {
     /// Run each seed twice and print the first difference
     #[arg(long)]
     pub(super) check_determinism: bool,
+    /// Start the program of --bin anew for each test [default: most tests copy a program that starts slowly]
+    #[arg(long, requires = "bin")]
+    new_starts: bool,
     #[command(flatten)]
     pub(super) nodes: NodesArgs,
     #[command(flatten)]
@@ -135,6 +138,7 @@ impl ExploreArgs {
             jobs: self.jobs(),
             keeps_going: self.keep_going,
             checks_determinism: self.check_determinism,
+            shares_starts: !self.new_starts,
             // These outputs name the report of each failure.
             reports_simulated_failures: self.json || self.summary.is_some(),
         }

@@ -38,6 +38,13 @@ pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder
     lines
 }
 
+/// Returns a line about the seeds that shared a start, if there are several.
+pub(super) fn shared_starts(seeds: u64) -> Option<String> {
+    (seeds > 1).then(|| {
+        format!("  {seeds} seeds shared starts of the program, and the random numbers drawn in them (--new-starts prevents that)")
+    })
+}
+
 /// Returns the line that names the disabled kinds of a group, and the options that enable them.
 fn not_tried(group: Group, disabled: &[Fault], driver: Driver) -> String {
     let kinds: Vec<_> = group.faults().filter(|kind| disabled.contains(kind)).collect();

@@ -117,6 +117,7 @@ fn explore(
     let reason = lines::no_failure(findings);
     text.push(reason.clone());
     text.extend(coverage::lines(&Coverage::new(&seeds.swarm.fixed, findings), tested.driver(), data_folder));
+    text.extend(coverage::shared_starts(findings.shared_starts));
     print_text(args, &Text::from_iter(text))?;
     Ok(Conclusion { verdict: findings.verdict(), reason })
 }

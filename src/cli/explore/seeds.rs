@@ -26,6 +26,7 @@ const TIME_AFTER_FAULTS: Duration = Duration::from_secs(5);
 /// Checks the options, and returns their seeds without the default faults.
 pub(super) fn from_options(args: &ExploreArgs, driver: Driver, plan: Option<Plan>) -> io::Result<Seeds> {
     let load = &args.load;
+    let planned_seed = plan.as_ref().map(|plan| plan.settings.seed);
     let (mut fixed, drawn, operations) = match plan {
         Some(plan) => (plan.settings, NOTHING_DRAWN, plan.operations),
         None => (fixed_settings(args, driver)?, drawn_settings(args, driver), None),
@@ -39,6 +40,7 @@ pub(super) fn from_options(args: &ExploreArgs, driver: Driver, plan: Option<Plan
     let seeds = Seeds {
         swarm: Swarm { workload: load.workload, fixed, drawn },
         operations,
+        planned_seed,
         clients_per_node: load.concurrency.and_then(Concurrency::per_node),
         latency_spread: load.latency_dist,
     };

@@ -110,7 +110,7 @@ impl TestArgs {
         let mut plan = read_plan(path, workloads)?;
         plan.settings.logging = self.logging.messages();
         if let Some(seed) = self.seed {
-            plan.settings.seed = seed;
+            plan.settings.set_seed(seed);
         }
         Ok(plan)
     }

@@ -61,7 +61,7 @@ pub(super) fn run_all(
     let runner = Runner { args, tested, subject, planned_operations, interrupts };
 
     for (number, mut plan) in (0..args.test_count).zip(iter::repeat(first)) {
-        plan.settings.seed = plan.settings.seed.wrapping_add(number);
+        plan.settings.set_seed(plan.settings.seed.wrapping_add(number));
 
         let status = runner.run_one(plan, cases)?;
         if status != 0 {
@@ -143,11 +143,11 @@ impl Runner<'_> {
         let [data, logs] = ["data", "node-logs"].map(|name| folder.join(name));
         let time_limit = world.settings().time_limit;
         let run = |world: &mut World, progress: &mut Progress| {
-            self.subject.run(world, &data, &logs, |world, now| progress.update(world, now))
+            self.subject.run(world, &data, &logs, None, |world, now| progress.update(world, now))
         };
 
         let ending = match self.subject.driver() {
-            Driver::Simulated => self.subject.run(world, &data, &logs, |_, _| {}),
+            Driver::Simulated => self.subject.run(world, &data, &logs, None, |_, _| {}),
             Driver::Traced => {
                 world.event_log().is_exact = true;
                 Progress::new(time_limit).with_lines(|progress| run(world, progress))

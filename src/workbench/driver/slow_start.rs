@@ -1,4 +1,4 @@
-//! A hint for tests in virtual time that spend most of their time in a launcher, such as `go run`.
+//! A hint for tests in virtual time that spend most of their time in starts, for example in a launcher such as `go run`.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -31,6 +31,8 @@ const LAUNCHERS: &[(&[&str], &str)] = &[
 pub(crate) struct Starts {
     starting: Duration,
     total: Duration,
+    /// Why a search does not copy the started nodes.
+    pub(super) obstacle: Option<String>,
     has_hinted: bool,
     hint: Option<String>,
 }
@@ -65,7 +67,10 @@ impl Starts {
 
         self.has_hinted = true;
         let percent = 100.0 * self.starting.div_duration_f64(self.total);
+        let obstacle =
+            self.obstacle.as_ref().map(|reason| format!("the program is not copied, because {reason}"));
         self.hint = advice(program)
+            .or(obstacle)
             .map(|advice| format!("starting the nodes takes {percent:.0} % of the time: {advice}"));
     }
 

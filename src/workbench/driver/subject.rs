@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use super::processes::{self, Ending};
 use super::program::Program;
 use super::slow_start::{Starts, Stopwatch};
-use super::traced;
+use super::traced::{self, Originals};
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Needs};
 use crate::workbench::world::World;
@@ -50,7 +50,7 @@ impl Subject<'_> {
 
     /// Runs a test. Processes keep their data folders below `data`, and their stderr in `logs`, which must exist.
     ///
-    /// `each_turn` is called while processes run, with the time of the test.
+    /// `each_turn` is called while processes run, with the time of the test. For `originals`, see [`traced::run_with`].
     ///
     /// # Errors
     /// If a node cannot be started at the beginning. A later error is in [`Ending::cut_short`].
@@ -59,6 +59,7 @@ impl Subject<'_> {
         world: &mut World,
         data: &Path,
         logs: &Path,
+        originals: Option<&mut Originals>,
         mut each_turn: impl FnMut(&World, Instant),
     ) -> io::Result<Ending> {
         match self {
@@ -69,7 +70,7 @@ impl Subject<'_> {
             Self::Traced(executable, starts) => {
                 let program = executable.program(data, logs);
                 let mut stopwatch = Stopwatch::start();
-                let ending = traced::run(world, &program, |world, now| {
+                let ending = traced::run_with(world, &program, originals, |world, now| {
                     stopwatch.update(world);
                     each_turn(world, now);
                 });
@@ -80,7 +81,14 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns a hint, at most once, if a launcher such as `go run` has taken most of the time so far.
+    /// Notes why the started nodes of a program are not copied, for the hint about slow starts.
+    pub(crate) fn note_obstacle(&self, reason: &str) {
+        if let Self::Traced(_, starts) = self {
+            starts.lock().expect("no thread panicked").obstacle.get_or_insert_with(|| reason.to_owned());
+        }
+    }
+
+    /// Returns a hint, at most once, if starts have taken most of the time so far.
     pub(crate) fn take_slow_start_hint(&self) -> Option<String> {
         let Self::Traced(_, starts) = self else { return None };
         starts.lock().expect("no thread panicked").take_hint()

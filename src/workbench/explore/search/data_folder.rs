@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use super::runner::Runner;
+use super::runner::{Runner, Start};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
@@ -27,12 +27,12 @@ impl DataFolder {
 
         let settings = short_test(runner.driver(), &swarm.fixed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
-        let output = runner.run_processes(&mut world, &|| true)?;
+        let output = runner.run_processes(&mut world, Start::New, &|| true)?.complete()?;
         Ok(if has_files(&output.data()) { Self::Used } else { Self::Empty })
     }
 }
 
-fn short_test(driver: Driver, fixed: &Settings) -> Settings {
+pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
     let default = Settings::default();
     let (time_limit, recovery) = match driver {
         Driver::RealTime => (Duration::from_secs(2), Duration::ZERO),

@@ -30,6 +30,9 @@ pub(crate) struct Findings {
     pub(crate) simulated: Duration,
     #[serde(skip)]
     pub(crate) slow: SlowSeeds,
+    /// The number of seeds that had the start seed of their group.
+    #[serde(skip)]
+    pub(crate) shared_starts: u64,
     /// The kinds of faults that had an effect in any seed.
     #[serde(skip)]
     pub(super) effective: BTreeSet<&'static str>,

@@ -12,10 +12,12 @@ mod references;
 mod runner;
 mod seeds;
 mod shard;
+mod starts;
 #[cfg(test)]
 mod tests;
 mod unknown;
 
+use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -29,19 +31,26 @@ use self::recovery::run_with_long_recovery;
 pub(crate) use self::recovery::{LONG_RECOVERY, SlowSeeds};
 pub(crate) use self::reduce::{Reduction, ReductionLimits, reduce};
 pub(crate) use self::references::References;
+use self::runner::Start;
 pub(crate) use self::runner::{Run, Runner};
 pub(crate) use self::seeds::{NOTHING_DRAWN, Seeds, default_faults, nodes_in_faults};
 pub(crate) use self::shard::Shard;
+use self::starts::COPY_DIFFERS;
 pub(crate) use self::unknown::{UnknownGroup, UnknownSeeds};
-use super::{FoundFailure, Tried, difference};
+use super::shrink::trials::join_all;
+use super::{FoundFailure, Swarm, Tried, difference, first_difference};
+use crate::workbench::checker::Verdict;
+use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
 const REPORTS_MAX: usize = 10;
 
 /// Which seeds a search runs, and when it ends.
 #[derive(Clone, Copy)]
+#[allow(clippy::struct_excessive_bools, reason = "they are options")]
 pub(crate) struct Options {
     pub(crate) first_seed: u64,
     pub(crate) shard: Shard,
@@ -54,6 +63,8 @@ pub(crate) struct Options {
     pub(crate) keeps_going: bool,
     /// Whether each seed runs twice, and fails if the runs differ.
     pub(crate) checks_determinism: bool,
+    /// Whether tests may use copies of a started program.
+    pub(crate) shares_starts: bool,
     /// Whether failed seeds of simulated nodes get a report before they are reduced. Those of processes always do.
     pub(crate) reports_simulated_failures: bool,
 }
@@ -96,17 +107,17 @@ pub(crate) fn search<O: Observer>(
     observer: &O,
     findings: &mut Findings,
 ) -> io::Result<Vec<Found<O::Summary>>> {
+    let started = Instant::now();
+    if runner.driver() == Driver::Traced && options.shares_starts {
+        starts::check(runner, &seeds.swarm, options.first_seed);
+    }
     let state = Mutex::new(State { findings, found: Vec::new() });
-    let search =
-        Search { runner, seeds, options, observer, started: Instant::now(), next: AtomicU64::new(0), state };
+    let search = Search { runner, seeds, options, observer, started, next: AtomicU64::new(0), state };
     thread::scope(|scope| {
-        for _ in 0..options.jobs {
-            scope.spawn(|| {
-                while let Some(seed) = search.next_seed() {
-                    search.run_seed(seed);
-                }
-            });
-        }
+        let others: Vec<_> = (1..options.jobs).map(|_| scope.spawn(|| search.run_seeds())).collect();
+        // This thread has the nodes that the check has started.
+        search.run_seeds();
+        join_all(others);
     });
     runner.check_stopped()?;
 
@@ -153,20 +164,71 @@ impl<'a, O: Observer> Search<'a, O> {
         (index < seeds_max && !is_late).then(|| shard.seed(first_seed, index))
     }
 
-    fn run_seed(&self, seed: u64) {
-        let compare = || difference(&self.seeds.swarm_of(seed), seed, |world| self.runner.drive(world));
-        let difference = self.options.checks_determinism.then(compare).flatten();
+    fn plan(&self, seed: u64) -> Plan {
+        let is_traced = self.runner.driver() == Driver::Traced;
+        self.seeds.plan(seed, self.runner.sharing.start_seed(seed).filter(|_| is_traced))
+    }
 
-        let mut run = self.runner.run(self.seeds.plan(seed));
+    fn run_seeds(&self) {
+        while let Some(seed) = self.next_seed() {
+            self.run_seed(seed);
+        }
+    }
+
+    fn run_seed(&self, seed: u64) {
+        let plan = self.plan(seed);
+        let is_shared = plan.settings.search.start_seed == Some(starts::start_seed_of_group(seed));
+        let difference = self.options.checks_determinism.then(|| self.difference(&plan)).flatten();
+        let mut run = self.run_confirmed(&plan);
         let recovered = run_with_long_recovery(self.runner, &run);
         if self.runner.is_stopped() {
             return;
         }
+        let has_old_start = self.plan(seed).settings.search.start_seed != plan.settings.search.start_seed;
+        if has_old_start && self.runner.sharing.is_disturbed(seed) {
+            return self.run_seed(seed);
+        }
+
         if let Some(recovered) = recovered {
             self.state().findings.slow.add(run.world.settings());
             run = recovered;
         }
+        self.state().findings.shared_starts += u64::from(is_shared);
         self.record(&run, difference);
+    }
+
+    /// Runs a test. If copies fail, or belong to the sample, returns the same test with new starts.
+    fn run_confirmed(&self, plan: &Plan) -> Run {
+        if !self.runner.sharing.has_groups() {
+            return self.runner.run_anew(plan.clone());
+        }
+
+        let run = self.runner.run(plan.clone());
+        let has_failed = run.results.verdict == Verdict::Invalid || run.world.failure().is_some();
+        // A second run would find the files that the first has left. The reduction still repeats a failure anew.
+        let can_repeat = run.has_copies() && !run.world.waits().reaches_machine;
+        if !can_repeat || !(has_failed || starts::is_sampled(plan.settings.seed)) {
+            return run;
+        }
+        let anew = self.runner.run_anew(plan.clone());
+        if first_difference(&run.world, &anew.world).is_some() {
+            self.runner.end_copies(COPY_DIFFERS);
+        }
+        anew
+    }
+
+    /// Runs a test twice, and returns the first difference that new starts have, too.
+    fn difference(&self, plan: &Plan) -> Option<String> {
+        let swarm = Swarm { workload: plan.workload, fixed: plan.settings.clone(), drawn: NOTHING_DRAWN };
+        let compare = |second: Start| {
+            let start = Cell::new(Start::New);
+            difference(&swarm, plan.settings.seed, |world| self.runner.drive(world, start.replace(second)))
+        };
+        if self.runner.can_copy(&plan.settings) {
+            compare(Start::Copied)?;
+            self.runner.end_copies(COPY_DIFFERS);
+        }
+        compare(Start::New)
     }
 
     /// Adds a seed to the findings, with its report if it needs one.
@@ -220,7 +282,7 @@ impl<'a, O: Observer> Search<'a, O> {
             return self.observer.write_report(run);
         }
 
-        let mut plan = self.seeds.plan(settings.seed);
+        let mut plan = self.plan(settings.seed);
         plan.settings = Settings { journal_size: Settings::default().journal_size, ..settings.clone() };
         self.observer.write_report(&self.runner.run(plan))
     }

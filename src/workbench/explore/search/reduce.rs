@@ -5,16 +5,18 @@ use std::{io, thread};
 
 use super::recovery::run_with_long_recovery;
 use super::runner::{Run, Runner};
+use super::starts::start_seed_of_group;
 use crate::time::Duration;
+use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
-use crate::workbench::explore::shrink::trials::Parallel;
+use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::shrink::{Options, Shrunk, shrink_with};
 use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
 use crate::workbench::world::plan::Plan;
 
-/// Maximum recovery phase while a test in real time is reduced. The test for the report has the full phase.
+/// Maximum recovery phase while the test of a program is reduced. The test for the report has the full phase.
 const RECOVERY_MAX: Duration = Duration::from_secs(1);
 
 /// Maximum number of seeds for each plan in virtual time. A test of a program takes far longer than a simulated one.
@@ -51,75 +53,162 @@ pub(crate) fn reduce(
     failure: &FoundFailure,
     limits: ReductionLimits,
 ) -> io::Result<Reduction> {
-    let started = Instant::now();
-    let shrunk = Box::new(shrink(runner, failure, limits));
-    let took = started.elapsed();
-    runner.check_stopped()?;
-
-    let attempts = if runner.driver().is_virtual() { 1 } else { REAL_TIME_ATTEMPTS };
-    let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan)));
-    let reduction = match runs.find(|run| fails_with(run, &failure.signature)) {
-        None => Reduction::NotRepeated,
-        Some(run) if run_with_long_recovery(runner, &run).is_some() => {
-            Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan))))
-        }
-        Some(run) => {
-            let is_repeatable = runner.driver() != Driver::Traced
-                || first_difference(&run.world, &runner.run_for_report(with_journal(&shrunk.plan)).world)
-                    .is_none();
-            Reduction::Reduced { run: Box::new(run), shrunk, took, is_repeatable }
-        }
-    };
-    runner.check_stopped().map(|()| reduction)
+    let reducer = Reducer { runner, failure, limits, started: Instant::now() };
+    let reduction = reducer.reduce()?;
+    if matches!(reduction, Reduction::NotRepeated) && runner.sharing.has_copies() {
+        // The copies may have caused the failure of the smaller test.
+        runner.sharing.end_copies();
+        return reducer.reduce();
+    }
+    Ok(reduction)
 }
 
-fn shrink(runner: &Runner<'_>, failure: &FoundFailure, limits: ReductionLimits) -> Shrunk {
-    let started = Instant::now();
-    let has_time = || started.elapsed() < limits.time && !runner.is_stopped();
-    let mut shrunk = shrink_while(runner, failure, limits, &has_time);
-    // The last test may have been abandoned, and then proves nothing.
-    shrunk.is_minimal &= has_time();
-    shrunk
-}
-
-fn shrink_while(
-    runner: &Runner<'_>,
-    failure: &FoundFailure,
+struct Reducer<'a> {
+    runner: &'a Runner<'a>,
+    failure: &'a FoundFailure,
     limits: ReductionLimits,
-    has_time: &(dyn Fn() -> bool + Sync),
-) -> Shrunk {
-    let fails_while = |plan: &Plan, has_time: &(dyn Fn() -> bool + Sync)| {
-        let fails = || {
-            runner.run_while(plan.clone(), has_time).is_some_and(|run| fails_with(&run, &failure.signature))
+    started: Instant,
+}
+
+impl Reducer<'_> {
+    fn is_before(&self, time: RealDuration) -> bool {
+        self.started.elapsed() < time && !self.runner.is_stopped()
+    }
+
+    fn reduce(&self) -> io::Result<Reduction> {
+        let Self { runner, failure, .. } = *self;
+        let shrunk = Box::new(self.shrink());
+        let took = self.started.elapsed();
+        runner.check_stopped()?;
+
+        let attempts = if runner.driver().is_virtual() { 1 } else { REAL_TIME_ATTEMPTS };
+        let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan)));
+        let reduction = match runs.find(|run| fails_with(run, &failure.signature)) {
+            None => Reduction::NotRepeated,
+            Some(run) if run_with_long_recovery(runner, &run).is_some() => {
+                Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan))))
+            }
+            Some(run) => {
+                let is_repeatable = runner.driver() != Driver::Traced || self.repeats(&shrunk.plan, &run);
+                Reduction::Reduced { run: Box::new(run), shrunk, took, is_repeatable }
+            }
         };
-        if runner.driver().is_virtual() { fails() } else { is_true_in_two_of_three(fails) }
-    };
-    let still_fails = |plan: &Plan| fails_while(plan, has_time);
-    let mut trials = Parallel { jobs: limits.jobs, still_fails: &still_fails, has_time };
-    let options = |seeds, hints| Options { seeds, has_fixed_nodes: limits.keeps_nodes, hints };
-    let plan = failure.plan.clone();
-
-    if runner.driver().is_virtual() {
-        let seeds = if runner.driver().has_processes() { PROGRAM_SEEDS_MAX } else { SIMULATED_SEEDS_MAX };
-        let hints = hints(runner, &plan, has_time);
-        return shrink_with(plan, options(seeds, hints), &mut trials);
+        runner.check_stopped().map(|()| reduction)
     }
 
-    // In real time each plan runs twice at once, and most of a small test is its recovery: try a short one first.
-    trials.jobs = limits.jobs.div_ceil(2);
-    let recovery = plan.settings.recovery;
-    let mut short = plan.clone();
-    short.settings.recovery = recovery.min(RECOVERY_MAX);
-    if still_fails(&short) {
-        let mut shrunk = shrink_with(short, options(1, Vec::new()), &mut trials);
-        shrunk.plan.settings.recovery = recovery;
-        // With the full recovery phase, the reduced plan may not fail. The work so far depends on this test, so it has
-        // no time limit.
-        if fails_while(&shrunk.plan, &|| true) {
-            return shrunk;
+    /// Whether a second run of a plan gives the same test. A run of copies is quicker, but can differ by itself.
+    fn repeats(&self, plan: &Plan, first: &Run) -> bool {
+        let is_same = |second: Run| first_difference(&first.world, &second.world).is_none();
+        (self.runner.can_copy(&plan.settings) && is_same(self.runner.run(with_journal(plan))))
+            || is_same(self.runner.run_for_report(with_journal(plan)))
+    }
+
+    /// Most of a small test of a program is the start of its nodes and the recovery. So this tries to save both first.
+    fn shrink(&self) -> Shrunk {
+        let plan = &self.failure.plan;
+        let mut forms = Vec::from_iter(self.with_shared_start(plan));
+        forms.push(plan.clone());
+
+        let quick = forms.iter().find_map(|form| self.shrink_with_short_recovery(form));
+        let quick_tries = quick.as_ref().map_or(0, |quick| quick.tries);
+        // The work so far depends on this test, so it has no time limit.
+        let mut shrunk = match quick.filter(|quick| self.fails_while(&quick.plan, &|| true)) {
+            Some(quick) if quick.is_minimal => return quick,
+            Some(quick) => self.shrink_from(quick.plan, Vec::new(), self.limits.time),
+            None => {
+                let is_virtual = self.runner.driver().is_virtual();
+                let failing = |form: Plan| Some((self.hints_if_failing(&form, self.limits.time)?, form));
+                let found = forms.into_iter().filter(|_| is_virtual).find_map(failing);
+                let (hints, form) = found.unwrap_or_else(|| (Vec::new(), plan.clone()));
+                self.shrink_from(form, hints, self.limits.time)
+            }
+        };
+        shrunk.tries += quick_tries;
+        shrunk
+    }
+
+    /// Returns the plan with a start seed, if it has none and the program can be copied.
+    fn with_shared_start(&self, plan: &Plan) -> Option<Plan> {
+        let mut shared = plan.clone();
+        shared.settings.search.start_seed = Some(start_seed_of_group(plan.settings.seed));
+        (self.runner.sharing.has_copies() && plan.settings.search.start_seed.is_none()).then_some(shared)
+    }
+
+    /// Reduces a plan with a short recovery, if it fails so. The result has the full recovery, with which it may pass.
+    fn shrink_with_short_recovery(&self, plan: &Plan) -> Option<Shrunk> {
+        let recovery = plan.settings.recovery;
+        if !self.runner.driver().has_processes() || recovery <= RECOVERY_MAX {
+            return None;
         }
+
+        // A slow node can lose values only because of the short recovery, and then half of the time is left to begin
+        // again. In real time, that would be too little for tests with the full recovery.
+        let time = if self.runner.driver().is_virtual() { self.limits.time / 2 } else { self.limits.time };
+        let short = with_recovery(plan, RECOVERY_MAX);
+        let hints = self.hints_if_failing(&short, time)?;
+        let mut shrunk = self.shrink_from(short, hints, time);
+        shrunk.plan.settings.recovery = recovery;
+        Some(shrunk)
     }
-    shrink_with(plan, options(1, Vec::new()), &mut trials)
+
+    /// Reduces a plan until this time since the beginning of the reduction.
+    fn shrink_from(&self, plan: Plan, hints: Vec<Plan>, time: RealDuration) -> Shrunk {
+        let (seeds, jobs) = match self.runner.driver() {
+            Driver::Simulated => (SIMULATED_SEEDS_MAX, self.limits.jobs),
+            Driver::Traced => (PROGRAM_SEEDS_MAX, self.limits.jobs),
+            // Each plan runs twice at once.
+            Driver::RealTime => (1, self.limits.jobs.div_ceil(2)),
+        };
+        let skips_passed = self.runner.driver() == Driver::Traced;
+        let options = Options { seeds, has_fixed_nodes: self.limits.keeps_nodes, skips_passed, hints };
+        let has_time = || self.is_before(time);
+        let still_fails = |plan: &Plan| self.fails_while(plan, &has_time);
+        let mut shrunk =
+            with_threads(jobs, &still_fails, &has_time, |trials| shrink_with(plan, options, trials));
+        // The last test may have been abandoned, and then proves nothing.
+        shrunk.is_minimal &= has_time();
+        shrunk
+    }
+
+    /// Whether a plan fails in the wanted way before `has_time` is `false`.
+    fn fails_while(&self, plan: &Plan, has_time: &(dyn Fn() -> bool + Sync)) -> bool {
+        let signature = &self.failure.signature;
+        if !self.runner.driver().is_virtual() {
+            let run = || self.runner.run_while(plan.clone(), has_time);
+            return is_true_in_two_of_three(|| run().is_some_and(|run| fails_with(&run, signature)));
+        }
+
+        let Some(run) = self.runner.run_while(plan.clone(), has_time) else { return false };
+        if fails_with(&run, signature) {
+            return true;
+        }
+        // A short recovery can cause another failure, which hides the wanted one.
+        let recovery = self.failure.plan.settings.recovery;
+        run.results.verdict == Verdict::Invalid
+            && plan.settings.recovery < recovery
+            && self.fails_while(&with_recovery(plan, recovery), has_time)
+    }
+
+    /// Returns the smaller plans that the explanation and the time of the failure suggest, the smallest first.
+    fn hints_if_failing(&self, plan: &Plan, time: RealDuration) -> Option<Vec<Plan>> {
+        let has_time = || self.is_before(time);
+        if !has_time() {
+            return None;
+        }
+        if !self.runner.driver().is_virtual() {
+            return self.fails_while(plan, &has_time).then(Vec::new);
+        }
+
+        // The explanation needs a journal.
+        let run = self.runner.run_while(with_journal(plan), &has_time);
+        let Run { world, results, .. } = run.filter(|run| fails_with(run, &self.failure.signature))?;
+        let mut hints = explained(&world, &results);
+        hints.extend(until_failure(&world, &results));
+        for hint in &mut hints {
+            hint.settings.journal_size = plan.settings.journal_size;
+        }
+        Some(hints)
+    }
 }
 
 fn fails_with(run: &Run, expected: &str) -> bool {
@@ -136,19 +225,10 @@ fn is_true_in_two_of_three(test: impl Fn() -> bool + Sync) -> bool {
     if first == second { first } else { test() }
 }
 
-/// Returns the smaller plans that the explanation and the time of the failure suggest, the smallest first.
-fn hints(runner: &Runner<'_>, plan: &Plan, has_time: &dyn Fn() -> bool) -> Vec<Plan> {
-    // The explanation needs a journal.
-    let Some(Run { world, results, .. }) = runner.run_while(with_journal(plan), has_time) else {
-        return Vec::new();
-    };
-
-    let mut hints = explained(&world, &results);
-    hints.extend(until_failure(&world, &results));
-    for hint in &mut hints {
-        hint.settings.journal_size = plan.settings.journal_size;
-    }
-    hints
+fn with_recovery(plan: &Plan, recovery: Duration) -> Plan {
+    let mut plan = plan.clone();
+    plan.settings.recovery = recovery;
+    plan
 }
 
 fn with_journal(plan: &Plan) -> Plan {

@@ -1,20 +1,35 @@
 //! Runs the plans of a search, and keeps the stderr of their nodes for a report.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
+use super::starts::{REACHES_MACHINE, Sharing};
 use crate::workbench::driver::processes::Ending;
 use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::driver::traced::Originals;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::run_plan;
 use crate::workbench::report::Report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
+
+thread_local! {
+    /// Only the thread that traces a process can copy it.
+    static KEPT: RefCell<Option<Kept>> = const { RefCell::new(None) };
+}
+
+/// The started nodes that a thread copies.
+struct Kept {
+    originals: Originals,
+    /// It has the data folders of the running test, at the path that the originals know.
+    folder: Scratch,
+}
 
 /// Runs tests on any thread. The first error of a test stops the search.
 pub(crate) struct Runner<'a> {
@@ -23,6 +38,15 @@ pub(crate) struct Runner<'a> {
     store: &'a Path,
     /// Why the search stopped early: a signal, or a program that cannot be started.
     stopped: Mutex<Option<io::Error>>,
+    pub(super) sharing: Sharing,
+}
+
+/// How the processes of a test begin.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Start {
+    /// As copies of started nodes.
+    Copied,
+    New,
 }
 
 /// A completed test.
@@ -37,14 +61,15 @@ pub(crate) struct Run {
 pub(super) struct ProcessOutput {
     ending: Ending,
     folder: Scratch,
+    start: Start,
 }
 
 /// A folder that is deleted when this value is dropped.
 struct Scratch(PathBuf);
 
 impl<'a> Runner<'a> {
-    pub(crate) const fn new(subject: &'a Subject<'a>, store: &'a Path) -> Self {
-        Self { subject, store, stopped: Mutex::new(None) }
+    pub(crate) fn new(subject: &'a Subject<'a>, store: &'a Path) -> Self {
+        Self { subject, store, stopped: Mutex::new(None), sharing: Sharing::default() }
     }
 
     pub(crate) const fn driver(&self) -> Driver {
@@ -52,61 +77,126 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the nodes until the test is over, and discards their output.
-    pub(super) fn drive(&self, world: &mut World) {
-        self.run_nodes(world, &|| true);
+    pub(super) fn drive(&self, world: &mut World, start: Start) {
+        self.run_nodes(world, start, &|| true);
     }
 
+    /// Runs a test, with copies if its plan and the program allow that.
     pub(super) fn run(&self, plan: Plan) -> Run {
-        self.run_prepared(plan, |_| {}, &|| true)
+        self.run_prepared(plan, Start::Copied, |_| {}, &|| true)
+    }
+
+    pub(super) fn run_anew(&self, plan: Plan) -> Run {
+        self.run_prepared(plan, Start::New, |_| {}, &|| true)
     }
 
     /// Like [`run`](Self::run), but ends the processes and returns `None` as soon as `has_time` is `false`.
     pub(super) fn run_while(&self, plan: Plan, has_time: &dyn Fn() -> bool) -> Option<Run> {
-        Some(self.run_prepared(plan, |_| {}, has_time)).filter(|run| !run.world.is_abandoned())
+        Some(self.run_prepared(plan, Start::Copied, |_| {}, has_time)).filter(|run| !run.world.is_abandoned())
     }
 
-    /// Like [`run`](Self::run), but slower: stderr has its exact place among the messages.
+    /// Like [`run_anew`](Self::run_anew), but slower: stderr has its exact place among the messages.
     pub(super) fn run_for_report(&self, plan: Plan) -> Run {
-        self.run_prepared(plan, |world| world.event_log().is_exact = true, &|| true)
+        self.run_prepared(plan, Start::New, |world| world.event_log().is_exact = true, &|| true)
     }
 
-    fn run_prepared(&self, plan: Plan, prepare: fn(&mut World), has_time: &dyn Fn() -> bool) -> Run {
+    fn run_prepared(
+        &self,
+        plan: Plan,
+        start: Start,
+        prepare: fn(&mut World),
+        has_time: &dyn Fn() -> bool,
+    ) -> Run {
         let output = Cell::new(None);
         let (world, results) = run_plan(plan, |world| {
             prepare(world);
-            output.set(self.run_nodes(world, has_time));
+            output.set(self.run_nodes(world, start, has_time));
         });
         Run { world, results, output: output.take() }
     }
 
-    fn run_nodes(&self, world: &mut World, has_time: &dyn Fn() -> bool) -> Option<ProcessOutput> {
+    /// Starts the processes anew if they cannot be copied.
+    fn run_nodes(
+        &self,
+        world: &mut World,
+        start: Start,
+        has_time: &dyn Fn() -> bool,
+    ) -> Option<ProcessOutput> {
         if let Subject::Simulated(simulate) = self.subject {
             simulate(world);
             return None;
         }
-        self.run_processes(world, has_time).map_err(|error| self.stop(error)).ok()
+
+        let may_copy = start == Start::Copied && self.can_copy(world.settings());
+        let copied = may_copy.then(|| self.run_processes(world, Start::Copied, has_time));
+        // A copy fails before the test begins, so the world is unchanged.
+        let copied =
+            copied.and_then(|copied| copied.map_err(|error| self.end_copies(&error.to_string())).ok());
+        let output = copied.map_or_else(|| self.run_processes(world, Start::New, has_time), Ok);
+        output.and_then(ProcessOutput::complete).map_err(|error| self.stop(error)).ok()
     }
 
-    /// Runs the nodes in a temporary folder. A test that was cut short is an error.
+    pub(super) fn can_copy(&self, settings: &Settings) -> bool {
+        settings.search.start_seed.is_some() && self.sharing.has_copies()
+    }
+
+    /// Starts all further nodes anew. The reason is a clause such as `it has a child process`.
+    pub(super) fn end_copies(&self, reason: &str) {
+        self.sharing.end_copies();
+        self.subject.note_obstacle(reason);
+        KEPT.take();
+    }
+
+    /// Runs the nodes in a temporary folder.
+    ///
+    /// # Errors
+    /// If a node cannot be started or copied at the beginning.
     pub(super) fn run_processes(
         &self,
         world: &mut World,
+        start: Start,
         has_time: &dyn Fn() -> bool,
     ) -> io::Result<ProcessOutput> {
         let folder = Scratch::create(self.store)?;
         let started = SystemTime::now();
-        let ending = self.subject.run(world, &folder.data(), &folder.0, |world, _| {
-            if !has_time() {
-                world.abandon();
+        let mut run = |data: &Path, originals: Option<&mut Originals>| {
+            self.subject.run(world, data, &folder.0, originals, |world, _| {
+                // Another test can already fail because of this one.
+                self.note_reach(world);
+                if !has_time() {
+                    world.abandon();
+                }
+            })
+        };
+        let ending = match start {
+            Start::New => run(&folder.data(), None)?,
+            Start::Copied => {
+                let new =
+                    || Ok(Kept { originals: Originals::default(), folder: Scratch::create(self.store)? });
+                let mut kept = KEPT.take().map_or_else(new, io::Result::Ok)?;
+                let ending = run(&kept.folder.data(), Some(&mut kept.originals))?;
+                // The next test needs empty folders. If these cannot be moved, it starts with new originals.
+                if fs::rename(kept.folder.data(), folder.data()).is_ok() || !kept.folder.data().exists() {
+                    KEPT.set(Some(kept));
+                }
+                ending
             }
-        })?;
+        };
+        self.note_reach(world);
         for path in &world.waits().files_named_by_ids {
             move_aside(path, started, &folder);
         }
+        Ok(ProcessOutput { ending, folder, start })
+    }
 
-        match ending.cut_short {
-            Some(reason) => Err(io::Error::other(reason)),
-            None => Ok(ProcessOutput { ending, folder }),
+    /// Ends the sharing of starts if a test with a start seed has changed what other tests can see.
+    fn note_reach(&self, world: &World) {
+        let settings = world.settings();
+        if world.waits().reaches_machine && settings.search.start_seed.is_some() {
+            if self.sharing.has_groups() {
+                self.subject.note_obstacle(REACHES_MACHINE);
+            }
+            self.sharing.note_reach(settings.seed);
         }
     }
 
@@ -123,6 +213,18 @@ impl<'a> Runner<'a> {
     pub(super) fn is_stopped(&self) -> bool {
         self.stopped.lock().expect("no thread panicked").is_some()
     }
+}
+
+impl Drop for Runner<'_> {
+    /// Ends the originals of this thread. The other threads of the search have ended, with theirs.
+    fn drop(&mut self) {
+        KEPT.take();
+    }
+}
+
+/// Whether a node that this thread keeps had a long start.
+pub(super) fn has_long_start() -> bool {
+    KEPT.with_borrow(|kept| kept.as_ref().is_some_and(|kept| kept.originals.has_long_start()))
 }
 
 /// Appends the name of a test's folder to the name of a file or folder that the test has created.
@@ -142,6 +244,10 @@ fn move_aside(path: &Path, started: SystemTime, test: &Scratch) {
 }
 
 impl Run {
+    pub(super) fn has_copies(&self) -> bool {
+        self.output.as_ref().is_some_and(|output| output.start == Start::Copied)
+    }
+
     /// Returns the report of this test. `program` describes its nodes.
     pub(crate) fn report<'a>(&'a self, program: &'a str) -> Report<'a> {
         let report = Report::new(&self.world, &self.results, program);
@@ -161,6 +267,11 @@ impl Run {
 }
 
 impl ProcessOutput {
+    /// Returns an error if the test was cut short.
+    pub(super) fn complete(mut self) -> io::Result<Self> {
+        self.ending.cut_short.take().map_or(Ok(self), |reason| Err(io::Error::other(reason)))
+    }
+
     /// The folder that contains the data folders of the nodes.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.data()

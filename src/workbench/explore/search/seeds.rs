@@ -24,6 +24,8 @@ pub(crate) struct Seeds {
     pub(crate) swarm: Swarm,
     /// The operations of all seeds. If this is `None`, each seed draws its own.
     pub(crate) operations: Option<Vec<PlannedOperation>>,
+    /// The seed of the plan that the user has given.
+    pub(crate) planned_seed: Option<u64>,
     /// Replaces the number of clients, also if the number of nodes is drawn.
     pub(crate) clients_per_node: Option<usize>,
     /// Replaces the distribution of latencies, also if their mean is drawn.
@@ -31,17 +33,13 @@ pub(crate) struct Seeds {
 }
 
 impl Seeds {
-    pub(super) fn plan(&self, seed: u64) -> Plan {
-        Plan {
-            workload: self.swarm.workload,
-            settings: self.settings(seed),
-            operations: self.operations.clone(),
+    /// Returns the plan of a seed with this start seed. The seed of a given plan keeps its start, and so repeats that test.
+    pub(super) fn plan(&self, seed: u64, start_seed: Option<u64>) -> Plan {
+        let mut settings = self.settings(seed);
+        if self.planned_seed != Some(seed) {
+            settings.search.start_seed = start_seed;
         }
-    }
-
-    /// Returns a swarm that has only the settings of this seed.
-    pub(super) fn swarm_of(&self, seed: u64) -> Swarm {
-        Swarm { workload: self.swarm.workload, fixed: self.settings(seed), drawn: NOTHING_DRAWN }
+        Plan { workload: self.swarm.workload, settings, operations: self.operations.clone() }
     }
 
     pub(crate) fn settings(&self, seed: u64) -> Settings {

@@ -28,6 +28,7 @@ const OPTIONS: Options = Options {
     jobs: 1,
     keeps_going: false,
     checks_determinism: false,
+    shares_starts: true,
     reports_simulated_failures: true,
 };
 
@@ -74,7 +75,7 @@ fn seeds(faults: &[Fault]) -> Seeds {
         ..Settings::default()
     };
     let swarm = Swarm { workload: &GSet, fixed, drawn: NOTHING_DRAWN };
-    Seeds { swarm, operations: None, clients_per_node: None, latency_spread: None }
+    Seeds { swarm, operations: None, planned_seed: None, clients_per_node: None, latency_spread: None }
 }
 
 /// Records the seeds that end and those that get a report.

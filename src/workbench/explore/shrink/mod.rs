@@ -16,6 +16,7 @@ pub(crate) mod hints;
 pub(crate) mod trials;
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 pub(super) use self::changes::without_node;
 use self::changes::{
@@ -54,7 +55,11 @@ pub fn shrink(
     mut may_go_on: impl FnMut() -> bool,
 ) -> Shrunk {
     let mut trials = OneThread { still_fails: &mut still_fails, has_time: &mut may_go_on };
-    shrink_with(plan, Options { seeds, has_fixed_nodes: false, hints: Vec::new() }, &mut trials)
+    shrink_with(
+        plan,
+        Options { seeds, has_fixed_nodes: false, skips_passed: false, hints: Vec::new() },
+        &mut trials,
+    )
 }
 
 /// What [`shrink_with`] may try.
@@ -63,17 +68,20 @@ pub(crate) struct Options {
     pub(crate) seeds: u64,
     /// Whether the plan has to keep all its nodes.
     pub(crate) has_fixed_nodes: bool,
+    /// Whether a plan that has passed is not run again. This pays if tests are slow and repeat exactly.
+    pub(crate) skips_passed: bool,
     /// Smaller plans that probably fail, the smallest first.
     pub(crate) hints: Vec<Plan>,
 }
 
 /// Like [`shrink`], with any way to run the changed plans.
 pub(crate) fn shrink_with(plan: Plan, options: Options, trials: &mut dyn Trials) -> Shrunk {
-    let Options { seeds, has_fixed_nodes, hints } = options;
+    let Options { seeds, has_fixed_nodes, skips_passed, hints } = options;
     let mut shrinker = Shrinker {
         fixed_nodes: has_fixed_nodes.then_some(plan.settings.nodes),
         plan,
         trials,
+        passed: skips_passed.then(BTreeSet::new),
         level: LEVELS[0],
         tries: 0,
         reductions: 0,
@@ -130,6 +138,8 @@ struct Shrinker<'a> {
     trials: &'a mut dyn Trials,
     /// The number of nodes, if it must not change.
     fixed_nodes: Option<usize>,
+    /// The hashes of the candidates that have passed, if these are skipped. There is at most one for each test.
+    passed: Option<BTreeSet<u64>>,
     /// The level of the present pass.
     level: Level,
     tries: usize,
@@ -139,10 +149,10 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Whether the plan is quick to run, but has more than an operation and a fault between two nodes.
+    /// Whether the plan is quick to run, but has more than an operation and a fault between two nodes or the fixed nodes.
     fn is_worth_other_seeds(&self) -> bool {
         let size = self.plan.operations.as_ref().map_or(0, Vec::len) + self.fault_count();
-        size <= SMALL_MAX && (size > 2 || self.plan.settings.nodes > 2)
+        size <= SMALL_MAX && (size > 2 || self.plan.settings.nodes > self.fixed_nodes.unwrap_or(2))
     }
 
     const fn fault_count(&self) -> usize {
@@ -232,11 +242,7 @@ impl Shrinker<'_> {
 
     /// Divides a list into pieces, and removes each piece that the failure does not need. Returns `false` if the plan has no
     /// such list, or if each single item was already tried.
-    fn shrink_list<T>(
-        &mut self,
-        pieces: usize,
-        list: impl Fn(&mut Plan) -> Option<&mut Vec<T>> + Sync,
-    ) -> bool {
+    fn shrink_list<T>(&mut self, pieces: usize, list: impl Fn(&mut Plan) -> Option<&mut Vec<T>>) -> bool {
         let length = list(&mut self.plan).map_or(0, |list| list.len());
         if length == 0 || pieces >= 2 * length {
             return false;
@@ -263,7 +269,7 @@ impl Shrinker<'_> {
     }
 
     /// Makes the change for each item in turn, and keeps it if the plan still fails.
-    fn keep_each<T: Sync>(&mut self, mut items: &[T], change: impl Fn(&Plan, &T) -> Option<Plan> + Sync) {
+    fn keep_each<T>(&mut self, mut items: &[T], change: impl Fn(&Plan, &T) -> Option<Plan>) {
         while let Some(index) = self.keep_first_change(items, &change) {
             items = &items[index + 1..];
         }
@@ -275,36 +281,48 @@ impl Shrinker<'_> {
     }
 
     /// Keeps the first change with which the plan fails, with its own seed or another one. Returns the index of its item.
-    fn keep_first_change<T: Sync>(
+    fn keep_first_change<T>(
         &mut self,
         items: &[T],
-        change: impl Fn(&Plan, &T) -> Option<Plan> + Sync,
+        change: impl Fn(&Plan, &T) -> Option<Plan>,
     ) -> Option<usize> {
         if !self.is_in_time {
             return None;
         }
 
-        let Self { plan, fixed_nodes, level, .. } = self;
+        let Self { plan, fixed_nodes, level, passed, .. } = self;
         let is_allowed = |plan: &Plan| {
             plan.settings.check().is_ok()
                 && plan.settings.planned_faults.iter().all(|fault| has_target(&fault.action))
                 && fixed_nodes.is_none_or(|nodes| nodes == plan.settings.nodes)
         };
         let mut item_of_candidate = Vec::new();
+        let mut hashes = Vec::new();
         let mut candidates = items
             .iter()
             .enumerate()
             .filter_map(|(index, item)| Some((index, change(plan, item).filter(is_allowed)?)))
             .flat_map(|(index, plan)| (0..level.seeds).map(move |attempt| (index, reseeded(&plan, attempt))))
-            .map(|(index, plan)| {
+            .filter_map(|(index, plan)| {
+                let hash = passed.as_ref().map(|_| hash_of(&plan));
+                if passed.as_ref().zip(hash).is_some_and(|(passed, hash)| passed.contains(&hash)) {
+                    return None;
+                }
                 item_of_candidate.push(index);
-                plan
+                hashes.extend(hash);
+                Some(plan)
             });
 
         let round = self.trials.run(&mut candidates);
         drop(candidates);
         self.tries += round.tries;
         self.is_in_time = !round.is_late;
+        if let Some(passed) = &mut self.passed {
+            // Later candidates do not count, because they run only with some numbers of threads.
+            passed.extend(
+                hashes.into_iter().take(round.failed.as_ref().map_or(usize::MAX, |(index, _)| *index)),
+            );
+        }
 
         let (candidate, plan) = round.failed?;
         self.plan = plan;
@@ -313,18 +331,28 @@ impl Shrinker<'_> {
     }
 }
 
+fn hash_of(plan: &Plan) -> u64 {
+    let mut text = Vec::new();
+    plan.write(&mut text).expect("a vector takes all bytes");
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(text)
+}
+
 /// Returns the plan with the seed of this attempt. The first attempt has the plan's own seed.
 fn reseeded(plan: &Plan, attempt: u64) -> Plan {
     let mut plan = plan.clone();
     if attempt > 0 {
         plan.settings.seed = mix(plan.settings.seed ^ mix(attempt));
+        // Many programs seed their generator during the start. But another start is slow, so the second attempt has none.
+        if let Some(start_seed) = plan.settings.search.start_seed.as_mut().filter(|_| attempt > 1) {
+            *start_seed = mix(*start_seed ^ mix(attempt)) >> u32::BITS;
+        }
     }
     plan
 }
 
 #[cfg(test)]
 mod tests {
-    use super::trials::Parallel;
+    use super::trials::with_threads;
     use super::*;
     use crate::workbench::environment::settings::Settings;
     use crate::workbench::workload::echo::Echo;
@@ -343,8 +371,8 @@ mod tests {
     /// Reduces a plan with fixed nodes that fails as long as one of its faults has this text.
     fn shrunk(plan: Plan, needed: &str, jobs: usize) -> Shrunk {
         let still_fails = |plan: &Plan| actions(plan).iter().any(|action| action.contains(needed));
-        let options = Options { seeds: 1, has_fixed_nodes: true, hints: Vec::new() };
-        shrink_with(plan, options, &mut Parallel { jobs, still_fails: &still_fails, has_time: &|| true })
+        let options = Options { seeds: 1, has_fixed_nodes: true, skips_passed: true, hints: Vec::new() };
+        with_threads(jobs, &still_fails, &|| true, |trials| shrink_with(plan, options, trials))
     }
 
     #[test]
@@ -358,6 +386,19 @@ mod tests {
         ] {
             assert_eq!(actions(&shrunk(crash.clone(), needed, 1).plan), [left]);
         }
+    }
+
+    #[test]
+    fn no_plan_runs_twice() {
+        let tried = std::sync::Mutex::new(BTreeSet::new());
+        let still_fails = |plan: &Plan| {
+            assert!(tried.lock().unwrap().insert(format!("{plan:?}")), "{plan:?}");
+            actions(plan) == ["pause n0,n1"]
+        };
+        let options = Options { seeds: 1, has_fixed_nodes: true, skips_passed: true, hints: Vec::new() };
+        let pause = plan(["pause n0,n1 at 1s for 1s".to_owned()]);
+        let shrunk = with_threads(1, &still_fails, &|| true, |trials| shrink_with(pause, options, trials));
+        assert_eq!(shrunk.tries, tried.into_inner().unwrap().len());
     }
 
     #[test]

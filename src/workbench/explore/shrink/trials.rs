@@ -1,13 +1,14 @@
 //! Runs the candidates for a smaller plan, one after the other or on several threads.
 
+use std::panic::{self, AssertUnwindSafe};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{self, ScopedJoinHandle};
 
 use crate::workbench::world::plan::Plan;
 
 /// Plans in the order of preference. An iterator makes each plan only when it is needed.
-pub(crate) type Candidates<'a> = dyn Iterator<Item = Plan> + Send + 'a;
+pub(crate) type Candidates<'a> = dyn Iterator<Item = Plan> + 'a;
 
 /// A way to run candidates.
 pub(crate) trait Trials {
@@ -51,45 +52,94 @@ impl Trials for OneThread<'_> {
     }
 }
 
+/// Calls `reduce` with trials that run on this number of threads.
+///
+/// The threads last for all rounds, because each keeps the nodes that it has started.
+pub(crate) fn with_threads<T>(
+    jobs: usize,
+    still_fails: &(dyn Fn(&Plan) -> bool + Sync),
+    mut has_time: &dyn Fn() -> bool,
+    reduce: impl FnOnce(&mut dyn Trials) -> T,
+) -> T {
+    if jobs == 1 {
+        return reduce(&mut OneThread {
+            still_fails: &mut |plan| still_fails(plan),
+            has_time: &mut has_time,
+        });
+    }
+
+    let (queue, queued) = channel();
+    let queued = Mutex::new(queued);
+    let next = || queued.lock().expect("no thread panicked").recv().ok();
+    let (report, results) = channel();
+    thread::scope(|scope| {
+        let job = || {
+            while let Some((index, plan)) = next() {
+                let fails = panic::catch_unwind(AssertUnwindSafe(|| still_fails(&plan)));
+                let _ = report.send(fails.map(|fails| fails.then_some((index, plan))));
+            }
+        };
+        let threads = (0..jobs).map(|_| scope.spawn(job)).collect();
+        // The threads end when the queue is dropped.
+        let reduced = reduce(&mut Parallel { jobs, has_time, queue, results });
+        join_all(threads);
+        reduced
+    })
+}
+
+/// Waits for threads. Unlike the end of a scope, this also waits until they have removed the nodes that they keep.
+pub(crate) fn join_all(threads: Vec<ScopedJoinHandle<'_, ()>>) {
+    for thread in threads {
+        thread.join().unwrap_or_else(|panic| panic::resume_unwind(panic));
+    }
+}
+
 /// Runs candidates on several threads.
 ///
 /// The threads take the candidates in their order and complete each one. So the first that fails is the same for any
 /// number and speed of threads.
-pub(crate) struct Parallel<'a> {
-    pub(crate) jobs: usize,
-    pub(crate) still_fails: &'a (dyn Fn(&Plan) -> bool + Sync),
-    pub(crate) has_time: &'a (dyn Fn() -> bool + Sync),
+struct Parallel<'a> {
+    jobs: usize,
+    has_time: &'a dyn Fn() -> bool,
+    queue: Sender<(usize, Plan)>,
+    /// For each candidate: the candidate if it has failed, or the panic of its test.
+    results: Receiver<thread::Result<Option<(usize, Plan)>>>,
 }
 
 impl Trials for Parallel<'_> {
     fn run(&mut self, candidates: &mut Candidates<'_>) -> Round {
-        let queue = Mutex::new(candidates.enumerate());
-        let has_failed = AtomicBool::new(false);
-        let is_late = AtomicBool::new(false);
-        let tries = AtomicUsize::new(0);
-
-        let next = || {
-            let mut queue = queue.lock().expect("no thread panicked");
-            let candidate = queue.next().filter(|_| !has_failed.load(Ordering::Relaxed))?;
-            if !(self.has_time)() {
-                is_late.store(true, Ordering::Relaxed);
-                return None;
+        let mut round = Round::default();
+        let mut running = 0;
+        for candidate in candidates.enumerate() {
+            if running == self.jobs {
+                self.await_result(&mut round);
+                running -= 1;
             }
-            tries.fetch_add(1, Ordering::Relaxed);
-            Some(candidate)
-        };
-        let job = || {
-            let failed = std::iter::from_fn(next).find(|(_, plan)| (self.still_fails)(plan))?;
-            has_failed.store(true, Ordering::Relaxed);
-            Some(failed)
-        };
+            if round.failed.is_some() {
+                break;
+            }
+            if !(self.has_time)() {
+                round.is_late = true;
+                break;
+            }
 
-        let failed = thread::scope(|scope| {
-            let jobs: Vec<_> = (0..self.jobs).map(|_| scope.spawn(job)).collect();
-            let failed = jobs.into_iter().filter_map(|job| job.join().expect("a test does not panic"));
-            failed.min_by_key(|(index, _)| *index)
-        });
-        Round { failed, tries: tries.into_inner(), is_late: is_late.into_inner() }
+            self.queue.send(candidate).expect("the threads wait for candidates");
+            round.tries += 1;
+            running += 1;
+        }
+
+        for _ in 0..running {
+            self.await_result(&mut round);
+        }
+        round
+    }
+}
+
+impl Parallel<'_> {
+    fn await_result(&self, round: &mut Round) {
+        let result = self.results.recv().expect("each candidate has a result");
+        let failed = result.unwrap_or_else(|panic| panic::resume_unwind(panic));
+        round.failed = round.failed.take().into_iter().chain(failed).min_by_key(|(index, _)| *index);
     }
 }
 
@@ -119,8 +169,7 @@ mod tests {
         };
 
         for _ in 0..20 {
-            let mut trials = Parallel { jobs: 3, still_fails: &still_fails, has_time: &|| true };
-            let round = trials.run(&mut (0..100).map(plan));
+            let round = with_threads(3, &still_fails, &|| true, |trials| trials.run(&mut (0..100).map(plan)));
             assert_eq!((round.failed.unwrap().0, round.tries), (4, 7));
         }
     }

@@ -1,0 +1,176 @@
+//! Lets the tests of a search share the starts of their nodes.
+//!
+//! Most seeds get a [start seed](crate::workbench::environment::settings::SearchOptions::start_seed). If the start of the
+//! program is long, it is that of their group. Then a thread starts each node once, and copies it for each test.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::data_folder::short_test;
+use super::runner::{Runner, Start, has_long_start};
+use crate::time::Duration;
+use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::network::mix;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::{Swarm, first_difference};
+use crate::workbench::world::World;
+
+/// Number of consecutive seeds in a group.
+const GROUP_SEEDS: u64 = 1024;
+
+/// One of this many seeds has no start seed, for bugs that depend on the start or on an early `init`.
+const PLAIN_START_EVERY: u64 = 8;
+
+/// One of this many tests of copies is compared with new starts, whatever its verdict is.
+const COMPARED_EVERY: u64 = 64;
+
+/// Maximum nodes of the test that compares copies with new starts.
+const CHECKED_NODES_MAX: usize = 3;
+
+pub(super) const REACHES_MACHINE: &str = "it uses sockets or IPC, or changes files outside its data folder";
+pub(super) const COPY_DIFFERS: &str = "a test of its copies differs from a test with new starts";
+
+/// What a search shares. That is nothing until the [`check`] has passed.
+#[derive(Default)]
+pub(super) struct Sharing {
+    /// Whether a test that has a start seed may use copies.
+    has_copies: AtomicBool,
+    /// Whether the seeds of a group have one start seed.
+    has_groups: AtomicBool,
+    /// The first two seeds whose tests had a start seed, and changed what other tests can see.
+    reaching: Mutex<BTreeSet<u64>>,
+}
+
+impl Sharing {
+    /// The start seed for the test of a seed.
+    pub(super) fn start_seed(&self, seed: u64) -> Option<u64> {
+        let start_seed = if self.has_groups() { start_seed_of_group(seed) } else { shortened(mix(seed)) };
+        (!mix(seed).is_multiple_of(PLAIN_START_EVERY)).then_some(start_seed)
+    }
+
+    pub(super) fn has_copies(&self) -> bool {
+        self.has_copies.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn has_groups(&self) -> bool {
+        self.has_groups.load(Ordering::Relaxed)
+    }
+
+    /// Later tests start their nodes anew, and keep their start seeds.
+    pub(super) fn end_copies(&self) {
+        self.has_copies.store(false, Ordering::Relaxed);
+    }
+
+    /// Notes that the test of a seed has changed what other tests can see.
+    ///
+    /// Later seeds have starts of their own: with one start seed, programs would choose the same names and ports.
+    pub(super) fn note_reach(&self, seed: u64) {
+        self.end_copies();
+        self.has_groups.store(false, Ordering::Relaxed);
+        let mut reaching = self.reaching.lock().expect("no thread panicked");
+        if reaching.len() < 2 {
+            reaching.insert(seed);
+        }
+    }
+
+    /// Whether the test of another seed may have disturbed that of this one.
+    pub(super) fn is_disturbed(&self, seed: u64) -> bool {
+        self.reaching.lock().expect("no thread panicked").iter().any(|&other| other != seed)
+    }
+}
+
+pub(super) const fn start_seed_of_group(seed: u64) -> u64 {
+    shortened(mix(!(seed / GROUP_SEEDS)))
+}
+
+/// A start seed has 32 bits, so that each program that reads a plan as JSON keeps its digits.
+const fn shortened(random: u64) -> u64 {
+    random >> u32::BITS
+}
+
+/// Whether a seed belongs to the sample that is compared with new starts.
+pub(super) const fn is_sampled(seed: u64) -> bool {
+    mix(seed) % COMPARED_EVERY == 1
+}
+
+/// Turns the sharing on if copies give the same short test as new starts do.
+///
+/// Seeds do not share a short start: more different starts are worth more than the time that copies save.
+pub(super) fn check(runner: &Runner<'_>, swarm: &Swarm, first_seed: u64) {
+    // The first run of a program may fill a cache, such as `__pycache__`.
+    let start_seed = start_seed_of_group(first_seed);
+    let compared = compare(runner, swarm, start_seed).or_else(|_| compare(runner, swarm, start_seed + 1));
+
+    let sharing = &runner.sharing;
+    sharing.reaching.lock().expect("no thread panicked").clear();
+    match compared {
+        Ok(()) => {
+            sharing.has_copies.store(true, Ordering::Relaxed);
+            sharing.has_groups.store(has_long_start(), Ordering::Relaxed);
+        }
+        Err(obstacle) => runner.end_copies(&obstacle.to_string()),
+    }
+}
+
+/// Runs a short test with copies and with new starts. The error says why the program cannot share its starts.
+fn compare(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::Result<()> {
+    let run = |start| {
+        let settings = checked_test(&swarm.fixed, start_seed);
+        let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
+        runner.run_processes(&mut world, start, &|| true)?.complete()?;
+        if world.waits().reaches_machine { Err(io::Error::other(REACHES_MACHINE)) } else { Ok(world) }
+    };
+    match first_difference(&run(Start::Copied)?, &run(Start::New)?) {
+        Some(_) => Err(io::Error::other(COPY_DIFFERS)),
+        None => Ok(()),
+    }
+}
+
+fn checked_test(fixed: &Settings, start_seed: u64) -> Settings {
+    let nodes = fixed.nodes.min(CHECKED_NODES_MAX);
+    let mut settings = Settings {
+        nodes,
+        workers: nodes,
+        time_limit: Duration::from_secs(2),
+        recovery: Duration::from_secs(1),
+        // A program sees more processors in a test with stalls, and may start more threads.
+        faults: Vec::from_iter(fixed.find_fault(|fault| fault == Fault::Stall)),
+        fault_interval: Duration::from_millis(500),
+        ..short_test(Driver::Traced, fixed)
+    };
+    settings.node_names.truncate(nodes);
+    settings.search.start_seed = Some(start_seed);
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn most_seeds_of_a_group_share_its_start_seed_in_each_shard() {
+        let sharing = Sharing { has_groups: true.into(), ..Sharing::default() };
+        for step in [1, 2, 8] {
+            let seeds: Vec<_> = (0..GROUP_SEEDS).step_by(step).map(|seed| sharing.start_seed(seed)).collect();
+            let own = seeds.iter().filter(|seed| seed.is_none()).count();
+            assert!((seeds.len() / 16..seeds.len() / 4).contains(&own), "{own} of {}", seeds.len());
+            assert_eq!(seeds.into_iter().flatten().collect::<BTreeSet<_>>().len(), 1);
+        }
+        assert_ne!(start_seed_of_group(GROUP_SEEDS - 1), start_seed_of_group(GROUP_SEEDS));
+    }
+
+    #[test]
+    fn after_a_test_has_reached_the_machine_each_seed_has_its_own_start() {
+        let sharing = Sharing { has_groups: true.into(), has_copies: true.into(), ..Sharing::default() };
+        sharing.note_reach(7);
+        assert!(!sharing.has_copies() && !sharing.is_disturbed(7) && sharing.is_disturbed(8));
+        sharing.note_reach(8);
+        assert!(sharing.is_disturbed(7));
+
+        let start_seeds: Vec<_> = (0..GROUP_SEEDS).filter_map(|seed| sharing.start_seed(seed)).collect();
+        assert_eq!(BTreeSet::from_iter(&start_seeds).len(), start_seeds.len());
+    }
+}
