@@ -87,6 +87,21 @@ fn copies_of_node_js_equal_new_starts() {
 }
 
 #[test]
+fn a_program_is_copied_although_its_first_run_fills_a_cache() {
+    let Some(python) = interpreter() else { return };
+    let modules = folder("copies-modules");
+    fs::copy(format!("{NODES}/traced/copied.py"), modules.join("copied.py")).unwrap();
+    let program = format!(
+        "import sys; sys.dont_write_bytecode = False; sys.path.append('{}'); import copied",
+        modules.display()
+    );
+
+    let search = explore("cache", ONE_NODE, &[python, "-c", &program, "files"]);
+    assert!(modules.join("__pycache__").exists());
+    assert!(search.status == Some(0) && search.starts < SEEDS, "{} starts: {}", search.starts, search.output);
+}
+
+#[test]
 fn a_short_start_is_copied_only_for_a_reduction() {
     let Some(go) = installed(&["go"]) else { return };
     let program = folder("copies-go-build").join("node");

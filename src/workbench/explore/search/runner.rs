@@ -189,14 +189,11 @@ impl<'a> Runner<'a> {
         Ok(ProcessOutput { ending, folder, start })
     }
 
-    /// Ends the sharing of starts if a test with a start seed has changed what other tests can see.
+    /// Ends the sharing of starts if a test has changed what other tests can see.
     fn note_reach(&self, world: &World) {
-        let settings = world.settings();
-        if world.waits().reaches_machine && settings.search.start_seed.is_some() {
-            if self.sharing.has_groups() {
-                self.subject.note_obstacle(REACHES_MACHINE);
-            }
-            self.sharing.note_reach(settings.seed);
+        if world.waits().reaches_machine {
+            self.subject.note_obstacle(REACHES_MACHINE);
+            self.sharing.note_reach(world.settings().seed);
         }
     }
 

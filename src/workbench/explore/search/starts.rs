@@ -40,7 +40,7 @@ pub(super) struct Sharing {
     has_copies: AtomicBool,
     /// Whether the seeds of a group have one start seed.
     has_groups: AtomicBool,
-    /// The first two seeds whose tests had a start seed, and changed what other tests can see.
+    /// The first two seeds whose tests have changed what other tests can see.
     reaching: Mutex<BTreeSet<u64>>,
 }
 
@@ -100,14 +100,17 @@ pub(super) const fn is_sampled(seed: u64) -> bool {
 ///
 /// Seeds do not share a short start: more different starts are worth more than the time that copies save.
 pub(super) fn check(runner: &Runner<'_>, swarm: &Swarm, first_seed: u64) {
-    // The first run of a program may fill a cache, such as `__pycache__`.
-    let start_seed = start_seed_of_group(first_seed);
-    let compared = compare(runner, swarm, start_seed).or_else(|_| compare(runner, swarm, start_seed + 1));
-
     let sharing = &runner.sharing;
-    sharing.reaching.lock().expect("no thread panicked").clear();
-    match compared {
-        Ok(()) => {
+    if !sharing.reaching.lock().expect("no thread panicked").is_empty() {
+        return;
+    }
+
+    // The first run of a Python program differs if it fills `__pycache__`.
+    let start_seed = start_seed_of_group(first_seed);
+    let is_same = |start_seed| gives_same_test(runner, swarm, start_seed);
+    match is_same(start_seed).and_then(|same| if same { Ok(true) } else { is_same(start_seed + 1) }) {
+        Ok(false) => runner.end_copies(COPY_DIFFERS),
+        Ok(true) => {
             sharing.has_copies.store(true, Ordering::Relaxed);
             sharing.has_groups.store(has_long_start(), Ordering::Relaxed);
         }
@@ -116,17 +119,14 @@ pub(super) fn check(runner: &Runner<'_>, swarm: &Swarm, first_seed: u64) {
 }
 
 /// Runs a short test with copies and with new starts. The error says why the program cannot share its starts.
-fn compare(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::Result<()> {
+fn gives_same_test(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::Result<bool> {
     let run = |start| {
         let settings = checked_test(&swarm.fixed, start_seed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
         runner.run_processes(&mut world, start, &|| true)?.complete()?;
         if world.waits().reaches_machine { Err(io::Error::other(REACHES_MACHINE)) } else { Ok(world) }
     };
-    match first_difference(&run(Start::Copied)?, &run(Start::New)?) {
-        Some(_) => Err(io::Error::other(COPY_DIFFERS)),
-        None => Ok(()),
-    }
+    Ok(first_difference(&run(Start::Copied)?, &run(Start::New)?).is_none())
 }
 
 fn checked_test(fixed: &Settings, start_seed: u64) -> Settings {

@@ -34,6 +34,11 @@ fn may_change(call: &Call) -> bool {
     CHANGING_FLAGS.iter().any(|&flag| int(flags) & flag == flag)
 }
 
+/// Whether a change of this file has no effect on other tests, apart from the time that an import takes.
+fn is_harmless(path: &Path) -> bool {
+    path == Path::new("/dev/null") || path.iter().any(|name| name == "__pycache__")
+}
+
 impl Node {
     /// `open` and `openat`. Few calls block, such as those for a FIFO, so the first attempt is left to a tick.
     pub(super) fn open<const PATH: usize>(&mut self, index: usize, call: &Call) -> Action {
@@ -144,7 +149,7 @@ impl Node {
 
         if self.faults.is_in_folder(&path) {
             self.reach = self.reach.max(Reach::DataFolder);
-        } else if path != Path::new("/dev/null") {
+        } else if !is_harmless(&path) {
             self.reach = Reach::Machine;
             if self.ids.is_published() {
                 self.ids.note_file(&path);
