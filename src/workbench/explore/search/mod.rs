@@ -2,6 +2,7 @@
 //!
 //! It returns values and prints nothing. An [`Observer`] writes the reports and shows the progress.
 
+mod copy_check;
 mod coverage;
 mod data_folder;
 mod failures;
@@ -109,7 +110,7 @@ pub(crate) fn search<O: Observer>(
 ) -> io::Result<Vec<Found<O::Summary>>> {
     let started = Instant::now();
     if runner.driver() == Driver::Traced && options.shares_starts {
-        starts::check(runner, &seeds.swarm, options.first_seed);
+        copy_check::check(runner, &seeds.swarm, options.first_seed);
     }
     let state = Mutex::new(State { findings, found: Vec::new() });
     let search = Search { runner, seeds, options, observer, started, next: AtomicU64::new(0), state };

@@ -4,19 +4,10 @@
 //! program is long, it is that of their group. Then a thread starts each node once, and copies it for each test.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::data_folder::short_test;
-use super::runner::{Runner, Start, has_long_start};
-use crate::time::Duration;
-use crate::workbench::driver::subject::Driver;
-use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::network::mix;
-use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::{Swarm, first_difference};
-use crate::workbench::world::World;
 
 /// Number of consecutive seeds in a group.
 const GROUP_SEEDS: u64 = 1024;
@@ -27,13 +18,10 @@ const PLAIN_START_EVERY: u64 = 8;
 /// One of this many tests of copies is compared with new starts, whatever its verdict is.
 const COMPARED_EVERY: u64 = 64;
 
-/// Maximum nodes of the test that compares copies with new starts.
-const CHECKED_NODES_MAX: usize = 3;
-
 pub(super) const REACHES_MACHINE: &str = "it uses sockets or IPC, or changes files outside its data folder";
 pub(super) const COPY_DIFFERS: &str = "a test of its copies differs from a test with new starts";
 
-/// What a search shares. That is nothing until the [`check`] has passed.
+/// What a search shares. That is nothing until the [check](super::copy_check) has passed.
 #[derive(Default)]
 pub(super) struct Sharing {
     /// Whether a test that has a start seed may use copies.
@@ -45,6 +33,12 @@ pub(super) struct Sharing {
 }
 
 impl Sharing {
+    /// Allows copies. Seeds share only a long start: more different starts are worth more than a short time.
+    pub(super) fn begin(&self, has_long_start: bool) {
+        self.has_copies.store(true, Ordering::Relaxed);
+        self.has_groups.store(has_long_start, Ordering::Relaxed);
+    }
+
     /// The start seed for the test of a seed.
     pub(super) fn start_seed(&self, seed: u64) -> Option<u64> {
         let start_seed = if self.has_groups() { start_seed_of_group(seed) } else { shortened(mix(seed)) };
@@ -76,6 +70,10 @@ impl Sharing {
         }
     }
 
+    pub(super) fn has_reached_machine(&self) -> bool {
+        !self.reaching.lock().expect("no thread panicked").is_empty()
+    }
+
     /// Whether the test of another seed may have disturbed that of this one.
     pub(super) fn is_disturbed(&self, seed: u64) -> bool {
         self.reaching.lock().expect("no thread panicked").iter().any(|&other| other != seed)
@@ -94,56 +92,6 @@ const fn shortened(random: u64) -> u64 {
 /// Whether a seed belongs to the sample that is compared with new starts.
 pub(super) const fn is_sampled(seed: u64) -> bool {
     mix(seed) % COMPARED_EVERY == 1
-}
-
-/// Turns the sharing on if copies give the same short test as new starts do.
-///
-/// Seeds do not share a short start: more different starts are worth more than the time that copies save.
-pub(super) fn check(runner: &Runner<'_>, swarm: &Swarm, first_seed: u64) {
-    let sharing = &runner.sharing;
-    if !sharing.reaching.lock().expect("no thread panicked").is_empty() {
-        return;
-    }
-
-    // The first run of a Python program differs if it fills `__pycache__`.
-    let start_seed = start_seed_of_group(first_seed);
-    let is_same = |start_seed| gives_same_test(runner, swarm, start_seed);
-    match is_same(start_seed).and_then(|same| if same { Ok(true) } else { is_same(start_seed + 1) }) {
-        Ok(false) => runner.end_copies(COPY_DIFFERS),
-        Ok(true) => {
-            sharing.has_copies.store(true, Ordering::Relaxed);
-            sharing.has_groups.store(has_long_start(), Ordering::Relaxed);
-        }
-        Err(obstacle) => runner.end_copies(&obstacle.to_string()),
-    }
-}
-
-/// Runs a short test with copies and with new starts. The error says why the program cannot share its starts.
-fn gives_same_test(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::Result<bool> {
-    let run = |start| {
-        let settings = checked_test(&swarm.fixed, start_seed);
-        let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
-        runner.run_processes(&mut world, start, &|| true)?.complete()?;
-        if world.waits().reaches_machine { Err(io::Error::other(REACHES_MACHINE)) } else { Ok(world) }
-    };
-    Ok(first_difference(&run(Start::Copied)?, &run(Start::New)?).is_none())
-}
-
-fn checked_test(fixed: &Settings, start_seed: u64) -> Settings {
-    let nodes = fixed.nodes.min(CHECKED_NODES_MAX);
-    let mut settings = Settings {
-        nodes,
-        workers: nodes,
-        time_limit: Duration::from_secs(2),
-        recovery: Duration::from_secs(1),
-        // A program sees more processors in a test with stalls, and may start more threads.
-        faults: Vec::from_iter(fixed.find_fault(|fault| fault == Fault::Stall)),
-        fault_interval: Duration::from_millis(500),
-        ..short_test(Driver::Traced, fixed)
-    };
-    settings.node_names.truncate(nodes);
-    settings.search.start_seed = Some(start_seed);
-    settings
 }
 
 #[cfg(test)]
