@@ -1,6 +1,8 @@
 //! Finds out whether the copies of a started program behave as its new starts do.
 
+use std::cell::OnceCell;
 use std::io;
+use std::time::{Duration as RealDuration, Instant};
 
 use super::data_folder::short_test;
 use super::runner::{Runner, Start, has_long_start};
@@ -14,6 +16,9 @@ use crate::workbench::world::World;
 
 /// Maximum nodes of the test that compares copies with new starts.
 const CHECKED_NODES_MAX: usize = 3;
+
+/// Maximum real time of that test after the starts. If it takes longer, copies would save little.
+const CHECK_TIME_MAX: RealDuration = RealDuration::from_secs(5);
 
 /// Turns the sharing on if copies give the same short test as new starts do.
 pub(super) fn check(runner: &Runner<'_>, swarm: &Swarm, first_seed: u64) {
@@ -36,7 +41,15 @@ fn gives_same_test(runner: &Runner<'_>, swarm: &Swarm, start_seed: u64) -> io::R
     let run = |start| {
         let settings = checked_test(&swarm.fixed, start_seed);
         let mut world = World::new(swarm.workload, settings).map_err(io::Error::other)?;
-        runner.run_processes(&mut world, start, &|| true)?.complete()?;
+        let began = OnceCell::new();
+        let has_time = || began.get_or_init(Instant::now).elapsed() < CHECK_TIME_MAX;
+        runner.run_processes(&mut world, start, &has_time)?.complete()?;
+        if world.is_abandoned() {
+            return Err(io::Error::other(format!(
+                "a short test takes more than {} s",
+                CHECK_TIME_MAX.as_secs()
+            )));
+        }
         if world.waits().reaches_machine { Err(io::Error::other(REACHES_MACHINE)) } else { Ok(world) }
     };
     Ok(first_difference(&run(Start::Copied)?, &run(Start::New)?).is_none())
