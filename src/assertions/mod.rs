@@ -246,6 +246,12 @@ pub fn is_tested() -> bool {
     IS_WATCHED.get() || *IS_TESTED_PROCESS
 }
 
+/// Whether the workbench started this process as a node.
+#[inline]
+pub(crate) fn is_tested_process() -> bool {
+    *IS_TESTED_PROCESS
+}
+
 /// Records a condition, for [`sometimes!`](crate::sometimes). `reported` is the result that this `sometimes!` has already
 /// written.
 #[doc(hidden)]

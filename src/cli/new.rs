@@ -43,7 +43,10 @@ enum Language {
     Js,
 }
 
-/// The files of a node in one language. Names in braces, such as `{name}`, are replaced.
+/// The files whose text depends on the folder. Source code is copied as it is, because it has braces of its own.
+const MANIFESTS: [&str; 2] = ["Cargo.toml", "go.mod"];
+
+/// The files of a node in one language. Names in braces, such as `{name}`, are replaced in commands and [`MANIFESTS`].
 struct Template {
     files: &'static [File],
     /// The command that builds the program, if it needs one.
@@ -139,8 +142,9 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     let module = go_module(&name);
     let fill =
         |text: &str| text.replace("{name}", &name).replace("{module}", &module).replace("{source}", &source);
-    for file in template.files {
-        write(&folder.join(file.path), &fill(file.text))?;
+    for File { path, text, .. } in template.files {
+        let text = if MANIFESTS.contains(path) { fill(text) } else { (*text).to_owned() };
+        write(&folder.join(path), &text)?;
     }
     write(&folder.join(".gitignore"), &fill(template.ignored))?;
     write(&folder.join("README.md"), &fill(&template.readme()))?;

@@ -13,6 +13,7 @@ use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
 use crate::workbench::report::junit::{self, Case};
+use crate::workbench::report::states::States;
 use crate::workbench::report::{Report, runs};
 use crate::workbench::text::format::{brief, with_path};
 use crate::workbench::verdict::{Results, effects};
@@ -88,6 +89,17 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     let mut text = Text::from_verdict(&format!("{}: ", world.workload().name()), results.verdict, &word, "");
     for sentence in report.explain() {
         text.push(format_args!("  {sentence}"));
+    }
+
+    let states = States::of(report);
+    for note in &states.notes {
+        text.push(format_args!("  {note}"));
+    }
+    if !states.lines.is_empty() {
+        text.push(format_args!("  {}:", states.title));
+    }
+    for line in &states.lines {
+        text.push(format_args!("    {line}"));
     }
 
     if !last_words.is_empty() {

@@ -28,10 +28,17 @@ pub(crate) fn capture<T>(run: impl FnOnce() -> T) -> (T, Vec<u8>) {
     (run(), CAPTURED.take())
 }
 
+/// Whether this thread is inside [`capture`].
+#[cfg(unix)]
+#[inline]
+pub(crate) fn is_capturing() -> bool {
+    IS_CAPTURING.get()
+}
+
 /// Takes a record if this thread is inside [`capture`]. Returns whether it is.
 #[cfg(unix)]
 pub(crate) fn take_record(record: &[u8]) -> bool {
-    if !IS_CAPTURING.get() {
+    if !is_capturing() {
         return false;
     }
 

@@ -1,7 +1,9 @@
-//! Metrics and the trace of a node.
+//! Metrics, the trace and the reported state of a node.
 
 #[cfg(feature = "workbench")]
 pub(crate) mod capture;
 pub(crate) mod label;
 pub mod metrics;
+#[doc(hidden)]
+pub mod state;
 pub mod trace;

@@ -5,6 +5,7 @@ use std::io;
 
 use clap::Args;
 
+use super::states::is_state;
 use crate::args::seconds;
 use crate::cli::terminal::{invalid, print_note};
 use crate::time::Duration;
@@ -13,7 +14,7 @@ use crate::workbench::events::record::{Kind, Record};
 use crate::workbench::text::format;
 
 /// The names for `--type` that each test has.
-const CATEGORIES: [&str; 6] = ["operation", "message", "drop", "fault", "stderr", "note"];
+const CATEGORIES: [&str; 7] = ["operation", "message", "drop", "fault", "stderr", "state", "note"];
 
 /// Maximum names that an error lists.
 const LISTED_MAX: usize = 20;
@@ -30,7 +31,7 @@ pub(super) struct Filter {
     /// Show only events up to this time of the test
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     to: Option<Duration>,
-    /// Show only these types: operation, message, drop, fault, stderr, note, or the type of a message, operation or fault
+    /// Show only these types: operation, message, drop, fault, stderr, state, note, or the type of a message, operation or fault
     #[arg(long = "type", value_name = "TYPES", value_delimiter = ',')]
     types: Vec<String>,
     /// Do not show these types
@@ -86,6 +87,10 @@ impl Filter {
             && allows(&self.texts, contains)
     }
 
+    pub(super) fn allows_node(&self, node: &str) -> bool {
+        allows(&self.nodes, |name| name == node)
+    }
+
     fn is_in_time(&self, record: &Record) -> bool {
         let Some(time) = record.time_us else { return self.from.is_none() && self.to.is_none() };
         self.from.is_none_or(|from| time >= from.as_micros())
@@ -113,6 +118,7 @@ fn has_type(record: &Record, name: &str) -> bool {
         Kind::Send | Kind::Receive => &["message"],
         Kind::Drop => &["message", "drop"],
         Kind::Fault | Kind::FaultEnd => &["fault"],
+        Kind::Stderr if is_state(record) => &["stderr", "state"],
         Kind::Stderr => &["stderr"],
         Kind::Note => &["note"],
     };

@@ -2,6 +2,7 @@
 
 mod filter;
 mod print;
+mod states;
 
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
@@ -11,6 +12,8 @@ use clap::Args;
 use self::filter::Filter;
 use self::print::Bodies;
 use super::terminal::{invalid, print_note};
+use crate::args::seconds;
+use crate::time::Duration;
 use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind};
 use crate::workbench::events::{causes, files, released};
@@ -28,12 +31,15 @@ pub(super) struct LogsArgs {
     /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
     #[arg(long, visible_alias = "operation", value_name = "NUMBER", value_parser = target)]
     op: Option<Target>,
+    /// Print the state of each node at this time, from its lines `state! KEY=VALUE …` on stderr
+    #[arg(long, value_name = "SECONDS", value_parser = seconds, conflicts_with_all = ["op", "from", "to", "types", "hide", "texts"])]
+    at: Option<Duration>,
     #[command(flatten)]
     filter: Filter,
-    /// Do not shorten long bodies
+    /// Do not shorten long bodies and values
     #[arg(long)]
     full: bool,
-    /// Print one JSON object per event
+    /// Print one JSON object per event, or with --at per node
     #[arg(long)]
     json: bool,
 }
@@ -42,6 +48,7 @@ const EXAMPLES: &str = "Examples:
   messenger logs --type stderr,operation,fault
   messenger logs --node n2 --from 1.5 --to 2 --hide heartbeat
   messenger logs --op wrong
+  messenger logs --at 2s
   messenger logs store/lin-kv/latest --grep leader --json";
 
 #[derive(Clone, Copy)]
@@ -62,6 +69,10 @@ fn target(text: &str) -> Result<Target, &'static str> {
 pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     let log = read(&report_folder(args.report.as_deref().unwrap_or(&args.store))?)?;
     args.filter.check(&log)?;
+    let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
+    if let Some(time) = args.at {
+        return print_states(args, &log, time, bodies);
+    }
 
     let mut records = match args.op {
         Some(target) => causes::of_operations(&log, &operations(&log, target)?),
@@ -75,8 +86,18 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     if args.json {
         return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
     }
-    let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
     print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
+}
+
+fn print_states(args: &LogsArgs, log: &Log, time: Duration, bodies: Bodies) -> io::Result<()> {
+    let mut nodes = states::at(log, time)?;
+    nodes.retain(|number, _| args.filter.allows_node(&format!("n{number}")));
+    if nodes.is_empty() {
+        return Err(invalid("--at: no node is selected; only nodes, such as n1, have a state"));
+    }
+
+    let out = BufWriter::new(io::stdout().lock());
+    if args.json { states::print_json(&nodes, out) } else { states::print_text(&nodes, bodies, out) }
 }
 
 /// Returns the folder of a report. `path` is this folder, a file in it, or a folder with a link `latest`.

@@ -7,11 +7,11 @@ use anstyle::{AnsiColor, Style};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::json::text::beginning;
+use crate::json::text::{beginning, excerpt};
 use crate::time::Duration;
 use crate::workbench::events::log::{Log, Message};
 use crate::workbench::events::record::{Kind, Record};
-use crate::workbench::text::format::{printable, seconds};
+use crate::workbench::text::format::{printable, printable_with_tabs, seconds};
 
 /// Maximum characters of a short body.
 const BODY_MAX: usize = 300;
@@ -75,7 +75,7 @@ pub(super) fn text(records: &[&Record], log: &Log, bodies: Bodies, mut out: impl
         writeln!(
             out,
             "{style}{time:>time_width$} {node:node_width$} {word:7} {}{style:#}",
-            with_tabs(&details)
+            printable_with_tabs(&details)
         )?;
     }
     out.flush()
@@ -103,7 +103,7 @@ fn details(record: &Record, log: &Log, bodies: Bodies) -> String {
     let text = record.text.as_deref().unwrap_or_default();
     if let (Some(id), Some(Message { src, dest, body, .. })) = (record.message, log.message(record)) {
         let body = match bodies {
-            Bodies::Short => beginning(body.get(), BODY_MAX),
+            Bodies::Short => short_body(body.get(), record.name.as_deref()),
             Bodies::Whole => body.get().into(),
         };
         return match record.event {
@@ -121,10 +121,10 @@ fn details(record: &Record, log: &Log, bodies: Bodies) -> String {
     }
 }
 
-/// Escapes control characters except tabs, which indent the lines of a stack trace.
-fn with_tabs(text: &str) -> Cow<'_, str> {
-    if !text.contains('\t') {
-        return printable(text);
+/// Cuts a long body. Its type then comes first, because the field `type` can be in the part that is left out.
+fn short_body<'a>(body: &'a str, kind: Option<&str>) -> Cow<'a, str> {
+    match (beginning(body, BODY_MAX), kind) {
+        (Cow::Owned(short), Some(kind)) => format!("{} {short}", excerpt(kind)).into(),
+        (short, _) => short,
     }
-    text.split('\t').map(printable).collect::<Vec<_>>().join("\t").into()
 }

@@ -29,7 +29,7 @@ use self::messages::{Client, Message, Output};
 #[doc(hidden)]
 pub use self::planted::Bug;
 use self::registers::{Command, Response};
-use self::server::Server;
+use self::server::{Server, Status};
 use super::record::DiskLog;
 use crate::json::value::Integer;
 use crate::node::{Context, Handler, Request, TimerId};
@@ -58,6 +58,8 @@ pub struct Raft {
     drain: Option<TimerId>,
     log: DiskLog,
     bug: Option<Bug>,
+    /// The status of the last `state!`.
+    reported: Option<Status>,
 }
 
 impl Raft {
@@ -70,6 +72,7 @@ impl Raft {
             drain: None,
             log: DiskLog::default(),
             bug: None,
+            reported: None,
         }
     }
 
@@ -230,6 +233,8 @@ impl Raft {
             self.server.compact();
         }
 
+        self.report_state();
+
         let mut output = self.server.take_output();
         if let Some(bug) = self.bug {
             bug.before_output(&mut self.server, &mut output);
@@ -249,6 +254,15 @@ impl Raft {
         }
 
         self.update_drain_timer(cx);
+    }
+
+    /// Reports the state to a test, if it has changed.
+    fn report_state(&mut self) {
+        let status = self.server.status();
+        if self.reported.replace(status) != Some(status) {
+            let Status { role, term, commit, .. } = status;
+            crate::state!(role, term, leader = self.server.leader(), commit);
+        }
     }
 
     /// Starts or cancels the timer in [`Self::drain`].

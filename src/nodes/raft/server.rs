@@ -75,6 +75,16 @@ pub(super) enum Role {
     Leader(Leader),
 }
 
+/// The part of the state that explains most of what a server does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Status {
+    pub(super) role: &'static str,
+    pub(super) term: Term,
+    /// A term has at most one leader, so a change of its name also changes this field or the term.
+    has_leader: bool,
+    pub(super) commit: Index,
+}
+
 /// Volatile state on leaders, reinitialized after each election.
 #[derive(Debug)]
 pub(super) struct Leader {
@@ -164,6 +174,15 @@ impl Server {
         self.peers = peers;
         self.rng = Rng::with_seed(seed);
         self.reset_election_timer();
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let role = match self.role {
+            Role::Follower { .. } => "follower",
+            Role::Candidate { .. } => "candidate",
+            Role::Leader(_) => "leader",
+        };
+        Status { role, term: self.current_term, has_leader: self.leader().is_some(), commit: self.commit_index }
     }
 
     pub(super) fn set_time(&mut self, now: Instant) {

@@ -37,6 +37,9 @@ use crate::workbench::environment::network::Network;
 use crate::workbench::environment::services::Services;
 use crate::workbench::environment::settings::Settings;
 
+/// The note for a node that has exited and restarts without a kill.
+pub(crate) const DISK_EXIT_NOTE: &str = "it exited after a disk error";
+
 /// See the [module](self).
 #[derive(Debug)]
 pub(crate) struct Cluster<E> {
@@ -220,7 +223,7 @@ impl<E> Cluster<E> {
     pub(crate) fn note_exit(&mut self, node: usize) {
         const RESTART_DELAY: Duration = Duration::from_millis(100);
 
-        self.journal.events.note(self.now, Some(node), "it exited after a disk error");
+        self.journal.events.note(self.now, Some(node), DISK_EXIT_NOTE);
         self.note_crash(node);
         if !self.nemesis.is_targeted(node) {
             self.agenda.insert(self.now + RESTART_DELAY, Event::Restart(node));

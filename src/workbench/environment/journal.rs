@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 pub use self::event::Dropped;
 pub(crate) use self::event::{Event, EventKind};
-pub(crate) use self::event_log::EventLog;
+pub(crate) use self::event_log::{EventLog, STDERR_GAP_NOTE};
 use crate::json::parser::Parser;
 use crate::json::text::beginning;
 use crate::json::value::Integer;

@@ -104,6 +104,10 @@ pub(crate) fn for_each_line(
             Err(bad_line(number, &format!("too many lines: the maximum is {}", thousands(LINES_MAX))))
         }
         Event::Line { number, line } => on_line(number, line.bytes()),
+        // The reader also skips a line for which it gets no memory.
+        Event::TooLong { number, length } if length <= LINE_MAX as u64 => {
+            Err(bad_line(number, &format!("out of memory: the line has {length} bytes")))
+        }
         Event::TooLong { number, length } => {
             Err(bad_line(number, &format!("too long: {length} bytes, the maximum is {LINE_MAX}")))
         }

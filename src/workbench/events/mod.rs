@@ -9,6 +9,8 @@ pub(crate) mod log;
 pub(crate) mod record;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod released;
+pub(crate) mod state;
+mod state_notes;
 pub(crate) mod write;
 
 use std::cmp::Reverse;
@@ -49,7 +51,7 @@ pub(crate) fn events(world: &World) -> Vec<Event<'_>> {
         }
     }
     list.push_all_unread();
-    list.events
+    if state::is_reported(world) { state_notes::with_notes(list.events, world) } else { list.events }
 }
 
 /// Returns the events of a recorded history.

@@ -15,6 +15,7 @@ mod page;
 mod pictures;
 mod recordings;
 pub mod runs;
+pub(crate) mod states;
 mod timeline;
 
 use std::path::Path;

@@ -142,6 +142,19 @@ func (n *Node) sleep(duration time.Duration) {
 	time.Sleep(duration)
 }
 
+// state reports a part of the state to the test: node.state("role", "leader", "term", 3). See `messenger logs --at`.
+func (n *Node) state(keysAndValues ...any) {
+	line := "state!"
+	for i := 0; i+1 < len(keysAndValues); i += 2 {
+		value, err := json.Marshal(keysAndValues[i+1])
+		if err != nil {
+			value = encode(fmt.Sprint(keysAndValues[i+1]))
+		}
+		line += fmt.Sprintf(" %v=%s", keysAndValues[i], value)
+	}
+	log.Println(line)
+}
+
 // spawn runs the function in the background. Use it in place of `go`, which does not take the mutex.
 func (n *Node) spawn(task func() error) {
 	go func() {

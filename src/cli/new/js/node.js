@@ -22,6 +22,12 @@ const node = {
   // A random start: after a restart, a late response to the killed process must not match a new call.
   nextCallId: 2 ** 20 + Math.floor(Math.random() * 2 ** 30),
   calls: new Map(), // msg_id: function that takes the response
+
+  // Reports a part of the state to the test: node.state({ role: "leader", term: 3 }). See `messenger logs --at`.
+  state(fields) {
+    const plain = (_, value) => (value instanceof Set ? [...value] : value instanceof Map ? Object.fromEntries(value) : value);
+    console.error("state!", ...Object.entries(fields).map(([key, value]) => `${key}=${JSON.stringify(value, plain)}`));
+  },
 };
 
 // Sends a message that gets no response.

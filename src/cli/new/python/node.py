@@ -21,6 +21,14 @@ def log(*values):
     print(*values, file=sys.stderr, flush=True)
 
 
+def as_json(value):
+    """Returns a set as a JSON list, and a value that JSON lacks as text."""
+    try:
+        return json.dumps(list(value) if isinstance(value, set) else value)
+    except (TypeError, ValueError):
+        return json.dumps(repr(value))
+
+
 class Error(Exception):
     """An error of the protocol (`messenger help errors`). If a handler raises it, it is the response."""
 
@@ -74,6 +82,10 @@ class Node:
         if response.get("type") == "error":
             raise Error(response.get("code", 13), response.get("text", ""))
         return response
+
+    def state(self, **fields):
+        """Reports a part of the state to the test: node.state(role="leader", term=3). See `messenger logs --at`."""
+        log(" ".join(["state!", *(f"{key}={as_json(value)}" for key, value in fields.items())]))
 
     def spawn(self, function, *args):
         """Runs a `def` or an `async def` in the background."""

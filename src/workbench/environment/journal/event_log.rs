@@ -20,6 +20,9 @@ const LAST_LINES: usize = 100;
 /// Maximum characters of each of these lines.
 const LAST_LINE_MAX: usize = 1_000;
 
+/// The start of the note that replaces the lines beyond these limits.
+pub(crate) const STDERR_GAP_NOTE: &str = "later lines of its stderr are left out";
+
 /// Records events as they happen.
 #[derive(Debug)]
 pub(crate) struct EventLog {
@@ -177,7 +180,7 @@ impl EventLog {
             && !std::mem::replace(has_gap, true)
         {
             let text = format!(
-                "later lines of its stderr are left out, except the last {LAST_LINES}: the limit was reached after {}",
+                "{STDERR_GAP_NOTE}, except the last {LAST_LINES}: the limit was reached after {}",
                 thousands(size.lines)
             );
             self.texts.push(Text { source: Source::Note(Some(node)), line: text.into(), ..oldest });
@@ -187,6 +190,15 @@ impl EventLog {
     fn text(&mut self, at: Instant, source: Source, text: &str) -> Text {
         self.text_count += 1;
         Text { number: self.text_count - 1, position: self.events.len(), at, source, line: text.into() }
+    }
+
+    /// Returns the time, the node and the text of each line of stderr. The lines of one node are in order.
+    pub(crate) fn stderr_lines(&self) -> impl Iterator<Item = (Instant, usize, &str)> {
+        let last_lines = self.by_node.values().flat_map(|node| &node.last_lines);
+        self.texts.iter().chain(last_lines).filter_map(|text| match text.source {
+            Source::Stderr(node) => Some((text.at, node, &*text.line)),
+            Source::Note(_) => None,
+        })
     }
 
     /// Returns all events in the order in which they were recorded.
