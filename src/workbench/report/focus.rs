@@ -7,7 +7,7 @@ use crate::workbench::world::World;
 
 /// The first error of a test that is not valid.
 pub(super) struct Focus {
-    /// The wrong operation, as an index into the history. A crash or a protocol error has none.
+    /// The wrong operation, as an index into the history. A crash, a protocol error or an exception has none.
     pub operation: Option<usize>,
     /// The node that failed, or that got the wrong operation.
     pub node: Option<usize>,
@@ -25,8 +25,11 @@ impl Focus {
 
         let wrong = results.offending(world.history());
         let explained = results.why.first().map_or(&[][..], |why| &why.operations);
-        let index =
-            *wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last())?;
+        let found = wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last());
+        let Some(&index) = found else {
+            let cause = results.logged.cause.as_ref()?;
+            return Some(Self { operation: None, node: Some(cause.node), at: cause.at });
+        };
 
         let invocation = world.history().get(index)?;
         let node = Some(invocation.node).filter(|node| *node != UNKNOWN_NODE);

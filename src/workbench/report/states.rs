@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::finished::Report;
 use super::focus::Focus;
 use crate::time::Instant;
-use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
+use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::events::state::{self, State, for_each_update};
 use crate::workbench::events::{EventKind, events};
 use crate::workbench::text::format::{counted, seconds};
@@ -21,7 +21,7 @@ const VALUE_MAX: usize = 60;
 pub(crate) struct States {
     /// The moment of `lines`, such as `state at 3.000112 s, at the end of operation 7`.
     pub(crate) title: String,
-    /// The name and the state of each node that is shown. Only an invalid test has any.
+    /// The name and the state of each node that is shown. A valid test has none.
     pub(crate) lines: Vec<String>,
     /// A sentence for each limit that a node has reached in the whole test.
     pub(crate) notes: Vec<String>,
@@ -34,7 +34,7 @@ impl States {
             return Self::default();
         }
 
-        let focus = Focus::of(world, results).filter(|_| results.verdict == Verdict::Invalid);
+        let focus = Focus::of(world, results).filter(|_| report.cut_short.is_none());
         let mut states = BTreeMap::<usize, State>::new();
         let mut at_focus = None;
         let mut first_nodes = BTreeMap::new();

@@ -39,3 +39,93 @@ pub(crate) fn names_error(line: &str) -> bool {
         line.split_once(' ').is_some_and(|(place, rest)| place.ends_with(":in") && rest.contains("': "));
     is_exception || is_rust || is_ruby || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
+
+/// Returns the innermost frame of the user's code, such as `node.py:12`, from the lines before and after an error.
+pub(crate) fn place(before: &[&str], error: &str, after: &[&str]) -> Option<String> {
+    let python = before.iter().rev().take_while(|line| !is_plain(line)).filter_map(|line| python_frame(line));
+
+    // The trace of a panic that Go has recovered begins with the frames of the recovery.
+    let trace: Vec<_> = after.iter().take_while(|line| !names_error(line)).collect();
+    let start = trace.iter().position(|line| line.starts_with("panic(")).unwrap_or(0);
+    let go = trace[start..].iter().filter(|_| error.starts_with("panic: ") || error.starts_with("fatal error: "));
+    let go = go.filter_map(|line| go_frame(line));
+    let others = trace.iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line));
+
+    let (path, number) = python.chain(go).chain(others).find(|(path, _)| !is_of_library(path))?;
+    Some(format!("{}:{number}", path.rsplit('/').next()?))
+}
+
+/// Parses `  File "/home/ann/node.py", line 12, in on_read`.
+fn python_frame(line: &str) -> Option<(&str, u32)> {
+    let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
+    Some((path, rest.split(',').next()?.parse().ok()?))
+}
+
+/// Parses `\t/home/ann/main.go:12 +0x1d`.
+fn go_frame(line: &str) -> Option<(&str, u32)> {
+    let (path, number) = line.strip_prefix('\t')?.split(" +0x").next()?.rsplit_once(':')?;
+    Some((path, number.parse().ok()?))
+}
+
+/// Parses `at read (/home/ann/node.js:12:3)`, `at /home/ann/node.js:12:3` or `at Node.read(Node.java:12)`.
+fn frame(line: &str) -> Option<(&str, u32)> {
+    let frame = line.trim().strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
+    let place = frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).map_or(frame, |(_, place)| place);
+    let (rest, last) = place.rsplit_once(':')?;
+    let with_column = rest.rsplit_once(':').and_then(|(path, number)| Some((path, number.parse().ok()?)));
+    with_column.or_else(|| Some((rest, last.parse().ok()?)))
+}
+
+fn is_of_library(path: &str) -> bool {
+    const FOLDERS: [&str; 8] = [
+        "/lib/python",
+        "/site-packages/",
+        "/node_modules/",
+        "/src/runtime/",
+        "/usr/lib/go",
+        "/usr/local/go/",
+        "/usr/share/go",
+        "/pkg/mod/",
+    ];
+    ["node:", "<", "runtime/"].iter().any(|start| path.starts_with(start))
+        || FOLDERS.iter().any(|folder| path.contains(folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn place_in(stderr: &str) -> Option<String> {
+        let lines: Vec<_> = stderr.lines().collect();
+        let error = lines.iter().position(|line| names_error(line)).unwrap();
+        place(&lines[..error], lines[error], &lines[error + 1..])
+    }
+
+    #[test]
+    fn the_place_is_the_innermost_frame_of_the_user() {
+        for (stderr, expected) in [
+            (
+                "Traceback (most recent call last):\n  File \"./node.py\", line 9, in a\n    b()\n  File \"/a b/node.py\", \
+                 line 4, in b\n  File \"/usr/lib/python3.11/json/encoder.py\", line 180, in default\nTypeError: no",
+                "node.py:4",
+            ),
+            (
+                "panic: no\ngoroutine 7 [running]:\nmain.attempt.func1()\n\t/a/node.go:160 +0x4e\npanic({0x1, 0x2})\n\
+                 \t/opt/go/src/runtime/panic.go:884 +0x212\nmain.handle()\n\t/a/main.go:31 +0x1d",
+                "main.go:31",
+            ),
+            ("panic: no\n\ngoroutine 1 [running]:\nmain.f(...)\n\t/a/main.go:5", "main.go:5"),
+            ("TypeError: no\n    at f (node:internal/x:1:2)\n    at Object.read (/a (1)/node.js:12:3)", "node.js:12"),
+            ("TypeError: no\n    at JSON.parse (<anonymous>)\n    at file:///a/node.mjs:7:1", "node.mjs:7"),
+            ("java.lang.Error: no\n\tat java.base/A.b(A.java:1)\n\tat Node.read(Node.java:8)", "Node.java:8"),
+        ] {
+            assert_eq!(place_in(stderr).as_deref(), Some(expected), "{stderr}");
+        }
+    }
+
+    #[test]
+    fn the_trace_of_another_error_is_not_used() {
+        assert_eq!(place_in("KeyError: 1\nTypeError: no\n    at f (/a/node.js:12:3)"), None);
+        assert_eq!(place_in("  File \"node.py\", line 4, in b\nsent\nKeyError: 1"), None);
+    }
+}

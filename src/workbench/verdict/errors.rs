@@ -13,6 +13,7 @@ use crate::wire::error::ErrorCode;
 use crate::workbench::environment::journal::{Address, BodyHeader, Entry, Journal};
 use crate::workbench::history::Names;
 use crate::workbench::text::format::{counted, list};
+use crate::workbench::text::pattern::pattern;
 
 /// Maximum number of groups that are described. The errors of the others are counted.
 const LISTED_MAX: usize = 5;
@@ -59,7 +60,10 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
     for entry in entries.iter().filter(|entry| error_type.find(entry.body.as_bytes()).is_some()) {
         let Some(error) = Error::parse(&entry.body) else { continue };
 
-        let mut key = (Route::of(entry), error.code, Some(pattern(&error.text)));
+        // The code of a service says all about its error.
+        let route = Route::of(entry);
+        let has_own_text = !matches!(route, Route::FromService(_)) || !is_routine(error.code);
+        let mut key = (route, error.code, has_own_text.then(|| pattern(&error.text)));
         if groups.len() >= TEXTS_MAX && !groups.contains_key(&key) {
             key.2 = None;
         }
@@ -72,13 +76,8 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
     groups.into_values().collect()
 }
 
-/// Removes the numbers of a text. Texts often differ only in a key, a value or a node.
-pub(super) fn pattern(text: &str) -> String {
-    text.replace(|c: char| c.is_ascii_digit() || c == '-', "")
-}
-
 /// Whether correct nodes and services send this code because of the data or a fault.
-const fn is_routine(code: Option<ErrorCode>) -> bool {
+pub(super) const fn is_routine(code: Option<ErrorCode>) -> bool {
     matches!(
         code,
         Some(
@@ -131,13 +130,13 @@ impl<'a> Group<'a> {
         let _ = write!(sentence, ", {}", times(*count));
         if !error.text.is_empty() {
             let similar = if *has_other_texts { " and similar" } else { "" };
-            let _ = write!(sentence, ": \"{}\"{similar}", error.text);
+            let _ = write!(sentence, ": \"{}\"{similar}", shortened(&error.text));
         }
         format!("{sentence}; first from {} to {} at {}", first.src, first.dest, names.time(first.sent))
     }
 }
 
-pub(super) fn times(count: usize) -> String {
+fn times(count: usize) -> String {
     if count == 1 { "once".to_owned() } else { counted(count, "time") }
 }
 
@@ -153,7 +152,6 @@ fn request_type(response: &Entry, entries: &[Entry]) -> Option<String> {
     Some(request.kind).filter(|kind| !kind.is_empty())
 }
 
-#[derive(Clone)]
 struct Error {
     code: Option<ErrorCode>,
     text: String,
@@ -179,7 +177,7 @@ impl Error {
             Value::String(text) => text,
             other => other.to_string(),
         };
-        Some(Self { code: code.as_i64().map(ErrorCode), text: shortened(text.trim()) })
+        Some(Self { code: code.as_i64().map(ErrorCode), text: text.trim().to_owned() })
     }
 
     fn describe_code(&self) -> String {

@@ -22,6 +22,7 @@ impl Results {
             // Without wrong results, a limit of the test is the reason for the verdict.
             sentences.extend(self.excuse.iter().chain(&self.unapplied).cloned());
         }
+        sentences.extend(self.logged.cause.as_ref().map(|cause| cause.sentence.clone()));
         for reason in &self.reasons {
             self.explain_nodes(reason, &mut sentences);
         }
@@ -203,6 +204,7 @@ impl Results {
         }
         if self.verdict != Verdict::Valid {
             sentences.extend_from_slice(&self.errors);
+            sentences.extend_from_slice(&self.logged.others);
         }
     }
 

@@ -1,7 +1,9 @@
 //! Finds the reasons for the verdict among the results of a test.
 
+use super::logged::Logged;
 use super::reason::{self, Purpose, Reason};
-use super::{Results, effects, faults, logged, silence};
+use super::{Results, effects, faults, silence};
+use crate::time::Instant;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
@@ -28,7 +30,7 @@ impl Results {
             self.accept_short_plan(world);
         }
         if self.verdict != Verdict::Valid {
-            self.errors.extend(logged::describe(world, &self.names));
+            self.logged = Logged::of(world, self.end_of_causes(world), &self.names);
         }
         if self.verdict == Verdict::Invalid {
             self.losses = faults::losses(world);
@@ -37,6 +39,31 @@ impl Results {
             self.notes.extend(faults::missing_recovery(world));
             self.notes.extend(faults::empty_data_folders(world));
             self.notes.extend(effects::unreached_traffic(world));
+        }
+    }
+
+    /// Returns the time up to which an error on stderr can be the cause of the first reason, if it can be at all.
+    fn end_of_causes(&self, world: &World) -> Option<Instant> {
+        match self.reasons.first()? {
+            Reason::Anomaly => {
+                let offending = self.finding.offending(world.history()).into_iter();
+                let ends = offending.filter_map(|index| Some(world.history().get(index)?.interval.completed));
+                ends.max().or(Some(Instant::END))
+            }
+            Reason::Unresponsive
+            | Reason::NoRecovery
+            | Reason::Unsupported(_)
+            | Reason::Unread(_)
+            | Reason::NothingChecked
+            | Reason::NoSuccess(_)
+            | Reason::NotObserved(_)
+            | Reason::Unavailable => Some(Instant::END),
+            Reason::Ended(_)
+            | Reason::ProtocolError
+            | Reason::Undecided
+            | Reason::RealTime
+            | Reason::BusyMachine
+            | Reason::PowerLossNotApplied => None,
         }
     }
 

@@ -1,47 +1,263 @@
-//! The errors that nodes wrote to stderr without ending the test: an exception of a thread, or a refused one-way message.
+//! The errors that nodes wrote to stderr, and whether they can be the cause of the verdict.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::errors::{pattern, shortened, times};
-use crate::workbench::environment::journal::{Event, EventKind};
+use super::errors::{is_routine, shortened};
+use crate::time::{Duration, Instant};
+use crate::wire::error::ErrorCode;
+use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::Names;
-use crate::workbench::text::stack_trace::names_error;
+use crate::workbench::text::format::counted;
+use crate::workbench::text::pattern::pattern;
+use crate::workbench::text::stack_trace::{names_error, place};
 use crate::workbench::world::World;
 
-/// Maximum number of errors that are described, the most frequent first.
+/// Maximum number of errors that are described.
 const LISTED_MAX: usize = 3;
 
 /// Maximum number of different errors that are counted.
 const TEXTS_MAX: usize = 100;
 
+/// Maximum lines of a stack trace that are searched on each side of its error.
+const TRACE_MAX: usize = 60;
+
+/// Maximum time between an uncaught error and the exit that it causes.
+const EXIT_DELAY_MAX: Duration = Duration::from_secs(1);
+
 /// The starts of the warnings and errors that a node of this crate logs.
 const LOG_PREFIXES: [&str; 2] = ["messenger: warn: ", "messenger: error: "];
 
-/// Returns a sentence for each of the most frequent errors. A node that ended the test has its last lines instead.
-pub(super) fn describe(world: &World, names: &Names) -> Vec<String> {
-    if world.failure().is_some() {
-        return Vec::new();
-    }
+/// The errors on the stderr of a test.
+#[derive(Debug, Default)]
+pub(crate) struct Logged {
+    /// The error that stands before the other reasons, because they can be its consequences.
+    pub(crate) cause: Option<LoggedCause>,
+    /// A sentence for each of the most frequent other errors.
+    pub(super) others: Vec<String>,
+}
 
-    let mut groups = BTreeMap::new();
-    for Event { at, kind } in world.journal().events.iter() {
-        let EventKind::Stderr { node, text } = kind else { continue };
-        let record = LOG_PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix));
-        let Some(text) = record.or_else(|| names_error(text).then_some(text)).map(shortened) else {
-            continue;
+#[derive(Debug)]
+pub(crate) struct LoggedCause {
+    pub(crate) node: usize,
+    pub(crate) at: Instant,
+    pub(crate) sentence: String,
+}
+
+impl Logged {
+    /// Only an error up to the time `until` can be the cause of the verdict. With `None`, no error can.
+    pub(super) fn of(world: &World, until: Option<Instant>, names: &Names) -> Self {
+        let mut lines = BTreeMap::<usize, Stderr<'_>>::new();
+        for (at, node, text) in world.journal().events.stderr_lines() {
+            let stderr = lines.entry(node).or_default();
+            stderr.times.push(at);
+            stderr.lines.push(text);
+        }
+
+        if let Some(failure) = world.failure() {
+            // The summary has the last lines of the node in place of other errors.
+            let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
+            return Self { cause: group.map(|group| group.into_cause(names)), others: Vec::new() };
+        }
+
+        // A correct node can log errors while it starts, and from the first fault on.
+        let first_fault = world.faults().iter().map(|window| window.from).min();
+        let quiet = world.started()..first_fault.unwrap_or(Instant::END);
+        let can_be_cause = |Group { first, .. }: &Group| {
+            (first.class == Class::Bug || quiet.contains(&first.at)) && Some(first.at) <= until
         };
 
-        let key = pattern(&text);
-        if groups.len() < TEXTS_MAX || groups.contains_key(&key) {
-            groups.entry(key).or_insert((0, at, node, text)).0 += 1;
+        let mut groups = group(&lines);
+        groups.sort_by_key(|group| (group.first.class, group.first.at));
+        let cause = groups.iter().position(can_be_cause).map(|index| groups.remove(index).into_cause(names));
+
+        groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
+        groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
+        Self { cause, others: groups.iter().map(|group| group.describe(names)).collect() }
+    }
+}
+
+/// The lines of one node, and their times.
+#[derive(Default)]
+struct Stderr<'a> {
+    times: Vec<Instant>,
+    lines: Vec<&'a str>,
+}
+
+impl Stderr<'_> {
+    /// Returns the errors in order.
+    fn errors(&self, node: usize) -> impl DoubleEndedIterator<Item = Error> {
+        (0..self.lines.len()).filter_map(move |index| {
+            let (class, text) = classify(self.lines[index])?;
+            let before = &self.lines[index.saturating_sub(TRACE_MAX)..index];
+            let after = &self.lines[index + 1..self.lines.len().min(index + 1 + TRACE_MAX)];
+
+            // Rust prints the text of a panic below its place.
+            let next = after.first().filter(|_| text.contains(" panicked at ") && text.ends_with(':'));
+            let whole = next.map_or_else(|| text.to_owned(), |next| format!("{text} {next}"));
+            let place = names_error(text).then(|| place(before, text, after)).flatten();
+            Some(Error { node, at: self.times[index], class, text: whole, place })
+        })
+    }
+}
+
+/// How sure it is that an error is a mistake of the node. The surest comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    /// An exception, or an error of the protocol that no fault causes.
+    Bug,
+    /// Any other error. Correct nodes also log errors when a fault makes a peer unreachable.
+    Other,
+}
+
+struct Error {
+    node: usize,
+    at: Instant,
+    class: Class,
+    text: String,
+    /// The file and line of an exception.
+    place: Option<String>,
+}
+
+/// Returns the class and the text of a line that reports an error.
+fn classify(line: &str) -> Option<(Class, &str)> {
+    let own = LOG_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix));
+    let text = own.unwrap_or_else(|| without_date(line)).trim_end();
+
+    let class = match code(text) {
+        _ if names_error(text) => Class::Bug,
+        _ if own.is_none() && !has_error_level(text) => return None,
+        Some(code) if is_routine(Some(code)) => return own.map(|_| (Class::Other, text)),
+        Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH) => Class::Bug,
+        _ => Class::Other,
+    };
+    Some((class, text))
+}
+
+/// Removes the date and time with which loggers begin a line.
+fn without_date(line: &str) -> &str {
+    let mut rest = line;
+    while let Some((word, after)) = rest.split_once(' ')
+        && word.starts_with(|c: char| c.is_ascii_digit())
+        && word.contains(['/', ':', '-'])
+        && word.chars().all(|c| c.is_ascii_digit() || "/:-.,+TZ".contains(c))
+    {
+        rest = after;
+    }
+    rest
+}
+
+/// Whether a line begins with `error` or `fatal`, or has such a level in one of the usual forms of loggers.
+fn has_error_level(text: &str) -> bool {
+    const LEVELS: [&str; 5] = ["[ERROR]", " ERROR ", "level=error", "level=ERROR", "\"level\":\"error\""];
+
+    let first_word = text.trim_start_matches('[').split([' ', ':', ']']).next().unwrap_or_default();
+    let beginning = text.get(..100).unwrap_or(text);
+    ["error", "fatal"].iter().any(|word| first_word.eq_ignore_ascii_case(word))
+        || (!text.starts_with("state!") && LEVELS.iter().any(|level| beginning.contains(level)))
+}
+
+/// Returns the code in `error 10: gossip is not supported`, as the starters and this crate log it.
+fn code(text: &str) -> Option<ErrorCode> {
+    let codes = text.split("error ").skip(1).filter_map(|rest| rest.split([':', ' ']).next()?.parse().ok());
+    codes.map(ErrorCode).next()
+}
+
+/// Returns the last exception of a node, if it explains why the node has exited or has not responded to `init`.
+fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
+    let error = stderr.errors(failure.node).rfind(|error| error.class == Class::Bug)?;
+    let explains = match failure.kind {
+        FailureKind::Crash => names_error(&error.text) && error.at + EXIT_DELAY_MAX >= failure.at,
+        FailureKind::Timeout(_) => true,
+        _ => false,
+    };
+    explains.then(|| Group::new(error))
+}
+
+/// Errors that differ only in their values.
+struct Group {
+    first: Error,
+    count: usize,
+    nodes: BTreeSet<usize>,
+}
+
+fn group(lines: &BTreeMap<usize, Stderr<'_>>) -> Vec<Group> {
+    let mut groups = BTreeMap::<_, Group>::new();
+    // Each class has its own limit, so that a flood of warnings hides no exception.
+    let mut counts = BTreeMap::new();
+    for error in lines.iter().flat_map(|(&node, stderr)| stderr.errors(node)) {
+        let key = (error.class, pattern(&error.text), error.place.clone());
+        let count = counts.entry(error.class).or_insert(0);
+        if let Some(group) = groups.get_mut(&key) {
+            group.add(error);
+        } else if *count < TEXTS_MAX {
+            *count += 1;
+            groups.insert(key, Group::new(error));
+        }
+    }
+    groups.into_values().collect()
+}
+
+impl Group {
+    fn new(first: Error) -> Self {
+        Self { count: 1, nodes: [first.node].into(), first }
+    }
+
+    fn add(&mut self, error: Error) {
+        self.count += 1;
+        self.nodes.insert(error.node);
+        if error.at < self.first.at {
+            self.first = error;
         }
     }
 
-    let mut groups: Vec<_> = groups.into_values().collect();
-    groups.sort_by_key(|&(count, at, ..)| (Reverse(count), at));
-    let describe = |(count, at, node, text)| {
-        format!("on stderr, {}, first of n{node} at {}: {text}", times(count), names.time(at))
-    };
-    groups.into_iter().take(LISTED_MAX).map(describe).collect()
+    fn describe(&self, names: &Names) -> String {
+        let Error { node, at, text, place, .. } = &self.first;
+        let place = place.as_ref().map(|place| format!(" ({place})")).unwrap_or_default();
+        let count = match (self.count, self.nodes.len()) {
+            (1, _) => String::new(),
+            (count, nodes) => format!("; {} on {}", counted(count, "time"), counted(nodes, "node")),
+        };
+        format!("on stderr of n{node} at {}: {}{place}{count}", names.time(*at), shortened(text))
+    }
+
+    fn into_cause(self, names: &Names) -> LoggedCause {
+        LoggedCause { node: self.first.node, at: self.first.at, sentence: self.describe(names) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_have_a_class() {
+        for (line, class) in [
+            ("KeyError: 'term'", Some(Class::Bug)),
+            ("2026/01/01 00:00:01 panic: no leader", Some(Class::Bug)),
+            ("error 10: gossip is not supported\r", Some(Class::Bug)),
+            ("messenger: warn: line 3: this error is not sent: error 12 (malformed-request): no", Some(Class::Bug)),
+            ("messenger: warn: line 3: not JSON", Some(Class::Other)),
+            ("ERROR:root:no term", Some(Class::Other)),
+            ("2026-01-01T00:00:01.000Z [ERROR] raft: failed to heartbeat", Some(Class::Other)),
+            ("time=1 level=ERROR msg=no", Some(Class::Other)),
+            ("error 0: no response from n1", None),
+            ("error 11: not the leader", None),
+            ("errors: 0", None),
+            ("state! level=error", None),
+            (r#"received {"type":"error","code":13,"text":"error 13: no"}"#, None),
+        ] {
+            assert_eq!(classify(line).map(|(class, _)| class), class, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_flood_of_different_errors_hides_no_exception() {
+        let texts: Vec<_> = (1..TEXTS_MAX + 5).map(|length| format!("error: {}", "x".repeat(length))).collect();
+        let lines: Vec<_> = texts.iter().map(String::as_str).chain(["KeyError: 1", "KeyError: 'a'"]).collect();
+        let groups = group(&[(0, Stderr { times: vec![Instant::START; lines.len()], lines })].into());
+
+        assert_eq!(groups.len(), TEXTS_MAX + 1);
+        assert_eq!(groups[0].describe(&Names::default()), "on stderr of n0 at 0.000 s: KeyError: 1; 2 times on 1 node");
+    }
 }

@@ -17,6 +17,7 @@ pub mod why;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::logged::Logged;
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;
 use self::why::{Symptoms, Why};
@@ -94,6 +95,8 @@ pub struct Results {
     unapplied: Option<String>,
     /// The error messages by code and text, as sentences.
     pub(crate) errors: Vec<String>,
+    /// The errors on stderr, unless the test is valid.
+    pub(crate) logged: Logged,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// The workload's name.
@@ -403,6 +406,7 @@ impl Results {
             losses: Vec::new(),
             unapplied: faults::unapplied_power_loss(world),
             errors: errors::describe(world.journal(), &names),
+            logged: Logged::default(),
             names,
             is_test: !world.is_recorded(),
             workload,
