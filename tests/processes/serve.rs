@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::support::{folder, messenger};
 
-const CONNECTIONS_MAX: usize = 64;
+const CONNECTIONS_MAX: usize = 100;
 
 struct Server {
     process: Child,
@@ -23,6 +23,7 @@ impl Server {
         let store = folder(test).join("store");
         fs::create_dir_all(store.join("run")).unwrap();
         let mut command = messenger(&["serve", "--port", "0", "--store", store.to_str().unwrap()]);
+        command.args(["--allow-host", "proxy.example"]);
         let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
 
         let mut line = String::new();
@@ -57,14 +58,40 @@ fn request(mut stream: &TcpStream, method: &str, path: &str) -> String {
 #[test]
 fn each_open_connection_gets_a_response() {
     let server = Server::start("serve-connections");
-    let mut streams: Vec<_> = (0..=CONNECTIONS_MAX).map(|_| server.connect()).collect();
-    let waiting = streams.pop().unwrap();
+    let streams: Vec<_> = (0..CONNECTIONS_MAX).map(|_| server.connect()).collect();
     for stream in streams.iter().rev() {
         assert!(request(stream, "GET", "/").starts_with("HTTP/1.1 200"));
     }
+}
 
-    streams.pop();
-    assert!(request(&waiting, "GET", "/").starts_with("HTTP/1.1 200"));
+#[test]
+fn a_new_connection_replaces_the_oldest_idle_one() {
+    let server = Server::start("serve-idle");
+    let idle: Vec<_> = (0..CONNECTIONS_MAX).map(|_| server.connect()).collect();
+    assert!(server.get("/").starts_with("HTTP/1.1 200"));
+
+    // If the timeout had made room, it would have closed the newest one too.
+    assert_eq!(io::read_to_string(&idle[0]).unwrap(), "");
+    assert!(request(idle.last().unwrap(), "GET", "/").starts_with("HTTP/1.1 200"));
+}
+
+#[test]
+fn only_local_and_allowed_hosts_get_reports() {
+    let server = Server::start("serve-hosts");
+    for (target, host, status) in [
+        ("/", &*server.address, 200),
+        ("/", "proxy.example:443", 200),
+        ("/", "other.example", 403),
+        ("HTTP://localhost:80/run/", "other.example", 200),
+        ("http://localhost", "localhost", 200),
+        ("http://other.example/", "localhost", 403),
+    ] {
+        let mut stream = server.connect();
+        write!(stream, "GET {target} HTTP/1.1\r\nhost: {host}\r\n\r\n").unwrap();
+        let response = io::read_to_string(stream).unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{target} {host}: {response}");
+        assert!(response.contains("\r\nDate: "), "{response}");
+    }
 }
 
 #[test]

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Cursor, Read, Write as _};
-use std::net::{Shutdown, TcpListener, TcpStream};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::net::{Shutdown, TcpStream};
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant, SystemTime};
 
-/// Maximum open connections. Others wait in the queue of the listener. A browser opens up to six.
-const CONNECTIONS_MAX: usize = 64;
+use super::connections::Connection;
+use super::hosts::Hosts;
 
 /// Maximum bytes of a request's line and headers.
 const HEAD_MAX: usize = 64 << 10;
@@ -17,9 +17,6 @@ const HEADERS_MAX: usize = 100;
 
 /// Maximum time for the arrival of a request, and for each write of its response.
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Pause after a failed `accept`, whose cause may last: for example, there is no free file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) const HTML: &str = "text/html; charset=utf-8";
 pub(super) const TEXT: &str = "text/plain; charset=utf-8";
@@ -57,58 +54,63 @@ impl Response {
         Self { body: Box::new(io::empty()), ..self }
     }
 
-    fn write(mut self, stream: &mut TcpStream) -> io::Result<()> {
+    fn write(mut self, mut stream: &TcpStream) -> io::Result<()> {
         let mut head = format!("HTTP/1.1 {}\r\nContent-Length: {}\r\n", self.status, self.length);
+        self.headers.extend(date(SystemTime::now()).map(|date| ("Date", date)));
         for (name, value) in &self.headers {
             let _ = write!(head, "{name}: {value}\r\n");
         }
         head.push_str("X-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n");
 
         stream.write_all(head.as_bytes())?;
-        io::copy(&mut self.body, stream).map(drop)
+        io::copy(&mut self.body, &mut stream).map(drop)
     }
 }
 
-/// Handles requests until a signal ends the process. `get` returns the response for a URL's path and query.
-pub(super) fn serve(listener: &TcpListener, get: impl Fn(&str) -> Response + Sync) {
-    thread::scope(|scope| {
-        for _ in 0..CONNECTIONS_MAX {
-            scope.spawn(|| {
-                for stream in listener.incoming() {
-                    match stream {
-                        // Ignore errors, because the browser may have closed the connection.
-                        Ok(stream) => drop(handle(stream, &get)),
-                        Err(_) => thread::sleep(ACCEPT_PAUSE),
-                    }
-                }
-            });
-        }
-    });
+/// Formats a time as `Sun, 06 Nov 1994 08:49:37 GMT`. Returns `None` before 1970.
+fn date(time: SystemTime) -> Option<String> {
+    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
+    const MONTHS: [&str; 12] =
+        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+    let days = time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() / 86_400;
+    let text = humantime::format_rfc3339_seconds(time).to_string();
+    let weekday = DAYS[usize::try_from(days % 7).ok()?];
+    let month = MONTHS[text[5..7].parse::<usize>().ok()? - 1];
+    Some(format!("{weekday}, {} {month} {} {} GMT", &text[8..10], &text[..4], &text[11..19]))
 }
 
-fn handle(mut stream: TcpStream, get: impl Fn(&str) -> Response) -> io::Result<()> {
+/// Handles the request of a connection. `get` returns the response for a URL's path and query.
+pub(super) fn handle(
+    connection: &Connection,
+    hosts: &Hosts,
+    get: impl Fn(&str) -> Response,
+) -> io::Result<()> {
+    let Connection { stream, is_busy, .. } = connection;
     let deadline = Instant::now() + TIMEOUT;
     let mut buffer = [0; 4096];
     let mut head = Vec::new();
     let response = loop {
-        let count = read_before(deadline, &mut stream, &mut buffer)?;
+        let count = read_before(deadline, stream, &mut buffer)?;
         head.extend_from_slice(&buffer[..count]);
-        if let Some(response) = respond(&head, &get) {
+        if let Some(response) = respond(&head, hosts, &get) {
             break response;
         }
     };
 
     stream.set_write_timeout(Some(TIMEOUT))?;
-    response.write(&mut stream)?;
+    is_busy.store(true, Ordering::Relaxed);
+    response.write(stream)?;
+    is_busy.store(false, Ordering::Relaxed);
 
     // Closing a socket with unread bytes resets the connection, which can discard the response.
     stream.shutdown(Shutdown::Write)?;
-    while read_before(deadline, &mut stream, &mut buffer).is_ok() {}
+    while read_before(deadline, stream, &mut buffer).is_ok() {}
     Ok(())
 }
 
 /// Reads at least one byte.
-fn read_before(deadline: Instant, stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+fn read_before(deadline: Instant, mut stream: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
     // After the deadline the timeout is zero, which is an error.
     stream.set_read_timeout(Some(deadline.saturating_duration_since(Instant::now())))?;
     match stream.read(buffer)? {
@@ -118,13 +120,13 @@ fn read_before(deadline: Instant, stream: &mut TcpStream, buffer: &mut [u8]) -> 
 }
 
 /// Returns the response to a request, or `None` if its head is incomplete.
-fn respond(head: &[u8], get: impl Fn(&str) -> Response) -> Option<Response> {
+fn respond(head: &[u8], hosts: &Hosts, get: impl Fn(&str) -> Response) -> Option<Response> {
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut request = httparse::Request::new(&mut headers);
     let response = match request.parse(&head[..head.len().min(HEAD_MAX)]) {
         Ok(httparse::Status::Complete(_)) => match request.method? {
-            "GET" => get(request.path?),
-            "HEAD" => get(request.path?).without_body(),
+            "GET" => get_for_host(request.path?, request.headers, hosts, get),
+            "HEAD" => get_for_host(request.path?, request.headers, hosts, get).without_body(),
             _ => Response::error("405 Method Not Allowed", "this server is read-only")
                 .with_header("Allow", "GET, HEAD"),
         },
@@ -139,13 +141,46 @@ fn respond(head: &[u8], get: impl Fn(&str) -> Response) -> Option<Response> {
     Some(response)
 }
 
+/// Responds to a target such as `/a`, or `http://localhost/a`, whose host replaces the header `Host`.
+fn get_for_host(
+    target: &str,
+    headers: &[httparse::Header<'_>],
+    hosts: &Hosts,
+    get: impl Fn(&str) -> Response,
+) -> Response {
+    let absolute = target.split_once("://").filter(|(scheme, _)| scheme.eq_ignore_ascii_case("http"));
+    let (is_allowed, path) = if let Some((_, rest)) = absolute {
+        let (host, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        (hosts.allow(host), if path.starts_with('/') { path } else { "/" })
+    } else {
+        // A browser always sends the header, so a request without it is not from a web page.
+        let mut named = headers.iter().filter(|header| header.name.eq_ignore_ascii_case("host"));
+        (named.all(|header| hosts.allow(&String::from_utf8_lossy(header.value))), target)
+    };
+
+    if !is_allowed {
+        return Response::error(
+            "403 Forbidden",
+            "unknown host: use localhost, or name this host with --allow-host",
+        );
+    }
+    get(path)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn status(head: &str) -> Option<&'static str> {
-        let response = respond(head.as_bytes(), |_| Response::new("200 OK", TEXT, String::new()))?;
+        let response =
+            respond(head.as_bytes(), &Hosts::Any, |_| Response::new("200 OK", TEXT, String::new()))?;
         Some(&response.status[..3])
+    }
+
+    #[test]
+    fn a_date_has_the_form_of_http() {
+        let time = SystemTime::UNIX_EPOCH + Duration::from_secs(784_111_777);
+        assert_eq!(date(time).unwrap(), "Sun, 06 Nov 1994 08:49:37 GMT");
     }
 
     #[test]

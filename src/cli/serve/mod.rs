@@ -1,5 +1,7 @@
 //! `messenger serve`: serves the reports of a store over HTTP, read-only.
 
+mod connections;
+mod hosts;
 mod http;
 
 use std::ffi::OsStr;
@@ -12,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use self::hosts::Hosts;
 use self::http::{HTML, Response, TEXT};
 use crate::workbench::text::format::Escaped;
 
@@ -21,6 +24,9 @@ pub(super) struct ServeArgs {
     /// Address to listen on: 0.0.0.0 lets other machines read the reports
     #[arg(short = 'b', long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     host: String,
+    /// On a loopback address, also respond to this host name, as behind a proxy; repeatable [default: only local names]
+    #[arg(long, value_name = "NAME")]
+    allow_host: Vec<String>,
     /// Port to listen on; 0 takes a free one
     #[arg(short, long, value_name = "PORT", default_value_t = 8080)]
     port: u16,
@@ -31,15 +37,23 @@ pub(super) struct ServeArgs {
 
 /// Handles requests until a signal ends the process.
 pub(super) fn run(args: &ServeArgs) -> io::Result<()> {
-    let ServeArgs { host, port, store } = args;
+    let ServeArgs { host, allow_host, port, store } = args;
     let listener = TcpListener::bind((host.as_str(), *port))
         .map_err(|error| io::Error::other(format!("cannot listen on {host}:{port}: {error}")))?;
-    let _ = writeln!(io::stdout(), "reports of {} at http://{}/", store.display(), listener.local_addr()?);
+    let address = listener.local_addr()?;
+    let _ = writeln!(io::stdout(), "reports of {} at http://{address}/", store.display());
 
-    http::serve(&listener, |url| {
+    let hosts = if address.ip().to_canonical().is_loopback() {
+        Hosts::Local(allow_host.iter().chain([host]).cloned().collect())
+    } else {
+        Hosts::Any
+    };
+    let get = |url: &str| {
         get(store, url)
             .unwrap_or_else(|error| Response::error("500 Internal Server Error", &error.to_string()))
-    });
+    };
+    // Ignore errors, because the browser may have closed the connection.
+    connections::accept_all(&listener, |connection| drop(http::handle(connection, &hosts, get)));
     Ok(())
 }
 
