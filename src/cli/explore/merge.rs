@@ -97,7 +97,7 @@ impl Merged {
 
     fn add(&mut self, file: PathBuf, summary: Summary) -> io::Result<()> {
         let Summary { search, shard, error, findings, .. } = summary;
-        if search != self.search || shard.parts != self.parts {
+        if !summary::is_same_search(&search, &self.search) || shard.parts != self.parts {
             return Err(invalid(format!(
                 "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
                 file.display(),

@@ -1,16 +1,20 @@
 //! `--summary`: the result of one shard, as a file for `messenger merge`.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
 use std::{fs, io};
 
+use clap::{Arg, Args as _, Command};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::args::ExploreArgs;
 use crate::cli::input::read_text;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::invalid;
+use crate::json::text::excerpt;
 use crate::workbench::explore::search::{Findings, Shard};
 use crate::workbench::text::format::with_path;
 
@@ -21,7 +25,8 @@ const SUMMARY_MEBIBYTES_MAX: usize = 16;
 /// Options that do not change the test of any seed, and so can differ between shards. The first group has values.
 const LOCAL_OPTIONS: [&str; 9] =
     ["--shard", "--summary", "--store", "--junit", "--jobs", "--seeds", "--test-count", "--for", "--shrink"];
-const LOCAL_FLAGS: [&str; 5] = ["--keep-going", "--json", "--log-stderr", "--log-net-send", "--log-net-recv"];
+const LOCAL_FLAGS: [&str; 6] =
+    ["--keep-going", "--json", "--junit-stable-names", "--log-stderr", "--log-net-send", "--log-net-recv"];
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Summary {
@@ -79,14 +84,30 @@ pub(super) fn read(path: &Path) -> io::Result<Summary> {
     })
 }
 
+/// The fields that identify a file. Reading them takes no memory for the rest of the file.
+#[derive(Deserialize)]
+struct Identity<'a> {
+    seed: Option<IgnoredAny>,
+    search: Option<IgnoredAny>,
+    #[serde(borrow)]
+    version: Option<&'a RawValue>,
+}
+
 fn parse(text: &str) -> Result<Summary, String> {
-    let first = serde_json::Deserializer::from_str(text).into_iter::<Value>().next();
-    let first = first.ok_or("the file is empty")?.map_err(|error| error.to_string())?;
-    if first.get("seed").is_some() {
+    if text.trim_start().starts_with('[') {
+        return Err("found an array".to_owned());
+    }
+    let first = serde_json::Deserializer::from_str(text).into_iter::<Identity<'_>>().next();
+    let Identity { seed, search, version } =
+        first.ok_or("the file is empty")?.map_err(|error| error.to_string())?;
+    if seed.is_some() {
         return Err("found the result of one seed, as --json prints it".to_owned());
     }
-    if let Some(version) = first.get("version").filter(|&version| version != VERSION) {
-        return Err(format!("found version {version}, and this program reads version {VERSION}"));
+    if let Some(version) = version.map(RawValue::get).filter(|version| version.parse() != Ok(VERSION)) {
+        return Err(format!("found version {}, and this program reads version {VERSION}", excerpt(version)));
+    }
+    if search.is_none() || version.is_none() {
+        return Err("found no fields `version` and `search`".to_owned());
     }
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
@@ -115,9 +136,58 @@ fn common_options(mut given: impl Iterator<Item = OsString>) -> String {
     words.join(" ")
 }
 
+/// Whether two texts of [`common_options`] differ at most in the order and the spelling of their options.
+pub(super) fn is_same_search(one: &str, other: &str) -> bool {
+    one == other || by_option(one).is_some_and(|options| Some(options) == by_option(other))
+}
+
+/// Returns the values of each option in their order. The arguments of the nodes have the empty name.
+fn by_option(search: &str) -> Option<BTreeMap<String, Vec<String>>> {
+    let command = ExploreArgs::augment_args(Command::new("explore"));
+    let mut options = BTreeMap::<_, Vec<_>>::new();
+    let mut words = shlex::split(search)?.into_iter();
+    while let Some(word) = words.next() {
+        if word == "--" {
+            options.entry(String::new()).or_default().extend(words.by_ref());
+        } else if let Some((arg, attached)) =
+            command.get_arguments().find_map(|arg| Some((arg, value_of(arg, &word)?)))
+        {
+            let takes_next = attached.is_empty() && arg.get_action().takes_values();
+            let value = if takes_next { words.next()? } else { attached.trim_start_matches('=').to_owned() };
+            options.entry(arg.get_id().to_string()).or_default().push(value);
+        } else {
+            options.entry(String::new()).or_default().push(word);
+        }
+    }
+    Some(options)
+}
+
+/// Returns the rest of a word that names this option: `=5` of `--rate=5`, or `echo` of `-wecho`.
+fn value_of<'a>(arg: &Arg, word: &'a str) -> Option<&'a str> {
+    let Some(long) = word.strip_prefix("--") else {
+        return word.strip_prefix('-')?.strip_prefix(arg.get_short()?);
+    };
+    let (name, rest) = long.split_at(long.find('=').unwrap_or(long.len()));
+    let mut names = arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default());
+    names.any(|known| known == name).then_some(rest)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_order_and_the_spelling_of_options_do_not_matter() {
+        let search = "-w echo --sim --rate 5 --seed 1 --fault 'a b' --fault c -- x y";
+        assert!(is_same_search(
+            search,
+            "--fault 'a b' --first-seed=1 --rate=5 --sim --workload echo --fault c -- x y"
+        ));
+        for (old, new) in [("5", "6"), ("--sim ", ""), ("x y", "y x"), ("'a b' --fault c", "c --fault 'a b'")]
+        {
+            assert!(!is_same_search(search, &search.replace(old, new)), "{new}");
+        }
+    }
 
     #[test]
     fn options_of_one_machine_are_not_part_of_the_search() {
