@@ -34,7 +34,7 @@ const WRITES_MAX: u32 = 6;
 /// A fault that is about to begin.
 pub(super) struct Injection {
     pub(super) action: Action,
-    /// The target of the fault, for reports.
+    /// The target of the fault, in a form that `--fault` accepts.
     pub(super) target: String,
 }
 
@@ -65,11 +65,11 @@ impl Draw<'_> {
             Fault::Kill => return self.crash(Loss::Memory),
             Fault::PowerLoss => return self.crash(Loss::Data),
             Fault::StrictPowerLoss => return self.crash(Loss::DataAndNames),
-            Fault::Pause => on_nodes(Action::Pause(self.free_nodes()?)),
-            Fault::Loss => on_links(Action::Loss(self.rate(), self.links())),
-            Fault::Duplicate => on_links(self.duplicate()),
-            Fault::Slow => on_links(Action::Slow(self.delay(), self.links())),
-            Fault::Reorder => on_links(Action::Reorder(self.delay(), self.links())),
+            Fault::Pause => Action::Pause(self.free_nodes()?).into(),
+            Fault::Loss => Action::Loss(self.rate(), self.links()).into(),
+            Fault::Duplicate => self.duplicate().into(),
+            Fault::Slow => Action::Slow(self.delay(), self.links()).into(),
+            Fault::Reorder => Action::Reorder(self.delay(), self.links()).into(),
             // A node that always fails to write cannot restart.
             Fault::DiskError => Action::DiskError(self.rate().min(0.5), self.any_nodes()).into(),
             Fault::Clock => Action::Clock(self.skew(), self.any_nodes()).into(),
@@ -103,8 +103,13 @@ impl Draw<'_> {
         }
 
         let shapes: Vec<_> = self.shapes.iter().filter(|shape| order.len() >= shape.nodes_min()).collect();
-        let (cuts, target) = self.rng.choice(shapes)?.cut(&order);
-        Some(Injection { action: Action::Partition(Links::Some(cuts)), target })
+        let shape = *self.rng.choice(shapes)?;
+        let mut injection = Injection::from(Action::Partition(Links::Some(shape.cut(&order))));
+        if shape == Shape::MajoritiesRing {
+            // The list of its links grows with the square of the nodes.
+            injection.target = format!("ring {}", node_list(&order, ","));
+        }
+        Some(injection)
     }
 
     fn crash(&mut self, loss: Loss) -> Option<Injection> {
@@ -114,7 +119,7 @@ impl Draw<'_> {
         let is_between_writes =
             may_wait && (self.options.kills_between_writes || loss != Loss::Memory) && self.rng.bool();
         if !is_between_writes {
-            return Some(on_nodes(Action::crash(Crash { nodes, loss, after_writes: None })));
+            return Some(Action::crash(Crash { nodes, loss, after_writes: None }).into());
         }
 
         nodes = vec![nodes[self.rng.usize(..nodes.len())]];
@@ -201,20 +206,6 @@ impl Draw<'_> {
 
 pub(crate) fn one_of<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
     values[rng.usize(..values.len())]
-}
-
-fn on_nodes(action: Action) -> Injection {
-    Injection { target: node_list(action.stopped_nodes(), " "), action }
-}
-
-fn on_links(action: Action) -> Injection {
-    let target = match action {
-        Action::Loss(rate, Links::All) | Action::Duplicate(rate, Links::All) => {
-            format!("{:.0} % of messages", rate * 100.0)
-        }
-        _ => action.target(),
-    };
-    Injection { action, target }
 }
 
 /// How long the faults of one kind last in a test with a varied pace, and how long the pauses between them are.

@@ -478,7 +478,7 @@ pub enum Cut {
 
 impl Cut {
     /// The links as pairs of lists: each node of the first list has a link to each node of the second list.
-    fn sides(&self) -> impl Iterator<Item = (&[usize], &[usize])> {
+    pub(crate) fn sides(&self) -> impl Iterator<Item = (&[usize], &[usize])> {
         let (groups, one_way) = match self {
             Self::Between(groups) => (&groups[..], None),
             Self::OneWay(senders, receivers) => (&[][..], Some((&senders[..], &receivers[..]))),

@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use super::fault::{Action, Crash, Cut, Fault, FaultError, Links, Loss, PlannedFault, Skew, parse_time};
 use super::journal::Address;
+use super::partition::Shape;
 use crate::time::Duration;
 
 /// The [module](super::fault) has examples.
@@ -93,6 +94,7 @@ impl<'a> Words<'a> {
         let names: Vec<_> = Fault::EVERY.iter().map(|fault| fault.name()).collect();
         let kind = self.take(&format!("a fault: {}", names.join(", ")), parse_kind)?;
         Ok(match kind {
+            Fault::Partition if self.peek() == Some("ring") => self.ring()?,
             Fault::Partition => match self.links()? {
                 Links::All => return Err(self.expected("links such as n0|n1,n2 or n0->n1")),
                 links @ Links::Some(_) => Action::Partition(links),
@@ -129,6 +131,16 @@ impl<'a> Words<'a> {
             }
             Fault::Service => Action::Service(self.rate()?, self.delay()?),
         })
+    }
+
+    /// Parses `ring n2,n0,n1`.
+    fn ring(&mut self) -> Result<Action, FaultError> {
+        let shape = Shape::MajoritiesRing;
+        self.next += 1;
+        let order = self.take("at least three nodes such as n2,n0,n1", |word| {
+            parse_nodes(word).filter(|nodes| nodes.len() >= shape.nodes_min())
+        })?;
+        Ok(Action::Partition(Links::Some(shape.cut(&order))))
     }
 
     /// Parses `n0,n1` or `n0 after 2 writes`.

@@ -1,6 +1,6 @@
 //! The shapes of random partitions.
 
-use super::fault::{Cut, node_list};
+use super::fault::Cut;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -34,8 +34,8 @@ impl Shape {
         }
     }
 
-    /// The cuts, and their description for reports. `order` has all nodes in random order.
-    pub(super) fn cut(self, order: &[usize]) -> (Vec<Cut>, String) {
+    /// Returns the cuts. `order` has all nodes in random order.
+    pub(super) fn cut(self, order: &[usize]) -> Vec<Cut> {
         let minority_size = match self {
             Self::Single => 1,
             Self::MinorityThird => (order.len() - 1) / 3,
@@ -44,21 +44,10 @@ impl Shape {
         let (minority, majority) = order.split_at(minority_size);
 
         match self {
-            Self::Single => (between(minority, majority), format!("{} | the rest", names(minority))),
-            Self::MinorityThird | Self::Halves => {
-                (between(minority, majority), format!("{} | {}", names(minority), names(majority)))
-            }
-            Self::OneWay => {
-                let cut = Cut::OneWay(sorted(minority), sorted(majority));
-                (vec![cut], format!("{} receive nothing from {}", names(majority), names(minority)))
-            }
-            Self::Bridge => {
-                let (bridge, majority) = majority.split_at(1);
-                let target =
-                    format!("{} | {} with the bridge {}", names(minority), names(majority), names(bridge));
-                (between(minority, majority), target)
-            }
-            Self::MajoritiesRing => (ring(order), format!("in a ring of {}", names(order))),
+            Self::Single | Self::MinorityThird | Self::Halves => between(minority, majority),
+            Self::OneWay => vec![Cut::OneWay(sorted(minority), sorted(majority))],
+            Self::Bridge => between(minority, &majority[1..]),
+            Self::MajoritiesRing => ring(order),
         }
     }
 }
@@ -89,10 +78,6 @@ fn sorted(nodes: &[usize]) -> Vec<usize> {
     nodes
 }
 
-fn names(nodes: &[usize]) -> String {
-    node_list(nodes, " ")
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -106,7 +91,7 @@ mod tests {
     fn senders(shape: Shape, order: &[usize]) -> Vec<Vec<usize>> {
         let nodes = order.len();
         let mut network = Network::new(0, Latency::constant(Duration::ZERO), nodes);
-        network.begin(&Action::Partition(Links::Some(shape.cut(order).0)));
+        network.begin(&Action::Partition(Links::Some(shape.cut(order))));
         (0..nodes)
             .map(|receiver| (0..nodes).filter(|&sender| !network.is_blocked(sender, receiver)).collect())
             .collect()
