@@ -285,3 +285,32 @@ fn the_suite_in_the_manual_has_no_mistake() {
     let Some(()) = python(&folder.join("node.py"), NODE) else { return };
     grade(&folder, "suite.toml --task init --bin ./node.py", 0);
 }
+
+#[test]
+fn options_give_a_csv_for_excel_and_names_without_seeds() {
+    let folder = folder("exports");
+    write_suite(&folder, &[ECHO]);
+    for name in ["Zoë", "ann"] {
+        fs::create_dir_all(folder.join("class").join(name)).unwrap();
+        let Some(()) = python(&folder.join("class").join(name).join("node.py"), NODE) else { return };
+    }
+    let names = |file: &str| -> Vec<String> {
+        let xml = fs::read_to_string(folder.join(file)).unwrap();
+        let document = Document::parse(&xml).unwrap();
+        let cases = document.descendants().filter(|node| node.has_tag_name("testcase"));
+        cases.map(|case| case.attribute("name").unwrap().to_owned()).collect()
+    };
+
+    let options = "--csv a.csv --csv-excel --junit a.xml --junit-stable-names";
+    grade(&folder, &format!("suite.toml --submissions class --bin ./node.py {options}"), 0);
+    let expected = "\u{feff}submission,points,maximum,a,errors\r\nZoë,1,1,1,\r\nann,1,1,1,\r\n";
+    assert_eq!(fs::read_to_string(folder.join("a.csv")).unwrap(), expected);
+    assert_eq!(names("a.xml"), ["Zoë: a: x", "ann: a: x"]);
+    let page = fs::read_to_string(folder.join("store/grades.html")).unwrap();
+    assert!(page.find(">ann<").unwrap() < page.find(">Zoë<").unwrap());
+
+    let mut test = messenger(&["test", "-w", "echo", "--sim", "--test-count", "2", "--junit", "b.xml"]);
+    test.arg("--junit-stable-names").current_dir(&folder);
+    assert_eq!(run_text(test, b"").0, Some(0));
+    assert_eq!(names("b.xml"), ["echo, test 1", "echo, test 2"]);
+}

@@ -61,7 +61,7 @@ pub(crate) struct ExploreArgs {
     /// Run one part of the seeds: 3/16 is the third of sixteen disjoint parts; --seeds counts for each part
     #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = Shard::parse)]
     pub(super) shard: Shard,
-    /// Number of tests that run in parallel [default: the number of processors]
+    /// Number of tests that run in parallel [default: the number of cores]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// Print the result of each seed as JSON, one seed per line
@@ -88,6 +88,9 @@ pub(crate) struct ExploreArgs {
     /// Write the result of the search to this file as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
+    /// As in `test`. The name of a search has no seed anyway
+    #[arg(long, requires = "junit", hide = true)]
+    junit_stable_names: bool,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,

@@ -15,6 +15,7 @@ use crate::workbench::grade::BUILT_IN;
 pub(super) const SEEDS_MAX: u64 = 1_000;
 
 #[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true)]
 pub(crate) struct GradeArgs {
     /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file of at most 4 MiB
@@ -34,7 +35,7 @@ pub(crate) struct GradeArgs {
     #[arg(long, conflicts_with_all = ["json", "junit", "csv"])]
     pub(super) list: bool,
     /// Tasks to grade at the same time; more than one can make tests in real time with latency limits fail [default: 1, with
-    /// --sim the number of processors]
+    /// --sim the number of cores]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u8).range(1..=64))]
     jobs: Option<u8>,
     /// Run the tests in virtual time
@@ -58,10 +59,16 @@ pub(crate) struct GradeArgs {
     /// Write the points to this file as CSV, with a row for each submission
     #[arg(long, value_name = "FILE")]
     pub(super) csv: Option<PathBuf>,
+    /// Write the CSV with a byte order mark and CRLF, which Excel needs for names such as Zoë
+    #[arg(long, requires = "csv")]
+    pub(super) csv_excel: bool,
     #[allow(clippy::doc_markdown, reason = "the help is plain text")]
     /// Write the grade to this file as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
+    /// Leave the program and the seeds out of the names in that file, so that a build server keeps their history
+    #[arg(long, requires = "junit")]
+    pub(super) junit_stable_names: bool,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,

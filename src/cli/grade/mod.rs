@@ -25,7 +25,7 @@ use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::terminal::{NO_VERDICT, invalid, print, print_styled};
 use super::text::Text;
-use crate::workbench::grade::csv::csv;
+use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
 use crate::workbench::text::format::{counted, with_path};
@@ -153,7 +153,8 @@ fn grade_in_order<'a>(
 }
 
 fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
-    let write_csv = |path: &Path| fs::write(path, csv(table)).map_err(with_path(path));
+    let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
+    let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
     let write_cases = |path| write_junit(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
     let write_page = |_| {
         fs::create_dir_all(&args.store).map_err(with_path(&args.store))?;

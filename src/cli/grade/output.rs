@@ -66,6 +66,9 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
     let Some(reason) = graded.reason() else { return text };
 
     text.push(format_args!("{BELOW}why: {reason}"));
+    for line in &graded.details {
+        text.push(format_args!("{BELOW}{line}"));
+    }
     for line in &graded.stderr {
         text.push(format_args!("{BELOW}stderr: {line}"));
     }
@@ -142,6 +145,7 @@ fn task_json(graded: &Graded<'_>) -> Value {
         "points": graded.points().json(),
         "points_max": graded.task.points_max().json(),
         "reason": graded.reason(),
+        "details": graded.details,
         "stderr": graded.stderr,
         "hint": hint,
         "report": graded.report.as_ref().map(|report| report.to_string_lossy()),
@@ -158,7 +162,9 @@ pub(super) fn junit_cases(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<
         for (graded, Checked { task, test }) in row.tasks.iter().zip(tasks) {
             let mut tested = vec![graded.program.clone()];
             tested.extend(test.as_ref().and_then(|test| seed_range(&test.seeds)));
-            let name = format!("{submission}{}: {} ({})", task.name, task.about, tested.join(", "));
+            let tested =
+                if args.junit_stable_names { String::new() } else { format!(" ({})", tested.join(", ")) };
+            let name = format!("{submission}{}: {}{tested}", task.name, task.about);
             cases.push(Case { name, took: graded.took, outcome: with_command(graded) });
         }
     }

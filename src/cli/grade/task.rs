@@ -54,6 +54,7 @@ impl Grader<'_> {
             seeds: Vec::new(),
             report: None,
             command: None,
+            details: Vec::new(),
             stderr: Vec::new(),
         };
         let started = Instant::now();
@@ -71,7 +72,8 @@ impl Attempt<'_> {
         let program = self.program_path()?;
         for conversation in &graded.task.conversations {
             let command = self.command(&program);
-            if let Err(reason) = conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped)
+            if let Some(reason) =
+                conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped)?
             {
                 return Ok(CaseOutcome::Failed(reason));
             }
@@ -127,6 +129,8 @@ impl Attempt<'_> {
         let stderr = results["failure"]["last_words"].as_array().into_iter().flatten();
         graded.stderr = stderr.filter_map(Value::as_str).map(str::to_owned).collect();
 
+        graded.details = details(&results);
+
         Ok(match graded.task.judge(&results) {
             Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
             Some(reason) => CaseOutcome::Failed(reason),
@@ -177,6 +181,14 @@ impl Attempt<'_> {
         let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;
         Ok(self.submission.store.join(test.workload.name()).join(name))
     }
+}
+
+/// Returns the sentences that belong to the first reason of a test: the consequence of an error on stderr, and the first cause.
+fn details(results: &Value) -> Vec<String> {
+    let sentences = &results["explanations"];
+    let consequence = sentences[1].as_str().filter(|_| sentences[0] == results["stderr_cause"]);
+    let lines = [("then", consequence), ("cause", results["causes"][0].as_str())];
+    lines.into_iter().filter_map(|(label, sentence)| Some(format!("{label}: {}", sentence?))).collect()
 }
 
 /// Returns why a test has printed no results.

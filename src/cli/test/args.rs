@@ -56,6 +56,9 @@ pub(crate) struct TestArgs {
     #[expect(clippy::doc_markdown, reason = "the comment is the text of --help")]
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
+    /// Leave the seeds out of the names in that file, so that a build server keeps their history
+    #[arg(long, requires = "junit")]
+    pub(super) junit_stable_names: bool,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,

@@ -116,7 +116,8 @@ impl Runner<'_> {
         let written = recorded.and(report.write_with_results(&folder, &json));
         drop(guard);
 
-        cases.push(junit_case(&report, started.elapsed()));
+        let number = args.junit_stable_names.then_some(cases.len() + 1);
+        cases.push(junit_case(&report, number, started.elapsed()));
         if written.is_ok() {
             publish(&args.store, workload, &folder);
         }
@@ -205,15 +206,20 @@ fn print_json(mut json: serde_json::Value, page: &Path) -> io::Result<()> {
     print(format!("{json}\n").as_bytes())
 }
 
-fn junit_case(report: &Report<'_>, took: Duration) -> Case {
+/// With the `number` of the test, the name has that in place of the seed, and the reason has the seed.
+fn junit_case(report: &Report<'_>, number: Option<usize>, took: Duration) -> Case {
+    let (workload, seed) = (report.world.workload().name(), report.world.settings().seed);
     let reason = report.explain().into_iter().next().unwrap_or_default();
+    let (name, reason) = match number {
+        Some(number) => (format!("{workload}, test {number}"), format!("{reason}\nseed {seed}")),
+        None => (format!("{workload} with seed {seed}"), reason),
+    };
+
     let outcome = match (report.cut_short, report.results.verdict) {
         (None, Verdict::Valid) => CaseOutcome::Passed,
         (None, Verdict::Invalid) => CaseOutcome::Failed(reason),
         _ => CaseOutcome::Error(format!("{}: {reason}", report.verdict())),
     };
-
-    let name = format!("{} with seed {}", report.world.workload().name(), report.world.settings().seed);
     Case { name, took, outcome }
 }
 

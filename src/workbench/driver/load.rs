@@ -1,4 +1,4 @@
-//! The load of a node's processes. It distinguishes an idle node from a node that lacks processor time.
+//! The load of a node's processes. It distinguishes an idle node from a node that lacks CPU time.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -27,6 +27,8 @@ pub mod simulation;
 #[cfg(all(unix, feature = "cli"))]
 mod slow_start;
 #[cfg(unix)]
+pub(crate) mod start_error;
+#[cfg(unix)]
 pub(crate) mod stderr;
 #[cfg(unix)]
 mod storage;

@@ -1,14 +1,13 @@
 //! The program of a test's nodes, and how it is started.
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use rustix::io::Errno;
-
 use super::running::Running;
+use super::start_error;
 
 /// How nodes are started.
 #[derive(Clone, Debug)]
@@ -38,6 +37,7 @@ impl Program {
 
     /// Creates the data folder of a node, and the command that starts the node.
     pub(crate) fn command(&self, node: usize) -> io::Result<Command> {
+        start_error::check_script(&self.path)?;
         let data = self.data_folder(node)?;
         let mut command = Command::new(&self.path);
         command.args(self.args.iter().map(|arg| with_data_folder(arg, &data)));
@@ -53,11 +53,7 @@ impl Program {
     /// Starts a [command](Self::command) of this program, with pipes for stdin, stdout and stderr.
     pub(crate) fn spawn_command(&self, mut command: Command) -> io::Result<Running> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Running::spawn(&mut command).map_err(|error| {
-            let path = self.path.display();
-            let hint = start_hint(&self.path, &error);
-            io::Error::new(error.kind(), format!("{path}: cannot be started: {error}{hint}"))
-        })
+        Running::spawn(&mut command).map_err(|error| start_error::explain(&self.path, &error))
     }
 }
 
@@ -74,35 +70,4 @@ fn with_data_folder(arg: &OsStr, data: &Path) -> OsString {
     }
     replaced.extend_from_slice(rest);
     OsString::from_vec(replaced)
-}
-
-/// Returns a likely reason why a program cannot be started.
-fn start_hint(path: &Path, error: &io::Error) -> String {
-    if path.is_dir() {
-        return "; it is a folder: name the program in it".to_owned();
-    }
-
-    let words: Vec<_> = path.to_str().unwrap_or_default().split_whitespace().collect();
-    if let [first, rest @ ..] = &*words
-        && !rest.is_empty()
-        && !path.exists()
-    {
-        return format!("; arguments of the node go after --: --bin {first} -- {}", rest.join(" "));
-    }
-
-    match error.kind() {
-        ErrorKind::NotFound if path.components().count() == 1 && path.exists() => {
-            format!("; a file of this folder is called ./{}", path.display())
-        }
-        ErrorKind::NotFound if path.exists() => {
-            "; the interpreter in its first line does not exist".to_owned()
-        }
-        ErrorKind::PermissionDenied => {
-            format!("; to make the file executable, run chmod +x {}", path.display())
-        }
-        _ if Errno::from_io_error(error) == Some(Errno::NOEXEC) => {
-            "; the first line of a script names its interpreter, such as #!/usr/bin/env python3".to_owned()
-        }
-        _ => String::new(),
-    }
 }

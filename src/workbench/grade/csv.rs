@@ -10,17 +10,29 @@ const SIGNS: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\''];
 const VALUE_WORDS: &str = "e t z a p am pm jan january feb february mar march apr april may jun june jul july aug \
                            august sep sept september oct october nov november dec december";
 
+#[derive(Clone, Copy)]
+pub(crate) enum Dialect {
+    /// UTF-8 with LF.
+    Plain,
+    /// With CRLF, as in RFC 4180, and a byte order mark. Without the mark, Excel reads the file in a legacy encoding.
+    Excel,
+}
+
 /// Returns the points of each program: in total and for each task. The last column names the tasks without a verdict.
-pub(crate) fn csv(table: &Table<'_>) -> String {
+pub(crate) fn csv(table: &Table<'_>, dialect: Dialect) -> String {
+    let (mark, line_end) = match dialect {
+        Dialect::Plain => ("", "\n"),
+        Dialect::Excel => ("\u{feff}", "\r\n"),
+    };
     let tasks = table.tasks.iter().map(|task| &*task.name);
     let names = ["submission", "points", "maximum"].into_iter().chain(tasks).chain(["errors"]);
-    let mut text = names.map(text_cell).collect::<Vec<_>>().join(",") + "\n";
+    let mut text = [mark, &names.map(text_cell).collect::<Vec<_>>().join(","), line_end].concat();
 
     for row in &table.rows {
         let mut cells = vec![text_cell(&row.name), row.points().to_string(), table.points_max().to_string()];
         cells.extend(row.tasks.iter().map(|graded| graded.points().to_string()));
         cells.push(text_cell(&row.errors().join(" ")));
-        text += &(cells.join(",") + "\n");
+        text += &(cells.join(",") + line_end);
     }
     text
 }

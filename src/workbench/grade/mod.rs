@@ -17,6 +17,7 @@ pub(crate) mod table;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::io;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -349,21 +350,24 @@ impl Conversation {
         timeout: Duration,
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
-        self.run(Command::new(program), args, timeout, is_stopped)
+        let difference = self.run(Command::new(program), args, timeout, is_stopped);
+        difference.map_err(|error| error.to_string())?.map_or(Ok(()), Err)
     }
 
     /// Runs the conversation as [`lead`](Self::lead) does, with a command that has no arguments yet.
+    ///
+    /// Returns the first difference, if there is one. An error means that the program could not be started.
     pub(crate) fn run(
         &self,
         mut command: Command,
         args: &[OsString],
         timeout: Duration,
         is_stopped: &AtomicBool,
-    ) -> Result<(), String> {
+    ) -> io::Result<Option<String>> {
         command.args(&self.args).args(args);
         let mut session = Session::start(command, timeout, is_stopped)?;
         let Err(mut error) = self.script.0.iter().try_for_each(|step| session.run(step)) else {
-            return Ok(());
+            return Ok(None);
         };
 
         if !self.name.is_empty() {
@@ -373,6 +377,6 @@ impl Conversation {
         if !stderr.is_empty() {
             error = format!("{error}; end of its stderr: {stderr}");
         }
-        Err(error)
+        Ok(Some(error))
     }
 }

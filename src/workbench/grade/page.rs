@@ -18,12 +18,17 @@ main.grades { --verdict: var(--faint); max-width: 90rem; }
 .grades .pass a, .grades .pass { color: var(--valid); }
 .grades .fail a, .grades .fail { color: var(--invalid); font-weight: 600; }
 .grades .error a, .grades .error { color: var(--unknown); font-weight: 600; }
+.grades th a:not([href]) { color: inherit; }
 .grades h2, .grades p { overflow-wrap: anywhere; }
+.grades .line { display: block; white-space: pre-wrap; font-size: 0.85rem; }
 .grades section p { margin: 0.3rem 0; }
 ";
 
 /// Returns the page for the folder `store`, which contains the reports.
 pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
+    let mut rows: Vec<_> = table.rows.iter().enumerate().collect();
+    rows.sort_by_cached_key(|(_, row)| row.name.to_lowercase());
+
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -36,8 +41,8 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
                         (counted(table.rows.len(), "submission")) ", each of at most " (table.points_max().to_string())
                         " points. A result links to its report, and a name to its failures."
                     }
-                    div.wide { (grades(table, store)) }
-                    @for (number, row) in table.rows.iter().enumerate() {
+                    div.wide { (grades(table, &rows, store)) }
+                    @for &(number, row) in &rows {
                         @if row.passed() < row.tasks.len() { (failures(number, row, store)) }
                     }
                 }
@@ -48,7 +53,7 @@ pub(crate) fn page(table: &Table<'_>, store: &Path) -> String {
     page.into_string()
 }
 
-fn grades(table: &Table<'_>, store: &Path) -> Markup {
+fn grades(table: &Table<'_>, rows: &[(usize, &Row<'_>)], store: &Path) -> Markup {
     let passed = |column: usize| table.rows.iter().filter(|row| row.tasks[column].is_passed()).count();
     html! {
         table {
@@ -60,7 +65,7 @@ fn grades(table: &Table<'_>, store: &Path) -> Markup {
                 }
             }
             tbody {
-                @for (number, row) in table.rows.iter().enumerate() { (grade(number, row, store)) "\n" }
+                @for &(number, row) in rows { (grade(number, row, store)) "\n" }
             }
             tfoot {
                 tr.note {
@@ -95,12 +100,26 @@ fn failures(number: usize, row: &Row<'_>, store: &Path) -> Markup {
                 @if let Some(reason) = graded.reason() {
                     p {
                         a class=(graded.word()) href=[report_link(graded, store)] { (printable(&graded.task.name)) }
-                        " " (printable(reason))
+                        " " (reason_lines(reason))
                     }
+                    @for line in &graded.details { p { (printable(line)) } }
                     @if !graded.stderr.is_empty() { (output_lines(&graded.stderr)) }
                 }
             }
         }
+    }
+}
+
+/// Shows a reason. The expected and the found line of a conversation stand one above the other.
+fn reason_lines(reason: &str) -> Markup {
+    let parts = reason
+        .split_once(": expected {")
+        .and_then(|(before, rest)| Some((before, rest.split_once(", found ")?)));
+    let Some((before, (expected, found))) = parts else { return html! { (printable(reason)) } };
+    html! {
+        (printable(before))
+        code.line { "expected {" (printable(expected)) }
+        code.line { "found    " (printable(found)) }
     }
 }
 

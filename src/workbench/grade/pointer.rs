@@ -40,7 +40,7 @@ impl ResultsShape {
         for key in path.split('/').map(|key| key.replace("~1", "/").replace("~0", "~")) {
             value = match value {
                 Value::Object(members) if !members.is_empty() => members.get(&key).ok_or_else(|| {
-                    format!("the results have no member {key:?}: expected {}", one_of(members))
+                    format!("the results have no field {key:?}: expected {}", one_of(members))
                 })?,
                 Value::Null | Value::Array(_) | Value::Object(_) => return Ok(()),
                 _ => {

@@ -1,6 +1,7 @@
 //! Runs a conversation with a process, and matches its output.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
+use std::path::PathBuf;
 use std::process::{ChildStderr, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
@@ -12,6 +13,7 @@ use serde_json::Value;
 use super::pattern::{Bindings, matches};
 use crate::json::text::beginning;
 use crate::workbench::driver::running::Running;
+use crate::workbench::driver::start_error;
 
 /// Maximum bytes of the end of stderr that an error shows.
 const STDERR_MAX: usize = 4096;
@@ -59,11 +61,14 @@ impl<'a> Session<'a> {
         mut command: Command,
         timeout: Duration,
         is_stopped: &'a AtomicBool,
-    ) -> Result<Self, String> {
+    ) -> io::Result<Self> {
+        let path = PathBuf::from(command.get_program());
+        start_error::check_script(&path)?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = Running::spawn(&mut command)
-            .map_err(|error| format!("cannot start {}: {error}", command.get_program().display()))?;
-        let (stdin, stdout, stderr) = process.pipes().ok_or("the program has no stdin, stdout or stderr")?;
+        let mut process =
+            Running::spawn(&mut command).map_err(|error| start_error::explain(&path, &error))?;
+        let (stdin, stdout, stderr) =
+            process.pipes().ok_or_else(|| io::Error::other("the program has no stdin, stdout or stderr"))?;
 
         let (sender, lines) = mpsc::sync_channel(LINES_MAX);
         thread::spawn(move || read_lines(stdout, &sender));

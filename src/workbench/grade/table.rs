@@ -32,6 +32,8 @@ pub(crate) struct Graded<'a> {
     pub(crate) report: Option<PathBuf>,
     /// The shell command that repeats the last test.
     pub(crate) command: Option<String>,
+    /// Sentences that follow the reason of the last test.
+    pub(crate) details: Vec<String>,
     /// The last lines of a node that ended the test.
     pub(crate) stderr: Vec<String>,
 }
