@@ -90,13 +90,14 @@ type Node struct {
 	nextReplyID int
 	nextCallID  int
 	calls       map[int]chan Body // by msg_id
+	reported    map[string]string // the last value of each key of the state, as JSON
 	handle      func(kind string, request *Message) error
 }
 
 var random = rand.New(rand.NewSource(time.Now().UnixNano()))
 
 // Calls have a random start: after a restart, a late response to the killed process must not match a new call.
-var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Body{}}
+var node = &Node{nextCallID: 1<<20 + random.Intn(1<<30), calls: map[int]chan Body{}, reported: map[string]string{}}
 
 // send sends a message that gets no response.
 func (n *Node) send(dest string, body Body) {
@@ -142,17 +143,22 @@ func (n *Node) sleep(duration time.Duration) {
 	time.Sleep(duration)
 }
 
-// state reports a part of the state to the test: node.state("role", "leader", "term", 3). See `messenger logs --at`.
+// state reports the changed values to the test: node.state("role", "leader", "term", 3). See `messenger logs --at`.
 func (n *Node) state(keysAndValues ...any) {
-	line := "state!"
+	changed := ""
 	for i := 0; i+1 < len(keysAndValues); i += 2 {
 		value, err := json.Marshal(keysAndValues[i+1])
 		if err != nil {
 			value = encode(fmt.Sprint(keysAndValues[i+1]))
 		}
-		line += fmt.Sprintf(" %v=%s", keysAndValues[i], value)
+		if key := fmt.Sprint(keysAndValues[i]); n.reported[key] != string(value) {
+			n.reported[key] = string(value)
+			changed += fmt.Sprintf(" %s=%s", key, value)
+		}
 	}
-	log.Println(line)
+	if changed != "" {
+		log.Println("state!" + changed)
+	}
 }
 
 // spawn runs the function in the background. Use it in place of `go`, which does not take the mutex.

@@ -22,13 +22,26 @@ const node = {
   // A random start: after a restart, a late response to the killed process must not match a new call.
   nextCallId: 2 ** 20 + Math.floor(Math.random() * 2 ** 30),
   calls: new Map(), // msg_id: function that takes the response
+  reported: new Map(), // key of the state: its last value as JSON
 
-  // Reports a part of the state to the test: node.state({ role: "leader", term: 3 }). See `messenger logs --at`.
+  // Reports the changed values to the test: node.state({ role: "leader", term: 3 }). See `messenger logs --at`.
   state(fields) {
-    const plain = (_, value) => (value instanceof Set ? [...value] : value instanceof Map ? Object.fromEntries(value) : value);
-    console.error("state!", ...Object.entries(fields).map(([key, value]) => `${key}=${JSON.stringify(value, plain)}`));
+    const texts = Object.entries(fields).map(([key, value]) => [key, asJson(value)]);
+    const changed = texts.filter(([key, text]) => node.reported.get(key) !== text);
+    if (changed.length) console.error("state!", changed.map((field) => field.join("=")).join(" "));
+    for (const [key, text] of changed) node.reported.set(key, text);
   },
 };
+
+// Returns a Set as a JSON list, a Map as an object, and a value that JSON lacks as text.
+function asJson(value) {
+  const plain = (_, part) => (part instanceof Set ? [...part] : part instanceof Map ? Object.fromEntries(part) : part);
+  try {
+    return JSON.stringify(value ?? null, plain);
+  } catch {
+    return JSON.stringify(String(value));
+  }
+}
 
 // Sends a message that gets no response.
 function send(dest, body, src = node.id) {

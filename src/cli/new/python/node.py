@@ -53,6 +53,7 @@ class Node:
         # A random start: after a restart, a late response to the killed process must not match a new call.
         self.call_ids = itertools.count(random.randrange(2**20, 2**30))
         self.calls = {}  # msg_id: future of the response
+        self.reported = {}  # key of the state: its last value as JSON
         self.tasks = set()  # asyncio does not keep its tasks alive
         self.loop = asyncio.SelectorEventLoop(selectors.SelectSelector())  # select also accepts a file as stdin
         asyncio.set_event_loop(self.loop)
@@ -84,8 +85,11 @@ class Node:
         return response
 
     def state(self, **fields):
-        """Reports a part of the state to the test: node.state(role="leader", term=3). See `messenger logs --at`."""
-        log(" ".join(["state!", *(f"{key}={as_json(value)}" for key, value in fields.items())]))
+        """Reports the changed values to the test: node.state(role="leader", term=3). See `messenger logs --at`."""
+        texts = {key: as_json(value) for key, value in fields.items()}
+        if changed := [f"{key}={text}" for key, text in texts.items() if self.reported.get(key) != text]:
+            log("state! " + " ".join(changed))
+        self.reported.update(texts)
 
     def spawn(self, function, *args):
         """Runs a `def` or an `async def` in the background."""
