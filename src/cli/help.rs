@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Command};
 
+use super::anomalies;
 use super::options::with_workloads;
 use super::terminal::{invalid, print};
 use crate::workbench::history::address::Service;
@@ -15,12 +16,12 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(super) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; or services, errors or data
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data or verdicts; or an anomaly, such as G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
 
-/// A part of the protocol that is the same in all workloads.
+/// A part of the protocol or of the results that is the same in all workloads.
 struct Topic {
     name: &'static str,
     about: &'static str,
@@ -33,13 +34,18 @@ const SERVICES: Topic = Topic {
     text: include_str!("help/services.txt"),
 };
 
-const TOPICS: [Topic; 3] = [
+const TOPICS: [Topic; 4] = [
     SERVICES,
     Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("help/errors.txt") },
     Topic {
         name: "data",
         about: "The folder for state that survives a kill",
         text: include_str!("help/data.txt"),
+    },
+    Topic {
+        name: "verdicts",
+        about: "Each verdict and anomaly, with its usual cause",
+        text: anomalies::VERDICTS,
     },
 ];
 
@@ -50,7 +56,9 @@ pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Co
     let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
     let mut topics: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
     topics.extend(all.iter().map(|workload| workload.name().to_owned()));
-    for name in TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name)) {
+    let anomalies = anomalies::names();
+    let others = TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name));
+    for name in others.chain(anomalies.iter().map(String::as_str)) {
         if !topics.iter().any(|topic| topic == name) {
             topics.push(name.to_owned());
         }
@@ -106,6 +114,6 @@ fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload])
     }
     match TOPICS.iter().find(|known| known.name == topic) {
         Some(known) => Ok(known.text.to_owned()),
-        None => Err(invalid(format!("no help for {topic}"))),
+        None => anomalies::help(topic).ok_or_else(|| invalid(format!("no help for {topic}"))),
     }
 }

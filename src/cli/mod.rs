@@ -1,5 +1,6 @@
 //! The command line of `messenger` (feature `cli`): one file per subcommand.
 
+mod anomalies;
 mod args;
 mod bench;
 mod check;

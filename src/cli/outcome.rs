@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use super::anomalies;
 use super::shell::quoted;
 use super::terminal::print_error;
 use super::text::Text;
@@ -121,11 +122,18 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     text
 }
 
-/// Returns the lines after a summary: the command for the events of an invalid test, and the path of its page.
+/// Returns the lines after a summary: the commands that explain an invalid test, and the path of its page.
 pub(super) fn references(report: &Report<'_>, folder: &Path, command: &str) -> Vec<String> {
     let events = format!("  events: {command} logs {}", quoted(folder.as_os_str()));
     let page = format!("{REPORT_LABEL}{}", folder.join("index.html").display());
-    if report.results.verdict == Verdict::Invalid { vec![events, page] } else { vec![page] }
+    if report.results.verdict != Verdict::Invalid {
+        return vec![page];
+    }
+
+    let anomaly = report.results.finding.first_anomaly().filter(|_| report.results.failure.is_none());
+    let topic = anomaly.filter(|name| anomalies::help(name).is_some());
+    let meaning = format!("  meaning: {command} help {}", topic.as_deref().unwrap_or("verdicts"));
+    vec![meaning, events, page]
 }
 
 /// Returns the lines of the summary that count operations, messages and faults.
@@ -141,7 +149,7 @@ fn statistics(world: &World, results: &Results) -> Vec<String> {
 
     // With another verdict, the errors are among the reasons.
     if results.verdict == Verdict::Valid {
-        lines.extend_from_slice(&results.errors);
+        lines.extend(results.error_sentences());
     }
 
     // A shorter test gives no meaningful rate.

@@ -46,6 +46,24 @@ impl Page {
         Some(Self { browser, folder })
     }
 
+    /// Tests a node in Python that repeats an id, and checks that the page is well-formed XML.
+    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    fn of_program(name: &str, node: &str) -> Option<Self> {
+        let (browser, folder) = (browser()?, folder(name));
+        crate::support::python(&folder.join("node.py"), node)?;
+        let args = "test -w unique-ids --node-count 1 --time-limit 10 --sim --seed 1 --bin ./node.py";
+        let mut command = messenger(&args.split(' ').collect::<Vec<_>>());
+        command.current_dir(&folder);
+        let (status, output, errors) = run_text(command, b"");
+        assert_eq!(status, Some(1), "{output}{errors}");
+
+        let folder = folder.join("store/latest");
+        let html = fs::read_to_string(folder.join("index.html")).unwrap();
+        let options = roxmltree::ParsingOptions { allow_dtd: true, ..roxmltree::ParsingOptions::default() };
+        roxmltree::Document::parse_with_options(&html, options).unwrap();
+        Some(Self { browser, folder })
+    }
+
     /// Opens the page at this fragment. Returns the HTML after its scripts have run, and checks that there is no error.
     fn open(&self, address: &str) -> String {
         self.open_file("index.html", address)
@@ -152,9 +170,10 @@ fn a_stale_read_and_its_messages_have_links() {
     assert_has(reason, &["not linearizable: c", "why: read of n", " asked seq-kv at "]);
     // The page opens with the message of the explanation and the longest valid order.
     let message = results.why[0].messages[0];
+    assert_has(detail(&html), &[&format!("Message {message}: n")]);
     assert_has(
-        detail(&html),
-        &[&format!("Message {message}: n"), "the longest valid order", "has no place in the order"],
+        between(&html, "<header>", "</header>"),
+        &["the longest valid order", "has no place in the order"],
     );
 
     let html = page.open(&format!("#op={wrong}"));
@@ -173,12 +192,13 @@ fn a_lost_element_and_its_partition_have_links() {
     let Some(page) = Page::of("lost-element", &world) else { return };
     let results = Results::of(&world);
     let dropped = results.why[0].messages[0];
-    let opened = page.check("checkPictures(); has(callouts(), ': dropped'); has(callouts(), 'wrong, n');");
+    let opened = page.check("checkPictures(); has(callouts(), ': dropped'); has(detail(), 'lost value '); has(callouts(), 'wrong, n');");
     let html = page.open(&format!("#msg={dropped}"));
     for html in [&opened, &html] {
         assert_has(detail(html), &[&format!("Message {dropped}: n"), "dropped by partition n0,n1|n2"]);
     }
     assert_has(note(&html), &["faults: partition n0,n1|n2 (2.000 s to 3.000 s)"]);
+    assert_has(&html, &["receives nothing from n0,n1"]);
     assert_has(between(&html, "class=\"reason\"", "</section>"), &["lost value ", "why: n", "dropped it"]);
     assert_has(&html, &["which element was missing (red) from which read"]);
     // The messages with the added element.
@@ -272,22 +292,48 @@ for count, line in enumerate(sys.stdin):
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[test]
 fn the_list_of_events_and_the_timeline_follow_each_other() {
-    let folder = folder("events");
-    let (Some(browser), Some(())) = (browser(), crate::support::python(&folder.join("node.py"), TICKET_NODE))
-    else {
-        return;
-    };
-    let args = "test -w unique-ids --node-count 1 --time-limit 10 --sim --seed 1 --bin ./node.py";
-    let mut command = messenger(&args.split(' ').collect::<Vec<_>>());
-    command.current_dir(&folder);
-    let (status, output, errors) = run_text(command, b"");
-    assert_eq!(status, Some(1), "{output}{errors}");
-
-    let page = Page { browser, folder: folder.join("store/latest") };
-    let html = fs::read_to_string(page.folder.join("index.html")).unwrap();
-    let options = roxmltree::ParsingOptions { allow_dtd: true, ..roxmltree::ParsingOptions::default() };
-    roxmltree::Document::parse_with_options(&html, options).unwrap();
+    let Some(page) = Page::of_program("events", TICKET_NODE) else { return };
     page.check(concat!(include_str!("browser/events.js"), "await checkEvents();"));
+}
+
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+const STATE_NODE: &str = r#"
+import json, sys
+print("state! <i>k</i>=</script><img/src=x/onerror=alert(1)>]]>", file=sys.stderr)
+for count, line in enumerate(sys.stdin):
+    request = json.loads(line)
+    body = {"type": request["body"]["type"] + "_ok", "in_reply_to": request["body"]["msg_id"]}
+    if 0 < count <= 20:
+        steps = "".join(f"state! step={5000 * (count - 1) + step}\n" for step in range(1, 5001))
+        print(f"state! role={'leader' if count == 20 else 'follower'}\n{steps}", end="", file=sys.stderr, flush=True)
+    if count > 0:
+        body["id"] = 19 if count == 20 else count
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+"#;
+
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[test]
+fn many_states_with_markup_are_shown_as_text() {
+    let Some(page) = Page::of_program("states", STATE_NODE) else { return };
+    page.check(concat!(include_str!("browser/states.js"), "await checkStates();"));
+}
+
+#[test]
+fn the_first_screen_has_the_headline_the_cause_and_the_picture() {
+    let planted = |workload| {
+        let mut world = World::new(workload, settings()).unwrap();
+        own::simulate_planted(&mut world);
+        world
+    };
+    for world in [planted(&LinKv), planted(&Broadcast), lost_message(), write_skew()] {
+        let Some(page) = Page::of("first-screen", &world) else { return };
+        page.check(
+            "await checkFirstScreen(1440, 900);
+            await checkFirstScreen(390, 844);
+            const visible = [...document.querySelectorAll('header > ul li')].map((item) => item.textContent);
+            check(!visible.some((text) => /^error 2[02] /.test(text)), visible);",
+        );
+    }
 }
 
 /// The picture has two bars, so its sentence is wider than its lanes.

@@ -18,6 +18,13 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run};
 use crate::workbench::report::{Report, write_recordings};
 
+/// Whether a test is that of a seed, or the result of a reduction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Size {
+    Original,
+    Reduced,
+}
+
 pub(super) struct Output<'a> {
     pub(super) args: &'a ExploreArgs,
     tested: Tested<'a>,
@@ -34,7 +41,7 @@ impl<'a> Output<'a> {
     }
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
-    pub(super) fn report(&self, run: &Run) -> io::Result<(References, Text)> {
+    pub(super) fn report(&self, run: &Run, size: Size) -> io::Result<(References, Text)> {
         let (store, workload) = (&self.args.store, self.tested.workload);
         let folder = create_folder(store, workload)?;
         let command = self.tested.command_for(&folder.join("plan.json"));
@@ -42,8 +49,11 @@ impl<'a> Output<'a> {
 
         let report = Report { command: Some(&command), ..run.report(&description) };
         run.copy_logs(&folder.join("node-logs"))?;
-        write_recordings(&run.world, &folder)
-            .and(report.write_with_results(&folder, &self.tested.results(&report)))?;
+        let mut results = self.tested.results(&report);
+        if size == Size::Reduced {
+            results["reduced"] = true.into();
+        }
+        write_recordings(&run.world, &folder).and(report.write_with_results(&folder, &results))?;
         publish(store, workload, &folder);
 
         let mut summary = outcome::summary(&report, true);
@@ -66,7 +76,8 @@ impl Observer for Output<'_> {
     type Summary = Text;
 
     fn write_report(&self, run: &Run) -> (References, Text) {
-        self.report(run).unwrap_or_else(|error| (References::default(), Text::from_line(error)))
+        self.report(run, Size::Original)
+            .unwrap_or_else(|error| (References::default(), Text::from_line(error)))
     }
 
     fn on_seed(&self, seed: &EndedSeed<'_>, findings: &Findings) -> io::Result<()> {

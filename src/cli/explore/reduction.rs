@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use super::args::{print_line, print_text};
-use super::output::Output;
+use super::output::{Output, Size};
 use crate::cli::progress::with_progress_lines;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
@@ -37,7 +37,7 @@ pub(super) fn reduce_and_print(
     let reduction = with_progress_lines(&output.progress, || reduce(runner, failure, limits))?;
     output.note_slow_start();
 
-    let run = match reduction {
+    let (run, size) = match reduction {
         Reduction::Reduced { run, shrunk, took, is_repeatable } => {
             print_text(args, &describe(&failure.plan, &shrunk, took))?;
             if !is_repeatable {
@@ -46,13 +46,13 @@ pub(super) fn reduce_and_print(
                     "  two runs of this test differ, so it can pass when it is repeated: see --check-determinism",
                 )?;
             }
-            run
+            (run, Size::Reduced)
         }
         Reduction::OnlySlow(run) => {
             let line =
                 format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
             print_line(args, &line)?;
-            run
+            (run, Size::Original)
         }
         Reduction::NotRepeated => {
             failures.set_unconfirmed(&failure.signature);
@@ -64,7 +64,7 @@ pub(super) fn reduce_and_print(
         }
     };
 
-    let (references, summary) = output.report(&run)?;
+    let (references, summary) = output.report(&run, size)?;
     failures.set_references(&failure.signature, references);
     print_text(args, &summary)?;
     Ok(Verdict::Invalid)

@@ -48,11 +48,16 @@ pub(super) fn at(log: &Log, time: Duration) -> io::Result<BTreeMap<usize, Node>>
 /// Refuses a report without times. Prints a note if the result is not what the user may expect.
 fn check(log: &Log, time: Duration) -> io::Result<()> {
     if log.records.iter().any(|record| record.time_us.is_none()) {
-        return Err(invalid(format!("--at: this report has no {}, so its stderr has no times", record::FILE)));
+        return Err(invalid(format!(
+            "--at: this report has no {}, so its stderr has no times",
+            record::FILE
+        )));
     }
 
     if !log.records.iter().any(is_state) {
-        print_note(&"no node has reported its state: write lines such as `state! role=leader term=3` to stderr");
+        print_note(
+            &"no node has reported its state: write lines such as `state! role=leader term=3` to stderr",
+        );
     }
     let end = Duration::from_micros(log.records.last().and_then(|record| record.time_us).unwrap_or(0));
     if time > end {
@@ -82,7 +87,11 @@ fn update(record: &Record) -> Option<Update<'_>> {
     }
 }
 
-pub(super) fn print_text(nodes: &BTreeMap<usize, Node>, bodies: Bodies, mut out: impl Write) -> io::Result<()> {
+pub(super) fn print_text(
+    nodes: &BTreeMap<usize, Node>,
+    bodies: Bodies,
+    mut out: impl Write,
+) -> io::Result<()> {
     let width = nodes.keys().last().map_or(0, |number| number.to_string().len());
     let value_max = match bodies {
         Bodies::Short => VALUE_MAX,

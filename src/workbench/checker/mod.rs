@@ -165,14 +165,14 @@ impl Quantiles {
     }
 }
 
-/// Formats quantiles as `0.2 ms median, 1.5 ms at 99 %, 1.2 s at most`.
+/// Formats quantiles as `0.2 ms median, 1.5 ms p99, 1.2 s max`.
 impl fmt::Display for Quantiles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [_, median, _, p99, max] = self.millis().map(|millis| match millis {
             0.0..1_000.0 => format!("{millis:.1} ms"),
             _ => format!("{:.1} s", millis / 1e3),
         });
-        write!(f, "{median} median, {p99} at 99 %, {max} at most")
+        write!(f, "{median} median, {p99} p99, {max} max")
     }
 }
 
@@ -265,7 +265,7 @@ mod tests {
     #[test]
     fn quantiles_are_formatted_in_milliseconds_or_seconds() {
         let quantiles = quantiles(&[500, 1_500, 1_200_000]).unwrap();
-        assert_eq!(quantiles.to_string(), "1.5 ms median, 1.2 s at 99 %, 1.2 s at most");
+        assert_eq!(quantiles.to_string(), "1.5 ms median, 1.2 s p99, 1.2 s max");
         assert_eq!(quantiles.row(), "0.500 · 1.50 · 1,200 · 1,200 · 1,200");
         assert_eq!(
             quantiles.json(),

@@ -14,7 +14,7 @@ use crate::workbench::environment::journal::{Address, Dropped};
 /// Time for the response to `init`, as in Maelstrom.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time for the response to `init` if the node lacks processor time.
+/// Time for the response to `init` if the node lacks CPU time.
 const SLOW_INIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The timeout of a slow node is extended in steps of this length.
@@ -135,7 +135,7 @@ impl<E> Cluster<E> {
         let reason = format!("it did not answer `{request}` within {seconds} seconds");
         if self.nodes[node].is_slow {
             let reason =
-                format!("{reason}, but it has not read the request or lacks processor time: try fewer nodes");
+                format!("{reason}, but it has not read the request or lacks CPU time: try fewer nodes");
             self.fail(node, FailureKind::Limit("CPU time"), reason, None);
         } else {
             self.fail(node, FailureKind::Timeout(request), reason, None);

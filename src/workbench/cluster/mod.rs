@@ -96,7 +96,7 @@ pub(crate) struct Node {
     /// Whether the node was killed and has not restarted.
     pub(crate) is_dead: bool,
     pub(crate) is_paused: bool,
-    /// Whether the node lacks processor time. Such a node has more time for its responses.
+    /// Whether the node lacks CPU time. Such a node has more time for its responses.
     pub(crate) is_slow: bool,
     /// When the node got its `init`.
     started: Instant,

@@ -48,7 +48,7 @@ impl<'a> Report<'a> {
         sentences
     }
 
-    /// Names the nodes that lacked processor time, because their timeouts can be the cause of all other reasons.
+    /// Names the nodes that lacked CPU time, because their timeouts can be the cause of all other reasons.
     fn explain_starvation(&self) -> Option<String> {
         const LISTED_MAX: usize = 5;
 
@@ -65,7 +65,7 @@ impl<'a> Report<'a> {
             nodes.push(format!("{} more", starved.len() - LISTED_MAX));
         }
         Some(format!(
-            "{} lacked processor time, and requests timed out: try fewer nodes, a lower --rate, or --sim",
+            "{} lacked CPU time, and requests timed out: try fewer nodes, a lower --rate, or --sim",
             list(nodes)
         ))
     }
@@ -86,7 +86,7 @@ mod tests {
     use crate::workbench::workload::lin_kv::LinKv;
 
     #[test]
-    fn a_lack_of_processor_time_is_the_first_reason_if_requests_timed_out() {
+    fn a_lack_of_cpu_time_is_the_first_reason_if_requests_timed_out() {
         let timeout = |node| Invocation {
             process: node,
             node,
@@ -105,7 +105,7 @@ mod tests {
             Report::new(&world, &Results::of(&world), "").explain().remove(0)
         };
 
-        assert!(first_reason(&[0, 2, 3]).starts_with("n0 and n2 lacked processor time"));
-        assert!(!first_reason(&[3]).contains("processor"));
+        assert!(first_reason(&[0, 2, 3]).starts_with("n0 and n2 lacked CPU time"));
+        assert!(!first_reason(&[3]).contains("CPU time"));
     }
 }

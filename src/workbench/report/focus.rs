@@ -25,7 +25,8 @@ impl Focus {
 
         let wrong = results.offending(world.history());
         let explained = results.why.first().map_or(&[][..], |why| &why.operations);
-        let found = wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last());
+        let found =
+            wrong.iter().find(|index| explained.contains(index)).or(wrong.first()).or(explained.last());
         let Some(&index) = found else {
             let cause = results.logged.cause.as_ref()?;
             return Some(Self { operation: None, node: Some(cause.node), at: cause.at });

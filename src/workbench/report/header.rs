@@ -3,15 +3,18 @@
 use maud::{Markup, html};
 
 use super::finished::Report;
-use super::html::{bullet_list, output_lines};
+use super::html::{bullet_list, figure, output_lines};
+use super::states::States;
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::text::format::{printable, thousands};
+use crate::workbench::verdict::Results;
 use crate::workbench::verdict::why::Why;
+use crate::workbench::workload::Picture;
 use crate::workbench::world::Failure;
 
-/// Maximum sentences that are visible for an invalid test. The reader can unfold the others.
-const SENTENCES_MAX: usize = 8;
+/// Maximum further sentences that are visible. The reader can unfold the others.
+const SENTENCES_MAX: usize = 3;
 
 /// Maximum causes with links.
 const CAUSES_MAX: usize = 3;
@@ -22,17 +25,24 @@ const OFFENDING_MAX: usize = 12;
 /// Maximum characters of a request.
 const REQUEST_MAX: usize = 48;
 
-pub(super) fn header(report: &Report<'_>) -> Markup {
+/// Whether the header of a test has the first picture of its checker.
+pub(super) fn leads_with_picture(report: &Report<'_>) -> bool {
+    let Report { results, cut_short, .. } = report;
+    let is_complete = cut_short.is_none() && results.failure.is_none();
+    is_complete && results.verdict == Verdict::Invalid && results.finding.verdict() == Verdict::Invalid
+}
+
+pub(super) fn header(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
     html! {
         header {
             h1 { (report.world.workload().name()) " " span.verdict { (report.verdict()) } }
-            p { "Tested: " (printable(report.program)) }
-            (summary(report))
+            (summary(report, picture))
+            p.note { "Tested: " (printable(report.program)) }
         }
     }
 }
 
-fn summary(report: &Report<'_>) -> Markup {
+fn summary(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
     if let Some(reason) = report.cut_short {
         return html! {
             p {
@@ -46,14 +56,17 @@ fn summary(report: &Report<'_>) -> Markup {
     }
 
     let workload = report.world.workload().name();
-    let sentence = match report.results.verdict {
-        Verdict::Invalid => return reason_section(report),
-        Verdict::Valid => format!("Every result is correct for {workload}."),
-        Verdict::Unknown => format!("The results do not show whether the nodes are correct for {workload}."),
-    };
-    html! {
-        p { (sentence) }
-        (bullet_list(&report.explain()))
+    match report.results.verdict {
+        Verdict::Invalid => reason_section(report, picture),
+        Verdict::Unknown => html! {
+            p { "The results do not show whether the nodes are correct for " (workload) "." }
+            (reason_section(report, picture))
+        },
+        Verdict::Valid => html! {
+            p { "Every result is correct for " (workload) "." }
+            (bullet_list(&report.explain()))
+            (states(report))
+        },
     }
 }
 
@@ -61,6 +74,9 @@ fn summary(report: &Report<'_>) -> Markup {
 fn failure_section(report: &Report<'_>, failure: &Failure) -> Markup {
     html! {
         section.failure {
+            @if let Some(cause) = &report.results.logged.cause {
+                (lead(&cause.sentence))
+            }
             h2 { "n" (failure.node) " ended the test after " (report.results.names.time(failure.at)) }
             p { (printable(&failure.reason)) }
             @if let Some(line) = &failure.line {
@@ -82,36 +98,65 @@ fn failure_section(report: &Report<'_>, failure: &Failure) -> Markup {
                 h3 { "Last lines of its stderr" }
                 (output_lines(report.last_words))
             }
+            (states(report))
         }
     }
 }
 
-/// Shows the most important error, its causes, the wrong operations, and all other sentences.
-fn reason_section(report: &Report<'_>) -> Markup {
+/// Shows the most important error with its cause and its picture, and below them the other evidence and sentences.
+fn reason_section(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
     let causes = &report.results.why;
     let mut sentences = report.explain_with(&[]).into_iter();
     let first = sentences.next().unwrap_or_else(|| "The results are wrong.".to_owned());
+    let is_logged = report.results.logged.cause.as_ref().is_some_and(|cause| cause.sentence == first);
+    let consequence = is_logged.then(|| sentences.next()).flatten();
 
-    // The causes without links come first in the list.
-    let others: Vec<String> = causes.iter().skip(CAUSES_MAX).map(Why::line).chain(sentences).collect();
-    let (visible, folded) = others.split_at(others.len().min(SENTENCES_MAX));
+    let (visible, folded) =
+        split_further(report, causes.iter().skip(CAUSES_MAX).map(Why::line).chain(sentences));
 
     html! {
-        section.reason {
-            (lead(&first))
-            @for why in causes.iter().take(CAUSES_MAX) {
+        div.evidence {
+            section.reason {
+                (lead(&first))
+                @if let Some(sentence) = &consequence {
+                    p { (with_code(sentence)) }
+                }
+                @if let Some(why) = causes.first() {
+                    (cause(why))
+                }
+            }
+            @if let Some(picture) = picture {
+                (figure(picture))
+            }
+        }
+        section.further {
+            @for why in causes.iter().take(CAUSES_MAX).skip(1) {
                 (cause(why))
             }
             (wrong_operations(report))
+            (states(report))
         }
-        (bullet_list(visible))
+        (bullet_list(&visible))
         @if !folded.is_empty() {
             details {
                 summary { (thousands(folded.len())) " more" }
-                (bullet_list(folded))
+                (bullet_list(&folded))
             }
         }
     }
+}
+
+/// Returns the visible and the folded sentences. Errors that show a mistake come first, and normal errors are folded.
+fn split_further(report: &Report<'_>, sentences: impl Iterator<Item = String>) -> (Vec<String>, Vec<String>) {
+    let Results { errors, logged, .. } = report.results;
+    let error = |sentence: &String| errors.iter().find(|line| line.sentence == *sentence);
+
+    let (normal, mut visible): (Vec<_>, Vec<_>) =
+        sentences.partition(|sentence| error(sentence).is_some_and(|line| !line.is_suspicious));
+    visible.sort_by_key(|sentence| error(sentence).is_none() && !logged.others.contains(sentence));
+    let mut folded = visible.split_off(visible.len().min(SENTENCES_MAX));
+    folded.extend(normal);
+    (visible, folded)
 }
 
 /// A sentence whose first clause is bold.
@@ -119,14 +164,38 @@ fn lead(sentence: &str) -> Markup {
     let clause_end = sentence.find("; ").map_or(sentence.len(), |semicolon| semicolon + 1);
     let (clause, rest) = sentence.split_at(clause_end);
     html! {
-        p.lead { strong { (printable(clause)) } (printable(rest)) }
+        p.lead { strong { (with_code(clause)) } (with_code(rest)) }
+    }
+}
+
+/// A sentence whose parts in backticks are code.
+fn with_code(sentence: &str) -> Markup {
+    let parts: Vec<_> = sentence.split('`').collect();
+    if parts.len().is_multiple_of(2) {
+        return html! { (printable(sentence)) };
+    }
+    html! {
+        @for (index, part) in parts.into_iter().enumerate() {
+            @if index.is_multiple_of(2) { (printable(part)) } @else { code { (printable(part)) } }
+        }
+    }
+}
+
+fn states(report: &Report<'_>) -> Markup {
+    let States { title, lines, notes } = States::of(report);
+    html! {
+        @if !lines.is_empty() {
+            h3 { (title) }
+            (output_lines(&lines))
+        }
+        (bullet_list(&notes))
     }
 }
 
 fn cause(why: &Why) -> Markup {
     html! {
         p.why {
-            (printable(&why.line()))
+            (with_code(&why.line()))
             @for id in &why.messages {
                 " " a href={ "#msg=" (id) } { "message " (id) }
             }

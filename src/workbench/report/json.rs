@@ -24,6 +24,8 @@ pub(super) fn results(report: &Report<'_>) -> Value {
         "program": report.program,
         "cut_short": report.cut_short,
         "explanations": report.explain(),
+        "stderr_cause": results.logged.cause.as_ref().map(|cause| &cause.sentence),
+        "causes": results.why.iter().map(|why| &why.sentence).collect::<Vec<_>>(),
         "wrong_operations": wrong_operations(report),
         "failure": results.failure.as_ref().map(|failure| failure_json(report, failure)),
         "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),

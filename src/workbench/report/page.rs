@@ -3,7 +3,7 @@
 use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
-use super::header::header;
+use super::header::{header, leads_with_picture};
 use super::html::{figure, head};
 use super::pictures::Pictures;
 use super::timeline;
@@ -22,6 +22,8 @@ const FAULTS_MAX: usize = 40;
 pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) -> String {
     let workload = report.world.workload().name();
     let verdict = report.verdict();
+    let (leading, others) =
+        pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
 
     let page = html! {
         (DOCTYPE)
@@ -29,8 +31,8 @@ pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) ->
             (head(&format!("{workload}: {verdict}"), timeline::STYLE))
             body {
                 main class=(verdict) {
-                    (header(report))
-                    (timeline::section(report, &pictures.found))
+                    (header(report, leading.first()))
+                    (timeline::section(report, others))
                     (operations(&report.results.stats))
 
                     h2 { "Findings of the " (workload) " checker" }
@@ -75,7 +77,7 @@ fn operations(stats: &Stats) -> Markup {
         th.ok { "ok" }
         th.fail { "fail" }
         th.info { "info" }
-        (headings(&["ok per second", "median", "95 %", "99 %", "longest"]))
+        (headings(&["ok per second", "median", "p95", "p99", "max"]))
     };
     html! {
         (table("Operations", &headings, &rows))

@@ -84,11 +84,18 @@ fn row(store: &Path, folder: &Path) -> Option<Markup> {
     let reason =
         if verdict == "valid" { "" } else { results["explanations"][0].as_str().unwrap_or_default() };
 
+    let program =
+        results["subject"]["name"].as_str().or_else(|| results["program"].as_str()).unwrap_or_default();
+
     Some(html! {
         tr class=(verdict) {
             th { a href=(printable(link)) { (date_and_time(name)) } }
             td { (printable(workload)) }
-            td { span.verdict { (verdict) } }
+            td.program { (printable(&beginning(program, PROGRAM_MAX))) }
+            td {
+                span.verdict { (verdict) }
+                @if results["reduced"] == true { " " span.note { "reduced" } }
+            }
             td {
                 (printable(&beginning(reason, REASON_MAX)))
                 (LINE_BREAK)
@@ -109,7 +116,7 @@ fn read_results(folder: &Path) -> Option<Value> {
     serde_json::from_slice(&fs::read(file).ok()?).ok()
 }
 
-/// Describes the settings: `5 nodes, 10 clients, 100 a second, 60 s, 100 ms latency, partition, seed 7, ./node`.
+/// Describes the settings: `5 nodes, 10 clients, 100 a second, 60 s, 100 ms latency, partition, seed 7, virtual time`.
 fn settings(results: &Value) -> String {
     let mut parts = Vec::new();
     if let Some(kind) = results["kind"].as_str() {
@@ -136,8 +143,8 @@ fn settings(results: &Value) -> String {
     if let Some(seed) = results["seed"].as_u64() {
         parts.push(format!("seed {seed}"));
     }
-    if let Some(program) = results["program"].as_str() {
-        parts.push(beginning(program, PROGRAM_MAX).into_owned());
+    if results["subject"]["is_virtual"] == true {
+        parts.push("virtual time".to_owned());
     }
     parts.join(", ")
 }
@@ -146,16 +153,16 @@ fn page(rows: &[Markup], unlisted: usize) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
-            (head("Runs", ""))
+            (head("Tests", ""))
             body {
                 main.runs {
-                    h1 { "Runs" }
-                    p.note { (counted(rows.len(), "run")) ", the newest first." }
+                    h1 { "Tests" }
+                    p.note { (counted(rows.len(), "test")) ", the newest first." }
                     (SEARCH_FIELD)
                     (table(rows))
                     script { (SCRIPT) }
                     @if unlisted > 0 {
-                        p.note { "Up to " (thousands(unlisted)) " older runs are not listed." }
+                        p.note { "Up to " (thousands(unlisted)) " older tests are not listed." }
                     }
                 }
             }
@@ -169,7 +176,7 @@ fn table(rows: &[Markup]) -> Markup {
         div.wide {
             table {
                 thead {
-                    tr { th { "began" } th { "workload" } th { "verdict" } th { "reason and settings" } }
+                    tr { th { "began" } th { "workload" } th { "program" } th { "verdict" } th { "reason and settings" } }
                 }
                 tbody {
                     @for row in rows {

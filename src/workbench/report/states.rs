@@ -53,7 +53,8 @@ impl States {
             });
         }
 
-        let notes = first_nodes.iter().map(|(omission, node)| format!("n{node}: {}", omission.note())).collect();
+        let notes =
+            first_nodes.iter().map(|(omission, node)| format!("n{node}: {}", omission.note())).collect();
         match (focus, at_focus) {
             (Some(focus), Some((at, states))) => Self { notes, ..Self::at(report, &focus, at, &states) },
             (Some(focus @ Focus { operation: None, at, .. }), None) => {

@@ -16,7 +16,8 @@ pub(crate) fn pattern(text: &str) -> String {
             '"' | '\'' | '`' => rest[1..].find(first).map_or(1, |end| end + 2),
             _ if first.is_alphanumeric() => {
                 // An apostrophe in a word is no quote.
-                let length = rest.find(|c: char| !c.is_alphanumeric() && !"_'".contains(c)).unwrap_or(rest.len());
+                let length =
+                    rest.find(|c: char| !c.is_alphanumeric() && !"_'".contains(c)).unwrap_or(rest.len());
                 let word = &rest[..length];
                 if !word.contains(char::is_numeric) && !LITERALS.contains(&word) {
                     words.extend([word, " "]);
@@ -46,8 +47,14 @@ mod tests {
 
     #[test]
     fn values_are_removed() {
-        for value in ["-1.5", "n12", "null", "[]", r#"{"a": [1, [2]], "b": x}"#, r#""two words""#, "'é'", "(a, b)"] {
-            assert_eq!(pattern(&format!("it doesn't have {value}, but 3")), "it doesn't have but ", "{value}");
+        for value in
+            ["-1.5", "n12", "null", "[]", r#"{"a": [1, [2]], "b": x}"#, r#""two words""#, "'é'", "(a, b)"]
+        {
+            assert_eq!(
+                pattern(&format!("it doesn't have {value}, but 3")),
+                "it doesn't have but ",
+                "{value}"
+            );
         }
         assert_eq!(pattern("expected [a, b…"), "expected ");
         assert_ne!(pattern("no leader"), pattern("no quorum"));

@@ -1,5 +1,8 @@
 //! Recognizes the lines of stack traces on a node's stderr.
 
+/// Maximum callers in a place. The innermost frames are often helpers, such as those that write a response.
+const CALLERS_MAX: usize = 2;
+
 /// Whether a line is neither empty nor indented.
 pub(crate) fn is_plain(line: &str) -> bool {
     line.starts_with(|c: char| !c.is_whitespace())
@@ -40,19 +43,32 @@ pub(crate) fn names_error(line: &str) -> bool {
     is_exception || is_rust || is_ruby || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
-/// Returns the innermost frame of the user's code, such as `node.py:12`, from the lines before and after an error.
+/// Returns the innermost frames outside libraries, such as `node.py:12, called from node.py:40`, from the lines around an error.
 pub(crate) fn place(before: &[&str], error: &str, after: &[&str]) -> Option<String> {
     let python = before.iter().rev().take_while(|line| !is_plain(line)).filter_map(|line| python_frame(line));
 
-    // The trace of a panic that Go has recovered begins with the frames of the recovery.
-    let trace: Vec<_> = after.iter().take_while(|line| !names_error(line)).collect();
-    let start = trace.iter().position(|line| line.starts_with("panic(")).unwrap_or(0);
-    let go = trace[start..].iter().filter(|_| error.starts_with("panic: ") || error.starts_with("fatal error: "));
-    let go = go.filter_map(|line| go_frame(line));
+    let trace: Vec<_> = after.iter().copied().take_while(|line| !names_error(line)).collect();
+    let is_of_go = error.starts_with("panic: ") || error.starts_with("fatal error: ");
+    let go = if is_of_go { first_goroutine(&trace) } else { &[] }.iter().filter_map(|line| go_frame(line));
     let others = trace.iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line));
 
-    let (path, number) = python.chain(go).chain(others).find(|(path, _)| !is_of_library(path))?;
-    Some(format!("{}:{number}", path.rsplit('/').next()?))
+    let frames = python.chain(go).chain(others).filter(|(path, _)| !is_of_library(path));
+    let mut frames =
+        frames.filter_map(|(path, number)| Some(format!("{}:{number}", path.rsplit('/').next()?)));
+    let innermost = frames.next()?;
+    let callers: Vec<_> = frames.take(CALLERS_MAX).collect();
+    Some(if callers.is_empty() {
+        innermost
+    } else {
+        format!("{innermost}, called from {}", callers.join(", "))
+    })
+}
+
+/// Returns the lines of the goroutine that has the error. After a recovered panic, the frames of the recovery are left out.
+fn first_goroutine<'a>(trace: &'a [&'a str]) -> &'a [&'a str] {
+    let start = trace.iter().position(|line| line.starts_with("goroutine ")).unwrap_or(trace.len());
+    let lines = trace[start..].split(|line| line.is_empty()).next().unwrap_or_default();
+    &lines[lines.iter().position(|line| line.starts_with("panic(")).unwrap_or(0)..]
 }
 
 /// Parses `  File "/home/ann/node.py", line 12, in on_read`.
@@ -70,7 +86,8 @@ fn go_frame(line: &str) -> Option<(&str, u32)> {
 /// Parses `at read (/home/ann/node.js:12:3)`, `at /home/ann/node.js:12:3` or `at Node.read(Node.java:12)`.
 fn frame(line: &str) -> Option<(&str, u32)> {
     let frame = line.trim().strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
-    let place = frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).map_or(frame, |(_, place)| place);
+    let place =
+        frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).map_or(frame, |(_, place)| place);
     let (rest, last) = place.rsplit_once(':')?;
     let with_column = rest.rsplit_once(':').and_then(|(path, number)| Some((path, number.parse().ok()?)));
     with_column.or_else(|| Some((rest, last.parse().ok()?)))
@@ -107,15 +124,21 @@ mod tests {
             (
                 "Traceback (most recent call last):\n  File \"./node.py\", line 9, in a\n    b()\n  File \"/a b/node.py\", \
                  line 4, in b\n  File \"/usr/lib/python3.11/json/encoder.py\", line 180, in default\nTypeError: no",
-                "node.py:4",
+                "node.py:4, called from node.py:9",
             ),
             (
                 "panic: no\ngoroutine 7 [running]:\nmain.attempt.func1()\n\t/a/node.go:160 +0x4e\npanic({0x1, 0x2})\n\
                  \t/opt/go/src/runtime/panic.go:884 +0x212\nmain.handle()\n\t/a/main.go:31 +0x1d",
                 "main.go:31",
             ),
-            ("panic: no\n\ngoroutine 1 [running]:\nmain.f(...)\n\t/a/main.go:5", "main.go:5"),
-            ("TypeError: no\n    at f (node:internal/x:1:2)\n    at Object.read (/a (1)/node.js:12:3)", "node.js:12"),
+            (
+                "panic: no\n[signal]\n\ngoroutine 1 [running]:\nmain.f(...)\n\t/a/main.go:5\n\n\t/a/b.go:1",
+                "main.go:5",
+            ),
+            (
+                "TypeError: no\n    at f (node:internal/x:1:2)\n    at Object.read (/a (1)/node.js:12:3)",
+                "node.js:12",
+            ),
             ("TypeError: no\n    at JSON.parse (<anonymous>)\n    at file:///a/node.mjs:7:1", "node.mjs:7"),
             ("java.lang.Error: no\n\tat java.base/A.b(A.java:1)\n\tat Node.read(Node.java:8)", "Node.java:8"),
         ] {

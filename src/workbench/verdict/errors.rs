@@ -30,8 +30,16 @@ const SAMPLES_MAX: usize = 50;
 /// Maximum messages of a link that are searched for the request of an error.
 const SEARCHED_MAX: usize = 200;
 
+/// A sentence about error messages.
+#[derive(Clone, Debug)]
+pub(crate) struct ErrorLine {
+    pub(crate) sentence: String,
+    /// Whether the sentence is about errors that only a mistake of a node causes.
+    pub(crate) is_suspicious: bool,
+}
+
 /// Returns a sentence for each group of errors, the most suspicious group first.
-pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
+pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     let entries = journal.entries();
     let mut groups = group(entries);
     groups.sort_by_key(|group| (is_routine(group.error.code), Reverse(group.count), group.first().id));
@@ -43,15 +51,20 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<String> {
     });
 
     let (listed, others) = groups.split_at(groups.len().min(LISTED_MAX));
-    let mut sentences: Vec<_> = listed.iter().map(|group| group.describe(entries, names)).collect();
+    let line = |group: &Group<'_>| ErrorLine {
+        sentence: group.describe(entries, names),
+        is_suspicious: !is_routine(group.error.code),
+    };
+    let mut notes = Vec::new();
     if !others.is_empty() {
         let count = others.iter().map(|group| group.count).sum();
-        sentences.push(format!("… and {}", counted(count, "other error")));
+        notes.push(format!("… and {}", counted(count, "other error")));
     }
     if !groups.is_empty() && (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
-        sentences.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
+        notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
-    sentences
+    let notes = notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false });
+    listed.iter().map(line).chain(notes).collect()
 }
 
 fn group(entries: &[Entry]) -> Vec<Group<'_>> {
@@ -243,7 +256,7 @@ mod tests {
             let [src, dest] = [src, dest].map(|name| Address::parse(name).unwrap());
             journal.sent(Instant::START, src, dest, &body.to_string());
         }
-        describe(&journal, &Names::default())
+        describe(&journal, &Names::default()).into_iter().map(|line| line.sentence).collect()
     }
 
     fn error(code: i64, text: &str) -> Value {

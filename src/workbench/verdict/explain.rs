@@ -31,7 +31,7 @@ impl Results {
             self.explain_swapped(&mut sentences);
             sentences.extend(causes.iter().map(Why::line));
             sentences.extend_from_slice(&self.losses);
-            sentences.extend_from_slice(&self.errors);
+            sentences.extend(self.error_sentences());
             // The test is incomplete, so the results of the checkers are not reliable.
             return sentences;
         }
@@ -47,6 +47,10 @@ impl Results {
         self.explain_polling(&mut sentences);
         self.explain_unused_nodes(&mut sentences);
         sentences
+    }
+
+    pub(crate) fn error_sentences(&self) -> impl Iterator<Item = String> {
+        self.errors.iter().map(|line| line.sentence.clone())
     }
 
     /// Adds the sentences of a reason that concerns single nodes. The checker and the counts explain their own results.
@@ -203,7 +207,7 @@ impl Results {
             sentences.extend(self.stats.explain_with_remark(""));
         }
         if self.verdict != Verdict::Valid {
-            sentences.extend_from_slice(&self.errors);
+            sentences.extend(self.error_sentences());
             sentences.extend_from_slice(&self.logged.others);
         }
     }

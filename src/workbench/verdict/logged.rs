@@ -34,7 +34,7 @@ pub(crate) struct Logged {
     /// The error that stands before the other reasons, because they can be its consequences.
     pub(crate) cause: Option<LoggedCause>,
     /// A sentence for each of the most frequent other errors.
-    pub(super) others: Vec<String>,
+    pub(crate) others: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -236,7 +236,10 @@ mod tests {
             ("KeyError: 'term'", Some(Class::Bug)),
             ("2026/01/01 00:00:01 panic: no leader", Some(Class::Bug)),
             ("error 10: gossip is not supported\r", Some(Class::Bug)),
-            ("messenger: warn: line 3: this error is not sent: error 12 (malformed-request): no", Some(Class::Bug)),
+            (
+                "messenger: warn: line 3: this error is not sent: error 12 (malformed-request): no",
+                Some(Class::Bug),
+            ),
             ("messenger: warn: line 3: not JSON", Some(Class::Other)),
             ("ERROR:root:no term", Some(Class::Other)),
             ("2026-01-01T00:00:01.000Z [ERROR] raft: failed to heartbeat", Some(Class::Other)),
@@ -253,11 +256,16 @@ mod tests {
 
     #[test]
     fn a_flood_of_different_errors_hides_no_exception() {
-        let texts: Vec<_> = (1..TEXTS_MAX + 5).map(|length| format!("error: {}", "x".repeat(length))).collect();
-        let lines: Vec<_> = texts.iter().map(String::as_str).chain(["KeyError: 1", "KeyError: 'a'"]).collect();
+        let texts: Vec<_> =
+            (1..TEXTS_MAX + 5).map(|length| format!("error: {}", "x".repeat(length))).collect();
+        let lines: Vec<_> =
+            texts.iter().map(String::as_str).chain(["KeyError: 1", "KeyError: 'a'"]).collect();
         let groups = group(&[(0, Stderr { times: vec![Instant::START; lines.len()], lines })].into());
 
         assert_eq!(groups.len(), TEXTS_MAX + 1);
-        assert_eq!(groups[0].describe(&Names::default()), "on stderr of n0 at 0.000 s: KeyError: 1; 2 times on 1 node");
+        assert_eq!(
+            groups[0].describe(&Names::default()),
+            "on stderr of n0 at 0.000 s: KeyError: 1; 2 times on 1 node"
+        );
     }
 }

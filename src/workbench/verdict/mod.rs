@@ -17,6 +17,7 @@ pub mod why;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::errors::ErrorLine;
 use self::logged::Logged;
 use self::reason::Purpose;
 pub(crate) use self::reason::Reason;
@@ -93,8 +94,8 @@ pub struct Results {
     losses: Vec<String>,
     /// A power loss that could not be applied, as a sentence.
     unapplied: Option<String>,
-    /// The error messages by code and text, as sentences.
-    pub(crate) errors: Vec<String>,
+    /// The error messages by code and text.
+    pub(crate) errors: Vec<ErrorLine>,
     /// The errors on stderr, unless the test is valid.
     pub(crate) logged: Logged,
     pub(crate) names: Arc<Names>,

@@ -241,6 +241,11 @@ pub trait Finding: fmt::Debug {
         Vec::new()
     }
 
+    /// The name of the anomaly of the first sentence.
+    fn first_anomaly(&self) -> Option<String> {
+        self.anomalies().into_iter().next()
+    }
+
     /// The weakest consistency models that are violated. Jepsen calls them `not`.
     fn refuted(&self) -> Vec<String> {
         Vec::new()

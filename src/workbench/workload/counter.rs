@@ -18,7 +18,7 @@ use crate::workbench::history::{Invocation, Names, Operation, answered_at};
 static ADD: Rpc = Rpc::new("add", "add_ok", "Adds to the counter").takes(&[Field::new(
     "delta",
     Integer,
-    "the amount, which is never negative for a g-counter",
+    "the amount; pn-counter and counter also send negative ones",
     "3",
 )]);
 

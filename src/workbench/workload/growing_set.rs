@@ -167,7 +167,7 @@ impl Finding for set_full::SetFullResults {
             count => format!(", without {}", counted(count, "lost value")),
         };
         vec![format!(
-            "stable latency{lost}: visible on all nodes after {median} median, {p99} at 99 %, {max} at most"
+            "stable latency{lost}: visible on all nodes after {median} median, {p99} p99, {max} max"
         )]
     }
 }

@@ -421,6 +421,10 @@ impl Finding for linearizable::LinearizableResults {
     }
 
     fn pictures(&self, history: &[Invocation]) -> Vec<Picture> {
+        if self.anomalies.is_empty() {
+            return Vec::new();
+        }
+
         let mut locations = HashMap::with_capacity(history.len());
         for (index, invocation) in history.iter().enumerate() {
             locations.insert((invocation.process as u64, invocation.interval), (index, invocation.node));
@@ -428,8 +432,9 @@ impl Finding for linearizable::LinearizableResults {
         let locate =
             |operation: &RegisterOperation| locations.get(&(operation.process, operation.interval)).copied();
 
+        let operations: Vec<_> = history.iter().filter_map(register_operation).collect();
         let anomalies = self.anomalies.listed.iter().take(PICTURES_MAX);
-        anomalies.map(|anomaly| pictures::register::draw(anomaly, &self.names, locate)).collect()
+        anomalies.map(|anomaly| pictures::register::draw(anomaly, &operations, &self.names, locate)).collect()
     }
 
     fn details(&self) -> Vec<Detail> {

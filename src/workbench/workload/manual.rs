@@ -28,7 +28,7 @@ fn write(workload: &dyn Workload, out: &mut String) -> fmt::Result {
     writeln!(
         out,
         r#"
-Any request except `init` and `topology` can be answered with an error. The codes {} state that the operation did not
+Any request except `init` and `topology` can get an error as its response. The codes {} state that the operation did not
 happen. After any other code, or without a code, it may have happened. For example, nothing happened here:
   {{"src":"n1","dest":"c1","body":{{"type":"error","in_reply_to":1,"code":11,"text":"not now"}}}}
 

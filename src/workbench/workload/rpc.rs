@@ -120,6 +120,32 @@ impl Shape {
         }
     }
 
+    /// Whether a description in words would be hard to read as that of the elements of an array or object.
+    const fn is_nested(&self) -> bool {
+        match self {
+            Self::List(shape) | Self::Map(shape) => shape.is_nested(),
+            Self::Nullable(_) | Self::Tuple(_) | Self::Word(_) | Self::OneOf(_) => true,
+            Self::Any | Self::Integer | Self::Natural | Self::Text => false,
+        }
+    }
+
+    /// The description in the notation of JSON: `{key: [[integer, value], …]}`.
+    fn outline(&self) -> String {
+        let outlines = |shapes: &[Self]| shapes.iter().map(Self::outline).collect::<Vec<_>>();
+        match self {
+            Self::Any => "value".to_owned(),
+            Self::Integer => "integer".to_owned(),
+            Self::Natural => "non-negative integer".to_owned(),
+            Self::Text => "string".to_owned(),
+            Self::Nullable(shape) => format!("{} or null", shape.outline()),
+            Self::List(shape) => format!("[{}, …]", shape.outline()),
+            Self::Tuple(shapes) => format!("[{}]", outlines(shapes).join(", ")),
+            Self::Map(shape) => format!("{{key: {}}}", shape.outline()),
+            Self::Word(_) => self.to_string(),
+            Self::OneOf(shapes) => outlines(shapes).join(" or "),
+        }
+    }
+
     fn plural(&self) -> String {
         match self {
             Self::Any => "any values".to_owned(),
@@ -142,6 +168,7 @@ impl fmt::Display for Shape {
             Self::Natural => f.write_str("a non-negative 64-bit integer"),
             Self::Text => f.write_str("a string"),
             Self::Nullable(shape) => write!(f, "{shape} or null"),
+            Self::List(shape) | Self::Map(shape) if shape.is_nested() => f.write_str(&self.outline()),
             Self::List(shape) => write!(f, "an array of {}", shape.plural()),
             Self::Tuple(shapes) => {
                 let items: Vec<_> = shapes.iter().map(ToString::to_string).collect();
@@ -372,7 +399,7 @@ mod tests {
             (Shape::Nullable(&Shape::Integer), "a 64-bit integer or null"),
             (
                 Shape::List(&Shape::Tuple(&[Shape::Text, Shape::Word(&["r", "w"])])),
-                "an array of values, each an array [a string, \"r\" or \"w\"]",
+                "[[string, \"r\" or \"w\"], …]",
             ),
         ] {
             assert_eq!(shape.to_string(), words);

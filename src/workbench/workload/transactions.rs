@@ -479,6 +479,10 @@ impl Finding for IsolationResults {
         self.forbidden().map(|finding| finding.anomaly.name().to_owned()).collect()
     }
 
+    fn first_anomaly(&self) -> Option<String> {
+        self.simplest().map(|(finding, _)| finding.anomaly.name().to_owned())
+    }
+
     fn refuted(&self) -> Vec<String> {
         self.refuted.not.iter().map(ToString::to_string).collect()
     }
@@ -519,11 +523,12 @@ impl Finding for IsolationResults {
     }
 }
 
-/// Draws an example if it has two orders or a cycle.
+/// Draws an example if it has two orders, a cycle or transactions.
 fn draw(anomaly: Anomaly, example: &isolation::Example, names: &Names) -> Option<Picture> {
     match (&example.orders, &example.cycle) {
         (Some(orders), _) => Some(pictures::order::draw(orders, names)),
         (None, Some(cycle)) => Some(pictures::cycle::draw(anomaly, cycle, names)),
-        (None, None) => None,
+        (None, None) if example.witnesses.is_empty() => None,
+        (None, None) => Some(pictures::transactions::draw(anomaly, &example.witnesses, names)),
     }
 }

@@ -197,7 +197,7 @@ impl World {
         &self.cluster.protocol_errors
     }
 
-    /// Notes whether a node lacks processor time. Such a node has more time for its first responses.
+    /// Notes whether a node lacks CPU time. Such a node has more time for its first responses.
     pub fn note_slow(&mut self, node: usize, is_slow: bool) {
         self.cluster.nodes[node].is_slow = is_slow;
     }
@@ -207,7 +207,7 @@ impl World {
         self.starved.insert(node);
     }
 
-    /// The nodes that lacked processor time and did not respond to a request in time.
+    /// The nodes that lacked CPU time and did not respond to a request in time.
     pub(crate) fn starved_nodes(&self) -> BTreeSet<usize> {
         let timeouts =
             self.history().iter().filter(|invocation| matches!(invocation.outcome, Outcome::Silence { .. }));
@@ -359,7 +359,7 @@ impl World {
         self.cluster.swapped
     }
 
-    /// Nodes that did not respond at the end of the test, perhaps only because they lacked processor time.
+    /// Nodes that did not respond at the end of the test, perhaps only because they lacked CPU time.
     pub fn slow_nodes(&self) -> &[usize] {
         &self.clients.probes.slow
     }

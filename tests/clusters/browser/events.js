@@ -19,7 +19,7 @@ const checkEvents = async () => {
   has($("events-note").textContent, "1 of ");
   has(rows()[0].querySelector("mark").textContent, "ticket <b>3<");
   set("events-find", '"id":5}');
-  has(rows().map(rowText).join(), "n0 send to c");
+  has(rows().map(rowText).join(), "n0 send generate_ok to c");
   set("events-find", "");
   set("events-kind", "stderr");
   set("events-node", "n0");

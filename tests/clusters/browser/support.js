@@ -4,7 +4,7 @@ const check = (holds, found) => { if (!holds) throw new Error("check failed: " +
 const has = (text, part) => check(text.includes(part), part + " is not in " + text);
 
 const rows = () => [...document.querySelectorAll("#events .row")];
-const rowText = (row) => [...row.children].slice(1).map((part) => part.textContent).join(" ");
+const rowText = (row) => [...row.children].slice(1).map((part) => part.textContent).filter(Boolean).join(" ");
 const selectedRow = () => rowText(document.querySelector("#events [aria-selected=true]"));
 const detail = () => $("timeline-detail").textContent;
 // The labels of the timeline's marked items that are in view.
@@ -22,7 +22,7 @@ const navigation = () => new Promise((resolve) => addEventListener("hashchange",
 const checkPictures = () => {
   document.querySelectorAll("details").forEach((details) => { details.open = true; });
   /** @type {NodeListOf<SVGSVGElement>} */
-  const pictures = document.querySelectorAll("#timeline .picture svg");
+  const pictures = document.querySelectorAll("header .picture svg, #timeline .picture svg");
   check(pictures.length > 0, "no picture");
 
   for (const svg of pictures) {
@@ -39,4 +39,17 @@ const checkPictures = () => {
       check(!points.some((point) => overlap(box, point)), text + " overlaps an arrow");
     }
   }
+};
+
+// Checks that a window of this size shows the headline, the cause and the top of the picture without scrolling.
+const checkFirstScreen = async (width, height) => {
+  const frame = Object.assign(document.createElement("iframe"), { width, height });
+  frame.srcdoc = document.querySelector("style").outerHTML + "<main>" + document.querySelector("header").outerHTML + "</main>";
+  await new Promise((resolve) => { frame.onload = resolve; document.body.append(frame); });
+
+  const box = (selector) => frame.contentDocument.querySelector(selector).getBoundingClientRect();
+  check(box(".lead").bottom < height && box(".why").bottom < height, "the reason is below the first screen");
+  check(box(".picture").top + Math.min(box(".picture").height, 200) < height, "the picture is below the first screen");
+  check(frame.contentDocument.documentElement.scrollWidth <= width, "the page is wider than its window");
+  frame.remove();
 };

@@ -11,9 +11,9 @@ use crate::json::text::beginning;
 use crate::workbench::bench::figures::{LoadFigures, ProgramFigures};
 use crate::workbench::text::chart::{COLOURS, Scale, float};
 use crate::workbench::text::format::brief;
-use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg};
+use crate::workbench::text::svg::{Anchor, FAINT, INK, LINE, Svg, WHITE};
 
-pub(super) const CAPTION: &str = "Solid: median. Dashed: 99th percentile. Both axes are logarithmic.";
+pub(super) const CAPTION: &str = "Solid: median. Dashed: p99. At a hollow point the driver was the limit, so the node may be faster. Both axes are logarithmic.";
 
 const LEFT: usize = 72;
 const RIGHT: usize = 760;
@@ -133,8 +133,11 @@ impl Axes {
             let y = self.y(latency);
             points.push(format!("{x},{y}"));
 
-            let dot = svg.element("circle").with("cx", x).with("cy", y).with("r", 3.5).with("fill", colour);
-            dot.children(|svg| svg.tooltip(&[format!("{}: {}", figures.load, time(latency))]));
+            let fill = if figures.driver_limited { WHITE } else { colour };
+            let dot = svg.element("circle").with("cx", x).with("cy", y).with("r", 4);
+            dot.with("fill", fill)
+                .with("stroke", colour)
+                .children(|svg| svg.tooltip(&[format!("{}: {}", figures.load, time(latency))]));
         }
 
         svg.element("polyline")

@@ -10,6 +10,7 @@ use crate::workbench::report::html::{bullet_list, head, output_lines};
 use crate::workbench::text::format::printable;
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
+.headline strong { font-size: 1.4rem; }
 td:first-child { padding-left: 0; text-align: left; }
 ";
 
@@ -41,7 +42,7 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
     html! {
         @for program in programs {
             @if let Some(capacity) = table::capacity(program) {
-                p { strong { (capacity) } " (" (printable(&program.program)) ")" }
+                p.headline { strong { (capacity) } " (" (printable(&program.program)) ")" }
             }
         }
 

@@ -74,7 +74,8 @@ mod tests {
 
     #[test]
     fn only_the_start_of_a_line_counts() {
-        for line in ["state! a=1", "state!\ta=1 \r", "2026/01/01 00:00:02.000001 state! a=1", "\u{feff}state! a=1"]
+        for line in
+            ["state! a=1", "state!\ta=1 \r", "2026/01/01 00:00:02.000001 state! a=1", "\u{feff}state! a=1"]
         {
             assert_eq!(fields(line), Some("a=1"), "{line:?}");
         }

@@ -1,4 +1,4 @@
-// Shows the runs in which each word of the filter starts a word, so that "valid" does not find "invalid".
+// Shows the tests in which each word of the filter starts a word, so that "valid" does not find "invalid".
 "use strict";
 const filter = /** @type {HTMLInputElement} */ (document.getElementById("find"));
 filter.addEventListener("input", () => {

@@ -16,6 +16,7 @@ use crate::json::value::Value;
 use crate::json::write::{Raw, WriteJson};
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Verdict};
+use crate::workbench::environment::fault::{Action, Cut, Links};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::data::Data;
@@ -83,10 +84,18 @@ fn services(world: &World) -> BTreeSet<&'static str> {
 }
 
 fn fault(window: &Window, first_node: usize) -> Json {
+    let lanes = |nodes: &[usize]| nodes.iter().map(|node| node - first_node).collect::<Vec<_>>();
+    let cuts = match &window.action {
+        Action::Partition(Links::Some(cuts)) => &cuts[..],
+        _ => &[],
+    };
+    let cuts =
+        cuts.iter().flat_map(Cut::sides).map(|(senders, receivers)| [lanes(senders), lanes(receivers)]);
     json!({
         "kind": window.fault.name(),
         "target": window.target,
-        "nodes": window.nodes.iter().map(|node| node - first_node).collect::<Vec<_>>(),
+        "nodes": lanes(&window.nodes),
+        "cuts": cuts.collect::<Vec<_>>(),
         "from": window.from.as_micros(),
         "to": window.to.map(Instant::as_micros),
     })

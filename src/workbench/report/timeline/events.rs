@@ -15,17 +15,20 @@ const TEXT_MAX: usize = 4_000;
 /// If all texts together have more bytes, each is cut to an equal share, because a larger page takes seconds to open.
 const TEXTS_MAX: usize = 32 << 20;
 
+/// Whether the page has an event.
+pub(super) const fn is_listed(event: &Event<'_>) -> bool {
+    match event.kind {
+        EventKind::Invoke { operation } | EventKind::Complete { operation } => operation < OPERATIONS_MAX,
+        _ => true,
+    }
+}
+
 /// Appends a line `microseconds since the previous event,kind,index` for each event. `events.js` has the names of the kinds.
 pub(super) fn write_rows(events: &[Event<'_>], out: &mut Vec<u8>) {
     let mut previous = Instant::START;
     let mut texts = 0;
-    for event in events {
+    for event in events.iter().filter(|event| is_listed(event)) {
         let (kind, index) = match event.kind {
-            EventKind::Invoke { operation } | EventKind::Complete { operation }
-                if operation >= OPERATIONS_MAX =>
-            {
-                continue;
-            }
             EventKind::Invoke { operation } => (0, operation),
             EventKind::Complete { operation } => (1, operation),
             EventKind::Send { message } => (2, message),

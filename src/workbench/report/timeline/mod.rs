@@ -4,6 +4,7 @@ mod data;
 mod events;
 mod lanes;
 mod opening;
+mod states;
 
 use maud::{Markup, PreEscaped, html};
 
@@ -25,9 +26,11 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
     include_str!("../assets/timeline/data.js"),
     include_str!("../assets/timeline/events.js"),
     include_str!("../assets/timeline/caused.js"),
-    include_str!("../assets/timeline/state.js"),
+    include_str!("../assets/timeline/selection.js"),
+    include_str!("../assets/timeline/states.js"),
     include_str!("../assets/timeline/lanes.js"),
     include_str!("../assets/timeline/draw.js"),
+    include_str!("../assets/timeline/bands.js"),
     include_str!("../assets/timeline/detail.js"),
     include_str!("../assets/timeline/event-list.js"),
     include_str!("../assets/timeline/operation-list.js"),
@@ -37,7 +40,7 @@ const SCRIPT: PreEscaped<&str> = PreEscaped(concat!(
 ));
 
 /// Maximum visible pictures of findings. The reader can unfold the others.
-const PICTURES_MAX: usize = 2;
+const PICTURES_MAX: usize = 1;
 
 const EVENT_SEARCH_FIELD: PreEscaped<&str> = PreEscaped(
     r#"<input id="events-find" type="search" placeholder="search events" aria-label="search events"/>"#,
@@ -48,7 +51,7 @@ const SEARCH_FIELD: PreEscaped<&str> = PreEscaped(r#"<input id="timeline-find" s
 const CANVAS_LABEL: &str = "The operations of each client, and the messages and faults of each node, over time. \
                             The list of events has the same data as text.";
 
-/// The lanes, the list of events, the pictures of what the checker found, and the list of operations.
+/// The lanes, the list of events, further pictures of what the checker found, and the list of operations.
 ///
 /// There is no section if there were no operations and no messages.
 pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
@@ -76,7 +79,11 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
             script #timeline-messages type="text/plain" { (json_lines(|out| data::write_messages(world, out))) }
             script #timeline-events type="text/plain" { (json_lines(|out| events::write_rows(&events, out))) }
             script #timeline-texts type="text/plain" { (json_lines(|out| write_lines(events::texts(&events), out))) }
+            script #timeline-states type="text/plain" { (json_lines(|out| states::write_changes(&events, world, out))) }
 
+            @if !visible.is_empty() {
+                h2 { "Pictures of the checker" }
+            }
             @for picture in visible {
                 (figure(picture))
             }
@@ -102,11 +109,14 @@ fn canvas() -> Markup {
                 button #timeline-out type="button" { "zoom out" }
                 button #timeline-all type="button" { "show all" }
                 button #timeline-lanes type="button" aria-pressed="false" { "tall lanes" }
+                select #timeline-colour aria-label="colour of the lanes" hidden="" { option value="" { "no colours" } }
+                span #timeline-legend {}
             }
             div.lanes {
                 canvas #timeline-canvas tabindex="0" role="img" aria-label=(CANVAS_LABEL) {}
             }
             span #timeline-note .note {}
+            div #timeline-state hidden="" {}
         }
     }
 }

@@ -5,6 +5,7 @@ use serde_json::{Value as Json, json};
 use crate::time::{Duration, Instant};
 use crate::workbench::report::finished::Report;
 use crate::workbench::report::focus::Focus;
+use crate::workbench::text::format::printable;
 
 /// Maximum numbers of operations and of messages with a label, apart from the selection.
 const LABELLED_MAX: usize = 3;
@@ -38,8 +39,13 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     let from = *times.iter().min()?;
     let to = end.min(*times.iter().max()?).max(from);
     let margin = ((to - from).as_micros() / 5).max(MARGIN_MIN.as_micros());
+    let is_of_checker = focus.operation.is_some()
+        && results.finding.offending(world.history()).first() == focus.operation.as_ref();
+    let reason =
+        is_of_checker.then(|| results.finding.explain_without_maelstrom().into_iter().next()).flatten();
     Some(json!({
         "operation": focus.operation,
+        "reason": reason.as_deref().map(printable),
         "node": focus.node.map(|node| format!("n{node}")),
         "at": focus.at.as_micros(),
         "operations": operations,

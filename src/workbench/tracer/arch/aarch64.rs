@@ -222,7 +222,7 @@ pub(crate) const CLOCK_GETTIME: &[u8] = encode([
     0, 0,
     0x7100_1C1F, // cmp w0, 7
     0x5400_01E8, // b.hi to the call
-    0x5100_080A, // sub w10, w0, 2: 2 and 3 are clocks of processor time
+    0x5100_080A, // sub w10, w0, 2: 2 and 3 are clocks of CPU time
     0x7100_055F, // cmp w10, 1
     0x5400_0189, // b.ls to the call
     0xA940_2D2A, // ldp x10, x11, [x9]: the elapsed time and its limit

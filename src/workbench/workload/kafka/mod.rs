@@ -191,7 +191,14 @@ impl Finding for kafka::KafkaResults {
     /// An operation has the same index in the checker's input as in the history.
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         let first = self.anomalies.values().flat_map(|findings| findings.listed.iter().take(3));
-        first.map(|anomaly| anomaly.operation).collect()
+        // The send of a missing message is correct, but a poll without the message is not.
+        let wrong = |anomaly: &kafka::Anomaly| match &anomaly.cause {
+            Some(Cause::Missed { send, polls, .. }) if *send == anomaly.operation => {
+                *polls.first().unwrap_or(send)
+            }
+            _ => anomaly.operation,
+        };
+        first.map(wrong).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {

@@ -267,7 +267,7 @@ fn is_in_cycle(cycle: &Cycle, member: usize, op: usize) -> bool {
     cycle.steps[member].from_op == Some(op) || cycle.steps[previous].to_op == Some(op)
 }
 
-fn lane_name(member: &Member, names: &Names) -> String {
+pub(super) fn lane_name(member: &Member, names: &Names) -> String {
     let client = member.process.map_or_else(|| "a client".to_owned(), |process| names.client(process));
     match member.node {
         Some(node) => format!("{client} · n{node}"),

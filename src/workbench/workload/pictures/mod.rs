@@ -4,3 +4,4 @@ pub(super) mod cycle;
 pub(super) mod order;
 pub(super) mod register;
 pub(super) mod set;
+pub(crate) mod transactions;

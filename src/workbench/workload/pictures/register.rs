@@ -25,8 +25,11 @@ const TOP: usize = 40;
 const NARROW_MAX: usize = 600;
 
 /// Draws the last operations of a key's order. `locate` returns an operation's index in the history, and its node.
+///
+/// `others` can have any operations. Those that explain a further possible value are drawn too.
 pub(crate) fn draw(
     anomaly: &Anomaly,
+    others: &[RegisterOperation],
     names: &Names,
     locate: impl Fn(&RegisterOperation) -> Option<(usize, usize)>,
 ) -> Picture {
@@ -39,19 +42,41 @@ pub(crate) fn draw(
         count => format!("{count} earlier operations left the value {}", value_name(first_value, names)),
     };
 
-    let operations = shown.iter().chain([&anomaly.operation]);
+    let pending = pending_writes(anomaly, others);
+    let pending_note =
+        if pending.is_empty() { "" } else { " A bar without a number can have taken effect, too." };
+    let operations = shown.iter().chain(pending).chain([&anomaly.operation]);
     let bars = operations.map(|operation| Bar::new(operation, locate(operation))).collect();
     Picture {
         file: format!("key-{key}.svg"),
         caption: format!(
             "Key {}: the longest valid order of its operations. A bar is an operation from request to response. Its \
-             number is its place in the order; the value of the key is below it. {start}. The red operation \
+             number is its place in the order; the value of the key is below it.{pending_note} {start}. The red operation \
              has no place: the key could only hold {}",
             names.value(key),
             possible_values(anomaly, names)
         ),
-        svg: Drawing::new(anomaly, names, bars).draw(first_value),
+        svg: Drawing::new(anomaly, names, bars, shown.len()).draw(first_value),
     }
+}
+
+/// Returns a write outside the order for each possible value that the order does not end with.
+fn pending_writes<'a>(anomaly: &Anomaly, operations: &'a [RegisterOperation]) -> Vec<&'a RegisterOperation> {
+    let wrong = &anomaly.operation;
+    let last_value = anomaly.order.iter().rev().find_map(RegisterOperation::writes).or(anomaly.initial);
+    let is_pending = |write: &RegisterOperation| {
+        write.key == wrong.key
+            && write.completion != Completion::Fail
+            && write.interval.invoked <= wrong.interval.completed
+            && write != wrong
+            && !anomaly.order.contains(write)
+    };
+
+    let values =
+        anomaly.values.iter().take(VALUES_MAX).filter(|&&value| value.is_some() && value != last_value);
+    values
+        .filter_map(|&value| operations.iter().rfind(|write| write.writes() == value && is_pending(write)))
+        .collect()
 }
 
 /// An operation with the columns of its events.
@@ -89,17 +114,18 @@ enum EventKind {
     Response,
 }
 
-/// Gives each event of the bars a column. Returns the number of columns.
-fn assign_columns(bars: &mut [Bar<'_>]) -> usize {
+/// Gives each event of the bars a column. Returns the number of columns. The first `ordered` bars take effect.
+fn assign_columns(bars: &mut [Bar<'_>], ordered: usize) -> usize {
     let mut events = Vec::new();
     let mut effect_at = Instant::START;
     for (bar, Bar { operation, .. }) in bars.iter().enumerate() {
         let interval = operation.interval;
-        // An operation takes effect as early as possible after the previous ones.
-        effect_at = effect_at.max(interval.invoked);
-
         events.push(Event { at: interval.invoked, kind: EventKind::Request, bar });
-        events.push(Event { at: effect_at, kind: EventKind::Effect, bar });
+        if bar < ordered {
+            // An operation takes effect as early as possible after the previous ones.
+            effect_at = effect_at.max(interval.invoked);
+            events.push(Event { at: effect_at, kind: EventKind::Effect, bar });
+        }
         if operation.completion == Completion::Ok {
             events.push(Event { at: interval.completed.max(effect_at), kind: EventKind::Response, bar });
         }
@@ -120,8 +146,10 @@ fn assign_columns(bars: &mut [Bar<'_>]) -> usize {
 struct Drawing<'a> {
     anomaly: &'a Anomaly,
     names: &'a Names,
-    /// The operations of the order, and then the operation without a place in it.
+    /// The operations of the order, the pending writes, and the operation without a place in the order.
     bars: Vec<Bar<'a>>,
+    /// Number of operations of the order.
+    ordered: usize,
     /// Each process has a lane.
     processes: BTreeSet<u64>,
     columns: usize,
@@ -129,8 +157,8 @@ struct Drawing<'a> {
 }
 
 impl<'a> Drawing<'a> {
-    fn new(anomaly: &'a Anomaly, names: &'a Names, mut bars: Vec<Bar<'a>>) -> Self {
-        let columns = assign_columns(&mut bars);
+    fn new(anomaly: &'a Anomaly, names: &'a Names, mut bars: Vec<Bar<'a>>, ordered: usize) -> Self {
+        let columns = assign_columns(&mut bars, ordered);
         let processes = bars.iter().map(|bar| bar.operation.process).collect();
 
         // Each bar is wide enough for its label.
@@ -139,12 +167,12 @@ impl<'a> Drawing<'a> {
             text_width(&label(bar.operation.action, names)).div_ceil(spanned)
         });
         let column_width = needed_widths.fold(COLUMN_WIDTH_MIN, usize::max);
-        Self { anomaly, names, bars, processes, columns, column_width }
+        Self { anomaly, names, bars, ordered, processes, columns, column_width }
     }
 
     /// `value` is the value of the key before the first bar.
     fn draw(&self, mut value: Option<i64>) -> String {
-        let (wrong, ordered) = self.bars.split_last().expect("the wrong operation has a bar");
+        let (wrong, others) = self.bars.split_last().expect("the wrong operation has a bar");
         let title = format!("key {}: the longest valid order", self.names.value(wrong.operation.key));
         let reasons = [
             format!("{} has no place in the order:", label(wrong.operation.action, self.names)),
@@ -161,9 +189,12 @@ impl<'a> Drawing<'a> {
         }
         svg.text(LABELS_WIDTH - 8, self.bottom() + 22, INK, Anchor::End, "value after it");
 
-        for (index, bar) in ordered.iter().enumerate() {
+        for (index, bar) in others.iter().enumerate() {
             let fill = if bar.operation.completion == Completion::Ok { "#dbeafe" } else { "#fef3c7" };
             self.draw_bar(&mut svg, bar, fill, INK);
+            if index >= self.ordered {
+                continue;
+            }
             self.draw_effect(&mut svg, bar, index + 1);
 
             let previous = value;
@@ -204,7 +235,12 @@ impl<'a> Drawing<'a> {
 
         let draw = |svg: &mut Svg| {
             svg.rectangle(left, y, right - left, BAR_HEIGHT, fill);
-            svg.text(left + 5, y + 12, ink, Anchor::Start, &label(bar.operation.action, self.names));
+            let label = label(bar.operation.action, self.names);
+            svg.text(left + 5, y + 12, ink, Anchor::Start, &label);
+            // A wide picture opens at its right end, where a long bar would have no label.
+            if right - left > NARROW_MAX.max(3 * text_width(&label)) {
+                svg.text(right - 5, y + 12, ink, Anchor::End, &label);
+            }
         };
         match bar.history_index {
             Some(index) => svg.link(index, draw),
@@ -260,7 +296,7 @@ fn label(action: Action, names: &Names) -> String {
 }
 
 fn value_name(value: Option<i64>, names: &Names) -> String {
-    value.map_or_else(|| "nothing".to_owned(), |value| names.value(value))
+    value.map_or_else(|| "no value".to_owned(), |value| names.value(value))
 }
 
 fn possible_values(anomaly: &Anomaly, names: &Names) -> String {
@@ -274,6 +310,33 @@ mod tests {
     use super::*;
     use crate::workbench::checker::Interval;
     use crate::workbench::checker::linearizable::Origin;
+
+    #[test]
+    fn an_indeterminate_write_of_a_possible_value_is_drawn() {
+        let operation = |process, action, completion| RegisterOperation {
+            key: 0,
+            process,
+            action,
+            interval: Interval {
+                invoked: Instant::from_micros(process),
+                completed: Instant::from_micros(process),
+            },
+            completion,
+        };
+        let all = [
+            operation(0, Action::Write(7), Completion::Info),
+            operation(1, Action::Write(8), Completion::Fail),
+            operation(2, Action::Write(1), Completion::Ok),
+            operation(3, Action::Read(Some(2)), Completion::Ok),
+        ];
+        let values = vec![Some(1), Some(7)];
+        let anomaly =
+            Anomaly { operation: all[3], order: vec![all[2]], values, origin: Origin::Nobody, initial: None };
+
+        let svg = draw(&anomaly, &all, &Names::default(), |_| None).svg;
+        assert!(svg.contains(">write 7<") && !svg.contains(">write 8<"), "{svg}");
+        assert_eq!(svg.matches("<circle").count(), 1);
+    }
 
     #[test]
     fn clients_keys_and_values_have_their_names() {
@@ -294,8 +357,8 @@ mod tests {
             initial: None,
         };
 
-        let Picture { caption, svg, .. } = draw(&anomaly, &names, |_| Some((0, 1)));
-        for text in ["Key k: ", "left the value <old>.", "only hold <old> or nothing"] {
+        let Picture { caption, svg, .. } = draw(&anomaly, &[], &names, |_| Some((0, 1)));
+        for text in ["Key k: ", "left the value <old>.", "only hold <old> or no value"] {
             assert!(caption.contains(text), "{text} is not in {caption}");
         }
         for text in [">key k: ", ">c12 · n1<", ">write &lt;old&gt;<", ">&lt;old&gt;<", ">cas new to 5<"] {

@@ -18,7 +18,7 @@ const COLUMNS_MAX: usize = 24;
 const AROUND: usize = 2;
 
 // All lengths are in pixels.
-const CELL_WIDTH: usize = 44;
+const CELL_WIDTH: usize = 56;
 const ROW_HEIGHT: usize = 22;
 const TOP: usize = 52;
 
@@ -148,7 +148,7 @@ fn draw_cell(svg: &mut Svg, x: usize, y: usize, read: &Read, missing: &Missing) 
 
     svg.rectangle(x + 1, y + 1, CELL_WIDTH - 2, ROW_HEIGHT - 2, colour);
     if colour == WRONG {
-        svg.text(x + CELL_WIDTH / 2, y + 15, WHITE, Anchor::Middle, "none");
+        svg.text(x + CELL_WIDTH / 2, y + 15, WHITE, Anchor::Middle, "missing");
     }
 }
 

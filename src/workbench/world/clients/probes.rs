@@ -15,7 +15,7 @@ pub(crate) struct Probes {
     probers: Vec<Prober>,
     /// Nodes that responded to no probe, although no fault was active.
     pub(crate) unresponsive: Vec<usize>,
-    /// Nodes that responded to no probe, but lacked processor time.
+    /// Nodes that responded to no probe, but lacked CPU time.
     pub(crate) slow: Vec<usize>,
 }
 

@@ -6,7 +6,7 @@ use crate::workbench::cluster::{ProtocolError, ProtocolErrorKind, Response, Resp
 use crate::workbench::history::{ErrorKind, Outcome};
 use crate::workbench::workload::{CallFailure, MalformedReply, Rpc, Step};
 
-/// Maximum time from the start of the nodes to their responses to the setup request, if they lack processor time.
+/// Maximum time from the start of the nodes to their responses to the setup request, if they lack CPU time.
 const SLOW_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Clients {

@@ -90,6 +90,7 @@ class Message {
   }
   get text() { return plainJson(this.json); }
   get body() { return (this.parsedBody ??= JSON.parse(this.json)); }
+  get type() { return valueText(this.body.type ?? ""); }
   get route() { return this.src + " → " + this.dest; }
   get fate() {
     if (!this.received.length) return this.dropped || "in transit when the test ended";

@@ -18,6 +18,10 @@ const fieldLines = (json) => {
   });
 };
 
+// Returns JSON with a space after each comma, so that a line does not break inside a number.
+/** @param {string} json */
+const spaced = (json) => json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|,(?! )/g, (token) => (token === "," ? ", " : token));
+
 /** @param {Message} one */
 const fateOf = (one) => element("strong", { class: one.received.length ? "ok" : "fail" }, one.fate);
 
@@ -34,8 +38,8 @@ const messageRow = (place) => {
   const one = message(place);
   return element("tr", { class: one.received.length ? "" : "lost" },
     element("td", {}, link("msg=" + one.id, seconds(one.at, 6))),
-    element("td", {}, one.route),
-    element("td", { class: "body" }, cut(one.text, 300), element("div", { class: "note" }, one.fate)));
+    element("td", {}, one.route + " " + cut(one.type, TYPE_MAX)),
+    element("td", { class: "body" }, cut(one.text, 160), element("div", { class: "note" }, one.fate)));
 };
 
 /** @param {number[]} places */
@@ -60,7 +64,7 @@ const messagesDetail = (places) => {
 const evidenceDetail = (place) => {
   const one = message(place);
   return element("p", {}, "Evidence: ", link("msg=" + one.id, "Message " + one.id + ": " + one.route),
-    " " + valueText(one.body.type ?? "") + ", ", fateOf(one));
+    " " + one.type + ", ", fateOf(one));
 };
 
 /** @param {Operation} operation */
@@ -71,7 +75,8 @@ const operationDetail = (operation) => {
   return [
     element("h3", {}, "Operation " + index + ": " + requestText(operation)),
     element("p", {}, client + (node ? " → " + node : "") + span + ": ",
-      element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " → " + result),
+      element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " → " + spaced(result)),
+    ...(index === data.opening?.operation && data.opening.reason ? [element("p", { class: "fail" }, data.opening.reason.split("; ")[0])] : []),
     ...(index === data.opening?.operation ? evidence.places.map(evidenceDetail) : []),
     ...stderrDetail("stderr of " + node + " during the operation", stderrDuring(operation)),
     ...messagesDetail(selected.places),

@@ -1,4 +1,4 @@
-// Draws the timeline: operations as bars, faults as bands, messages as lines, and lines of stderr as marks.
+// Draws the timeline: operations as bars, messages as lines, and lines of stderr as marks.
 
 // Maximum number of messages that are drawn. If there are more, only their number is shown.
 const DRAWN_MAX = 1500;
@@ -46,6 +46,9 @@ const stroke = (...points) => {
 let callouts = [];
 /** @type {Box[]} */
 let labels = [];
+// The bars of the operations. A callout avoids them if it can.
+/** @type {Box[]} */
+let bars = [];
 
 /** @param {string} text @param {number} pixels */
 const shortenedTo = (text, pixels) => {
@@ -76,12 +79,15 @@ const placesOfCallout = ({ text, left, right, y }, taken) => {
 
 const drawLabels = () => {
   const taken = [...callouts];
+  /** @param {Box} box @param {Box[]} others */
+  const overlaps = (box, others) => others.filter((other) =>
+    box.left < other.right && other.left < box.right && Math.abs(box.y - other.y) < TEXT_HEIGHT + 1).length;
   /** @param {Box} box */
-  const isFree = (box) => !taken.some((other) =>
-    box.left < other.right && other.left < box.right && Math.abs(box.y - other.y) < TEXT_HEIGHT + 1);
+  const isFree = (box) => !overlaps(box, taken);
 
   for (const callout of callouts) {
-    const places = placesOfCallout(callout, taken), box = places.find(isFree) ?? places[0];
+    const places = placesOfCallout(callout, taken);
+    const box = places.filter(isFree).sort((a, b) => overlaps(a, bars) - overlaps(b, bars))[0] ?? places[0];
     if (!box) continue;
     taken.push(box);
 
@@ -126,21 +132,6 @@ const drawAxis = () => {
   }
 };
 
-const faultsInView = () => data.faults.filter((fault) => fault.from <= to && (fault.to ?? last) >= from);
-
-const drawFaults = () => {
-  faultsInView().forEach((fault, number) => {
-    const left = Math.max(x(fault.from), LABEL), right = Math.min(x(fault.to ?? last), width);
-    const bands = (fault.nodes.length ? fault.nodes : [...data.nodes.keys()]).map((node) => nodeLanes[node]);
-    const alpha = fault.kind === "kill" ? 0.35 : 0.1;
-    bands.forEach((lane) => fill(colours.fail, alpha, left, lane.top, Math.max(right - left, 1), lane.height));
-
-    // Faults that overlap have their labels in different lanes.
-    const lane = bands[number % bands.length], text = cut(faultText(fault), Math.floor((right - left) / 6.5));
-    if (lane && right - left > 50) labels.push({ text, left: left + 3, y: middle(lane), colour: colours.fail, hasBackground: true });
-  });
-};
-
 // Returns a line for each arrival of a message. A message that did not arrive has a line to the lane of its receiver.
 /** @param {Message} one @returns {Point[][]} */
 const segmentsOf = (one) => {
@@ -181,7 +172,7 @@ const callOutMessage = (one) => {
   drawMessage(one);
   const [, [endX, y] = []] = segmentsOf(one).at(-1) ?? [];
   if (!(endX >= LABEL && x(one.at) <= width)) return;
-  const text = one.route + " " + valueText(one.body.type ?? "") + (one.dropped && !one.received.length ? ": dropped" : "");
+  const text = one.route + " " + one.type + (one.dropped && !one.received.length ? ": dropped" : "");
   callouts.push({ text, left: x(one.at) - 2, right: endX + 2, y, colour: one.received.length ? colours.select : colours.fail });
 };
 
@@ -193,7 +184,7 @@ const drawMessages = () => {
     // Many lines would hide the selection, so they are paler.
     drawMessage(one, clamp(width / 8 / (end - start), 0.08, 0.5));
     if (end - start <= LABELLED_MAX && lane && !clientOf(one)) {
-      labels.push({ text: cut(valueText(one.body.type ?? ""), 24), left: x(one.at) + 4, y: middle(lane), colour: colours.faint });
+      labels.push({ text: cut(one.type, 24), left: x(one.at) + 4, y: middle(lane), colour: colours.faint });
     }
   }
 
@@ -223,6 +214,9 @@ const drawOperations = (lane) => {
     if (right < drawnTo + 1 && operation.type === "ok" && !wrong.has(operation.index)) continue;
     drawnTo = right;
     fill(barColour(operation), 0.9, left, top, right - left, size);
+    // A gap separates a bar from the next one of its client.
+    if (right - left > 4) fill(colours.paper, 1, right - 1, top, 1, size);
+    bars.push({ left, right, y: middle(lane) });
 
     const inside = Math.min(right, width) - Math.max(left, LABEL) - 6;
     const after = Math.min(list[place + 1] ? x(list[place + 1].invoked) : width, width) - right - 6;
@@ -298,6 +292,7 @@ const draw = () => {
   pen.textBaseline = "middle";
   callouts = [];
   labels = [];
+  bars = [];
   drawLanes();
 
   pen.save();
@@ -306,6 +301,7 @@ const draw = () => {
   pen.clip();
   drawAxis();
   drawFaults();
+  states.forEach(drawState);
   textsByNode.forEach(drawTexts);
   const messages = drawMessages();
   lanes.slice(0, data.workers).forEach(drawOperations);
@@ -315,5 +311,6 @@ const draw = () => {
   pen.restore();
 
   $("timeline-note").textContent = noteText(messages);
-  canvas.setAttribute("aria-description", callouts.map((callout) => cut(callout.text, 200)).join("; "));
+  const sides = faultsInView().slice(0, 3).flatMap(sidesOf).map(({ lane, text }) => ({ text: lane.name + " " + text }));
+  canvas.setAttribute("aria-description", [...callouts, ...sides].map(({ text }) => cut(text, 200)).join("; "));
 };

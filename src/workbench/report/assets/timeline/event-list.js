@@ -3,7 +3,7 @@
 // Browsers limit the height of an element. In a longer list, a row takes less than its height of the scroll range.
 const SPACE_MAX = 8e6;
 // Maximum characters of a row. The details have the whole text.
-const ROW_TEXT_MAX = 300;
+const ROW_TEXT_MAX = 300, TYPE_MAX = 32;
 
 /** @type {Record<string, number[]>} */
 const KIND_FILTERS = {
@@ -15,6 +15,7 @@ const KIND_FILTERS = {
 };
 
 const eventList = $("events-list");
+eventList.style.setProperty("--who", Math.max(3, ...nodeLanes.map(({ name }) => name.length)) + "ch");
 // The events that pass the filters.
 /** @type {number[]} */
 let listedEvents = [];
@@ -51,7 +52,7 @@ const markedText = (text, word) => {
 
 /** @param {number} event */
 const eventRow = (event) => {
-  const { who, verb, text } = describe(event);
+  const { who, verb, type, text } = describe(event);
   const attributes = {
     id: "event-" + event,
     class: "row is-" + verb + (selected.related.has(event) ? " related" : ""),
@@ -63,6 +64,7 @@ const eventRow = (event) => {
     element("span", { class: "time" }, seconds(events.times[event], 6).replace(/ s$/, "")),
     element("span", { class: who === data.opening?.node ? "who fail" : "who" }, who),
     element("span", { class: "verb" }, verb),
+    element("span", { class: "type" }, cut(type ?? "", TYPE_MAX)),
     element("span", { class: "text" }, ...markedText(text, searched())));
 };
 

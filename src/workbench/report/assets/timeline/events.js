@@ -33,8 +33,8 @@ const eventsBetween = (start, end, matches) => {
   return found;
 };
 
-// Returns where an event happened, a verb, and the rest of its text.
-/** @param {number} event */
+// Returns where an event happened, a verb, the type of its message, and the rest of its text.
+/** @param {number} event @returns {{ who: string, verb: string, type?: string, text: string }} */
 const describe = (event) => {
   const kind = events.kinds[event], item = events.items[event];
   if (isText(event)) return { who: texts[item][0] ?? "", verb: KINDS[kind], text: texts[item][1] };
@@ -48,10 +48,10 @@ const describe = (event) => {
   }
 
   if (isOfMessage(event)) {
-    const { src, dest, text, dropped } = message(item);
-    if (kind === SEND) return { who: src, verb: "send", text: "to " + dest + " " + text };
-    if (kind === RECEIVE) return { who: dest, verb: "receive", text: "from " + src + " " + text };
-    return { who: src, verb: "drop", text: "to " + dest + " " + text + " " + (dropped ?? "dropped") };
+    const { src, dest, type, text, dropped } = message(item);
+    if (kind === SEND) return { who: src, verb: "send", type, text: "to " + dest + " " + text };
+    if (kind === RECEIVE) return { who: dest, verb: "receive", type, text: "from " + src + " " + text };
+    return { who: dest, verb: "drop", type, text: "from " + src + ", " + (dropped ?? "dropped") + " " + text };
   }
   return { who: "", verb: "fault", text: (kind === FAULT ? "start of " : "end of ") + faultText(data.faults[item]) };
 };

@@ -6,6 +6,7 @@ const REACH = 7;
 const refresh = () => {
   draw();
   showDetail();
+  showStates();
   showEventList();
   turnToSelectedOperation();
 };
@@ -185,6 +186,7 @@ on("timeline-in", "click", () => zoom(0.5));
 on("timeline-out", "click", () => zoom(2));
 on("timeline-all", "click", () => showSpan(first, last));
 on("timeline-lanes", "click", () => { toggle($("timeline-lanes")); draw(); });
+on("timeline-colour", "change", () => { chooseColours(); draw(); });
 on("events-find", "input", filterEvents);
 on("events-node", "change", filterEvents);
 on("events-kind", "change", filterEvents);

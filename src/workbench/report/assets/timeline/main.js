@@ -30,6 +30,8 @@ if (!location.hash && data.opening) {
   history.replaceState(null, "", withSpan(openingAddress(data.opening)));
 }
 
+offerStateKeys();
+chooseColours();
 readColours();
 readAddress();
 filterEvents();

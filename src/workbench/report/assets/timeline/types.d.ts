@@ -18,6 +18,8 @@ interface Fault {
   kind: string;
   target: string;
   nodes: number[];
+  /** The links of a partition. */
+  cuts: [senders: number[], receivers: number[]][];
   from: number;
   to: number | null;
 }
@@ -25,6 +27,8 @@ interface Fault {
 /** What the page shows first. */
 interface Opening {
   operation: number | null;
+  /** What is wrong with that operation. */
+  reason: string | null;
   operations: number[];
   messages: number[];
   node: string | null;
@@ -46,6 +50,12 @@ interface PageData {
   /** The line of each event of a history without times. */
   lines: number[] | null;
   opening: Opening | null;
+}
+
+/** The values of one key of a node, each with the event that set it. */
+interface Changes {
+  events: number[];
+  values: (string | null)[];
 }
 
 interface Lane {
