@@ -3,12 +3,14 @@
 //! | page | content |
 //! | --- | --- |
 //! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
+//! | [any_language] | the rules for a node without a starter |
 //! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
 //! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
 //! | [protocol] | messages of each workload and service, error codes, the data folder |
-//! | [test](mod@test) | flags, faults, plans, exit status, recorded histories |
+//! | [test](mod@test) | flags, faults, plans, exit status |
+//! | [check] | recorded histories of Jepsen, Maelstrom and Porcupine |
 //! | [explore] | many seeds, smaller failing tests, assertions |
-//! | [debugging] | `messenger logs`; one bug from the search to the fix |
+//! | [debugging] | one bug from the search to the fix; the state of nodes; `messenger logs` |
 //! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |
 //! | [report] | the page, files for programs, traces |
 //! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
@@ -21,7 +23,7 @@
 //! | [virtual_time] | programs in any language in virtual time: requirements, limits |
 //! | [upgrades] | what each version keeps, and the steps for the exceptions |
 //! | [architecture] | modules, the path of a message and of an operation, how to add parts |
-//! | [performance] | method, figures, limits, decisions |
+//! | [performance] | method, figures, limits |
 
 macro_rules! pages {
     ($($name:ident: $file:literal,)+) => {
@@ -31,6 +33,7 @@ macro_rules! pages {
 
 pages! {
     start: "start.md",
+    any_language: "any-language.md",
     echo: "exercises/echo.md",
     unique_ids: "exercises/unique-ids.md",
     broadcast: "exercises/broadcast.md",
@@ -41,6 +44,7 @@ pages! {
     course: "course.md",
     protocol: "protocol.md",
     test: "test.md",
+    check: "check.md",
     explore: "explore.md",
     debugging: "debugging.md",
     bench: "bench.md",

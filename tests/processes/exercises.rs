@@ -24,6 +24,10 @@ fn check_page(name: &str, expected_tests: usize) {
                 let Some(()) = install(&node, language, Some(code)) else { return };
                 is_tested = false;
             }
+            // The grade stands before the programs, so only its options are checked.
+            ("sh", command) if command.starts_with("messenger grade") => {
+                check_command(&node, &format!("{} --list", command.trim_end()));
+            }
             // A search takes a minute.
             ("sh", commands) if !commands.starts_with("messenger explore") => {
                 commands.lines().for_each(|command| check_command(&node, command));

@@ -10,7 +10,7 @@ use messenger::workbench::workload;
 use serde_json::Value;
 
 const README: &str = include_str!("../../README.md");
-const START: &str = include_str!("../../docs/start.md");
+const ANY_LANGUAGE: &str = include_str!("../../docs/any-language.md");
 
 fn docs() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("docs")
@@ -131,7 +131,7 @@ fn the_example_node_runs() {
 
 #[test]
 fn the_conversation_in_the_docs_has_the_shown_responses() {
-    let (_, shown) = START.split_once("printf '%s\\n' \\\n").unwrap();
+    let (_, shown) = ANY_LANGUAGE.split_once("printf '%s\\n' \\\n").unwrap();
     let (command, answers) = shown.split_once("  | messenger\n").unwrap();
     let requests: Vec<&str> =
         command.lines().map(|line| line.trim().trim_end_matches(" \\").trim_matches('\'')).collect();

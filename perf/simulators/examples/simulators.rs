@@ -1,4 +1,4 @@
-//! Simulated messages per second of processor time: ten clients send echo requests of 100 bytes to one server, one at a
+//! Simulated messages per second of CPU time: ten clients send echo requests of 100 bytes to one server, one at a
 //! time. madsim and turmoil delay each message by 1 ms. Messenger delivers the messages of clients at once, and has timers
 //! for the start and the timeout of each request.
 //!

@@ -182,7 +182,12 @@ impl Server {
             Role::Candidate { .. } => "candidate",
             Role::Leader(_) => "leader",
         };
-        Status { role, term: self.current_term, has_leader: self.leader().is_some(), commit: self.commit_index }
+        Status {
+            role,
+            term: self.current_term,
+            has_leader: self.leader().is_some(),
+            commit: self.commit_index,
+        }
     }
 
     pub(super) fn set_time(&mut self, now: Instant) {
