@@ -57,6 +57,13 @@ def is_client(name):
     return re.fullmatch(r"c\d+", name) is not None
 
 
+def is_cut(links, message):
+    """Whether a message uses links such as n0|n1,n2 or n0->n1."""
+    sides = [side.split(",") for side in re.split(r"\||->", links)]
+    pairs = [sides] if "->" in links else [(one, other) for one in sides for other in sides if one is not other]
+    return any(message["src"] in one and message["dest"] in other for one, other in pairs)
+
+
 def is_node(name):
     return re.fullmatch(r"n\d+", name) is not None
 
@@ -174,11 +181,7 @@ class Run:
         fault = self.faults[message["fault"]]
         start, end = seconds(fault["from_us"]), fault["to_us"]
         active = f"from {start} on" if end is None else f"{start} to {seconds(end)}"
-        nodes = {of[side] for of in self.messages for side in ("src", "dest") if is_node(of[side])}
-        named = set(re.findall(r"n\d+", target))
-        sides = [nodes - named if "the rest" in side else re.findall(r"n\d+", side) for side in target.split("|")]
-        cuts = "|" not in target or any(
-            message["src"] in one and message["dest"] in other for one in sides for other in sides if one is not other)
+        cuts = not re.search(r"\||->", target) or any(is_cut(word, message) for word in target.split())
         return (fault["fault"], fault["target"], active) == (name, target, span) and cuts
 
     def stored(self, read):

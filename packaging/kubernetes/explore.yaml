@@ -30,7 +30,7 @@ spec:
               part=$((JOB_COMPLETION_INDEX + 1))
               messenger explore --shard "$part/$SHARDS" --keep-going --jobs "$JOBS" \
                 --summary "$FOLDER/$part.json" --store "$FOLDER/store-$part" "$@" &
-              # The shell is process 1, so it has to pass the signal of an eviction on, and wait for the last summary.
+              # The shell is process 1, so it has to pass the signal of an eviction on.
               trap 'kill $!; wait; exit 143' TERM
               wait $!
               # Statuses up to 2 are verdicts, which a second attempt would not change.

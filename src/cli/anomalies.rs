@@ -16,6 +16,8 @@ struct Row {
     section: &'static str,
     header: &'static str,
     line: &'static str,
+    /// The paragraph on causes, in a section whose table has none.
+    causes: Option<&'static str>,
 }
 
 impl Row {
@@ -32,10 +34,11 @@ fn cells(line: &str) -> impl Iterator<Item = &str> {
 fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for section in VERDICTS.split("\n## ") {
+        let causes = section.split("\n\n").find(|paragraph| paragraph.starts_with("Usual causes"));
         let mut table = section.lines().skip_while(|line| !line.starts_with(HEADER));
         let (Some(section), Some(header)) = (section.lines().next(), table.next()) else { continue };
         let lines = table.skip(1).take_while(|line| line.starts_with('|'));
-        rows.extend(lines.map(|line| Row { section, header, line }));
+        rows.extend(lines.map(|line| Row { section, header, line, causes }));
     }
     rows
 }
@@ -66,6 +69,7 @@ pub(super) fn help(name: &str) -> Option<String> {
                     .map(|(what, text)| format!("  {what}: {text}")),
             );
             lines.extend(with_suffix.map(|(suffix, meaning)| format!("  {suffix}: {meaning}")));
+            lines.extend(row.causes.map(|causes| format!("  {}", causes.trim().replace('\n', " "))));
         }
     }
     (!lines.is_empty()).then(|| lines.join("\n") + "\n\nSee also: help verdicts\n")

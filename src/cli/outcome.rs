@@ -13,6 +13,7 @@ use super::text::Text;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
+use crate::workbench::history::Invocation;
 use crate::workbench::report::junit::{self, Case};
 use crate::workbench::report::states::States;
 use crate::workbench::report::{Report, runs};
@@ -92,6 +93,9 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
         text.push(format_args!("  {sentence}"));
     }
 
+    if let Some(line) = wrong_operations(report) {
+        text.push(format_args!("  {line}"));
+    }
     let states = States::of(report);
     for note in &states.notes {
         text.push(format_args!("  {note}"));
@@ -120,6 +124,24 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
         text.push(format_args!("{COMMAND_LABEL}{command}"));
     }
     text
+}
+
+/// Names the first operations that an invalid verdict is about, with their nodes and times.
+fn wrong_operations(report: &Report<'_>) -> Option<String> {
+    const LISTED_MAX: usize = 3;
+
+    let Report { world, results, cut_short, .. } = *report;
+    if results.verdict != Verdict::Invalid || results.failure.is_some() || cut_short.is_some() {
+        return None;
+    }
+    let describe = |index: usize| {
+        let Invocation { node, interval, .. } = world.history().get(index)?;
+        Some(format!("{index} at n{node} ({})", results.names.time(interval.invoked)))
+    };
+    let operations: Vec<_> =
+        results.offending(world.history()).into_iter().filter_map(describe).take(LISTED_MAX).collect();
+    (!operations.is_empty())
+        .then(|| format!("see operation {}: `logs --during wrong`", operations.join(", ")))
 }
 
 /// Returns the lines after a summary: the commands that explain an invalid test, and the path of its page.

@@ -28,6 +28,9 @@ macro_rules! state {
     (@value $key:ident $value:expr) => { $value };
 }
 
+/// The path for the modules of this crate, which import from files and not from the root.
+pub(crate) use state;
+
 /// A line of [`state!`](crate::state).
 #[derive(Debug)]
 pub struct Line(Vec<u8>);

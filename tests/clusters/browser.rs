@@ -198,7 +198,7 @@ fn a_lost_element_and_its_partition_have_links() {
         assert_has(detail(html), &[&format!("Message {dropped}: n"), "dropped by partition n0,n1|n2"]);
     }
     assert_has(note(&html), &["faults: partition n0,n1|n2 (2.000 s to 3.000 s)"]);
-    assert_has(&html, &["receives nothing from n0,n1"]);
+    assert_has(&html, &["n2 cut from n0,n1"]);
     assert_has(between(&html, "class=\"reason\"", "</section>"), &["lost value ", "why: n", "dropped it"]);
     assert_has(&html, &["which element was missing (red) from which read"]);
     // The messages with the added element.
@@ -212,7 +212,7 @@ fn a_lost_message_of_a_log_is_explained_on_its_page() {
     let world = lost_message();
     let Some(page) = Page::of("lost-message", &world) else { return };
     let html = page.check("checkPictures();");
-    let reason = between(&html, "class=\"reason\"", "</section>");
+    let reason = between(&html, "<header>", "</header>");
     assert_has(reason, &["why: poll of n", "dropped it", "n0 was killed at 4.000 s"]);
     assert_has(note(&html), &["partition n0|n1,n2 (3.000 s to 5.000 s)"]);
 }

@@ -196,7 +196,7 @@ fn a_line_that_is_not_a_message_is_shown_first() {
     let report = Written::of("odd-line", &world, &[]);
     assert_in_order(
         &report.texts(),
-        &["echo: invalid", "Tested: ./my-node", "protocol error of n", "not JSON", r"</script> & \u{1b}[2J"],
+        &["echo: invalid", "protocol error of n", "not JSON", r"</script> & \u{1b}[2J", "Tested: ./my-node"],
     );
 }
 
@@ -207,7 +207,7 @@ fn the_last_stderr_of_a_crashed_node_is_shown_first() {
     let words = ["panicked at </pre><b>".to_owned(), "a\u{1b}[31mred\u{ffff}".to_owned()];
     let report = Written::of("failure", &world, &words);
     let shown = "panicked at </pre><b>\na\\u{1b}[31mred\\u{ffff}";
-    assert_in_order(&report.texts(), &["Tested: ./my-node", "n2 ended the test after", shown]);
+    assert_in_order(&report.texts(), &["n2 ended the test after", shown, "Tested: ./my-node"]);
     let results: Value = serde_json::from_str(&report.text("results.json")).unwrap();
     assert_eq!(results["failure"]["last_words"][0], *words[0]);
 }
@@ -323,7 +323,7 @@ fn at_most_a_thousand_runs_are_listed() {
     write_index(&store).unwrap();
     let html = fs::read_to_string(store.join("index.html")).unwrap();
     assert_eq!(html.matches("<tr class=").count(), RUNS_MAX);
-    assert!(html.contains("Up to 1 older runs are not listed") && !html.contains("T140000.000"));
+    assert!(html.contains("Up to 1 older tests are not listed") && !html.contains("T140000.000"));
 }
 
 #[test]

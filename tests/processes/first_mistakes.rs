@@ -31,7 +31,12 @@ fn a_program_that_cannot_start_has_a_reason_and_no_grade() {
         ("b", "#!/usr/bin/env sh\r\n", 0o755, "Windows line ends"),
         ("c", "#!/bin/sh\r\n", 0o644, "Windows line ends"),
         ("d", "\u{feff}#!/bin/sh\n", 0o755, "byte order mark"),
-        ("e", "#! /usr/bin/env no-such-interpreter\n", 0o755, "no-such-interpreter, which is not on PATH"),
+        ("e", "#! /usr/bin/env no-such-interpreter\n", 0o755, "no-such-interpreter, which is not installed"),
+        ("e1", "#!/usr/bin/env -S /no/python -u\r\n", 0o755, "/no/python, which is not installed"),
+        ("e2", "#!/usr/bin/env sh -e\n", 0o755, "env -S sh -e"),
+        ("e3", "#!/usr/bin/env sh \r\n", 0o755, "Windows line ends"),
+        ("e4", "#!/usr/bin/env -S sh -e\r\n", 0o644, "chmod +x"),
+        ("e5", "\x7fELF\x02\0", 0o755, "another system"),
         ("f.py", "#!/bin/sh\n", 0o644, "chmod +x"),
         ("g.py", "import sys\n", 0o644, "--bin python3 -- "),
         ("main.go", "package main\n", 0o644, "`go build`"),
@@ -46,6 +51,10 @@ fn a_program_that_cannot_start_has_a_reason_and_no_grade() {
         let output = run(&folder, &format!("grade suite.toml --bin {name}"), 1);
         assert_eq!((output.matches("ERROR").count(), output.matches(reason).count()), (2, 2), "{output}");
     }
+
+    assert_eq!(run(&folder, "grade suite.toml --bin python3 -- absent.py", 1).matches("ERROR").count(), 2);
+    run(&folder, "test -w echo --bin b --junit a.xml", 255);
+    assert!(fs::read_to_string(folder.join("a.xml")).unwrap().contains("errors=\"1\""));
 }
 
 /// Creates a starter and replaces a part of its code. Returns its folder, and the place of that part.
@@ -124,6 +133,21 @@ fn an_error_that_a_fault_provokes_does_not_come_first() {
     let summary = run(&folder, &format!("test -w broadcast --sim --seed 1 --bin ./node.py {options}"), 1);
     assert!(summary.lines().nth(2).unwrap().starts_with("  lost value"), "{summary}");
     assert_eq!(summary.matches("on stderr").count(), 1, "{summary}");
+}
+
+#[test]
+fn an_exception_after_the_wrong_operation_does_not_come_first() {
+    let late = "node.every(1.5, lambda: {}['late'])\nnode.run()\n";
+    let Some((folder, _)) = starter("late", "python", "node.py", ["node.run()\n", late]) else { return };
+    let code = fs::read_to_string(folder.join("node.py")).unwrap();
+    fs::write(folder.join("node.py"), code.replace("request[\"body\"][\"echo\"]", "7")).unwrap();
+
+    let summary =
+        run(&folder, "test -w echo --sim --seed 1 --node-count 1 --time-limit 3 --bin ./node.py", 1);
+    assert!(
+        summary.contains("KeyError") && !summary.lines().nth(2).unwrap().contains("KeyError"),
+        "{summary}"
+    );
 }
 
 #[test]

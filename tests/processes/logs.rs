@@ -309,3 +309,24 @@ fn a_report_without_events_has_its_stderr_without_times() {
     assert!(tested.logs("--type stderr").starts_with("- n0 stderr  got 0\n"));
     tested.assert_error("", 0, "this report has no events.jsonl");
 }
+
+#[test]
+fn the_events_during_an_operation_are_those_of_its_node_and_its_drops() {
+    let tested = Tested(folder("during"));
+    let mut test = messenger(&["test", "-w", "lin-kv", "--node", "raft", "--seed", "1"]);
+    test.args(LOSSY.split(' ')).args(["--time-limit", "5", "--fault", "partition n0|n1|n2 at 2s for 1s"]);
+    tested.run(test);
+
+    let is_late = |event: &&Value| event["event"] == "invoke" && event["time_us"].as_u64() > Some(2_010_000);
+    let all = tested.events("");
+    let invocation = all.iter().find(is_late).unwrap();
+    let events = tested.events(&format!("--during {}", invocation["operation"]));
+
+    assert_eq!(events[0], *invocation);
+    let completion = events.iter().rfind(|event| event["event"] != "drop").unwrap();
+    assert!(completion["operation"] == invocation["operation"] && completion["event"] != "invoke");
+    let node = &invocation["node"];
+    let (drops, others): (Vec<&Value>, Vec<_>) = events.iter().partition(|event| event["event"] == "drop");
+    assert!(drops.iter().any(|event| event["src"] == *node));
+    assert!(others.iter().all(|event| event["node"] == *node || event["node"].is_null()));
+}

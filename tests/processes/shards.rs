@@ -146,14 +146,15 @@ fn the_scripts_for_slurm_and_kubernetes_run_their_shard() {
 }
 
 #[test]
-fn an_evicted_pod_writes_a_last_summary() {
+fn an_evicted_pod_ends_and_keeps_its_counts() {
     let folder = folder("eviction");
     let (_, script) = include_str!("../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
     fs::write(folder.join("pod"), script.split_once("- sh\n").unwrap().0).unwrap();
 
-    // The first line of JSON shows that the search is running.
-    let pod = "JOB_COMPLETION_INDEX=0 SHARDS=1 FOLDER=night JOBS=1 sh pod -w echo --for 1h --json > seeds";
-    shell(&folder, &format!("{pod} & until [ -s seeds ]; do sleep 0.1; done; kill $!; wait $!"), 143);
+    let pod = "JOB_COMPLETION_INDEX=0 SHARDS=1 FOLDER=night JOBS=1 sh pod -w echo --for 100";
+    let wait =
+        r#"for _ in $(seq 900); do grep -qs '^  "seeds": [1-9]' night/1.json && break; sleep 0.1; done"#;
+    shell(&folder, &format!("{pod} & {wait}; kill $!; wait $!"), 143);
     assert!(merge(&folder, "night", 2)["seeds"].as_u64() > Some(0));
 }
 
@@ -161,7 +162,10 @@ fn an_evicted_pod_writes_a_last_summary() {
 #[test]
 fn a_large_file_that_is_no_summary_needs_little_memory() {
     let folder = folder("foreign");
-    fs::write(folder.join("other.json"), format!(r#"{{"version":1,"a":[{}[]]}}"#, "[0],".repeat(4_000_000)))
-        .unwrap();
+    fs::write(
+        folder.join("other.json"),
+        format!(r#"{{"version":1,"search":"x","a":[{}[]]}}"#, "[0],".repeat(4_000_000)),
+    )
+    .unwrap();
     shell(&folder, "ulimit -v 400000; messenger merge other.json", 254);
 }

@@ -137,7 +137,10 @@ fn errors_on_stderr_are_shown_if_the_node_runs_on() {
     let handle = "import threading\ndef handle(*_): threading.Thread(target=lambda: {}['total']).start()";
     let Some(project) = Project::new("thread", handle) else { return };
     let output = project.test_node("-w echo --node-count 1 --time-limit 1", 1);
-    assert_in_order(&output, &["stopped responding", "on stderr, ", ": KeyError: 'total'\n"]);
+    assert_in_order(
+        &output,
+        &["INVALID\n  on stderr of n0 at ", ": KeyError: 'total' (node.py:", "stopped responding"],
+    );
 
     let handle = r#"
 def handle(message, _):
@@ -145,7 +148,7 @@ def handle(message, _):
     sys.stdin.read()
 "#;
     let output = Project::new("warnings", handle).unwrap().test_node("-w echo --node-count 1", 1);
-    let line = format!("on stderr, 2 times, first of n0 at 0.000 s: no {}\n", "x".repeat(99));
+    let line = format!(": no {}; 2 times on 1 node\n", "x".repeat(99));
     assert!(output.contains(&line) && output.matches("on stderr").count() == 3, "{output}");
 }
 
@@ -216,7 +219,7 @@ fn the_stable_latency_is_shown_with_stale_and_with_lost_values() {
     let flags = "-w broadcast --sim --seed 1 --time-limit 5 --rate 50";
     let output = project.test(&format!("{flags} --latency 1000"), 0);
     let line = output.lines().find(|line| line.contains("stable latency: ")).expect(&output);
-    assert!(line.ends_with(" ms at most") && !line.contains("after 0.0 ms"), "{line}");
+    assert!(line.ends_with(" ms max") && !line.contains("after 0.0 ms"), "{line}");
 
     let output = project.test(&format!("{flags} --planted --fault loss,0.5,at,1s"), 1);
     assert_in_order(&output, &["stable latency, without ", " lost values: "]);

@@ -88,8 +88,8 @@ pub(crate) struct ExploreArgs {
     /// Write the result of the search to this file as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
-    /// As in `test`. The name of a search has no seed anyway
-    #[arg(long, requires = "junit", hide = true)]
+    /// No effect: the name of a search in that file has no seed
+    #[arg(long, requires = "junit")]
     junit_stable_names: bool,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]

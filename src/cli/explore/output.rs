@@ -1,7 +1,8 @@
 //! What a running search writes: reports, a line of JSON for each seed, and its progress.
 
 use std::io;
-use std::time::Instant;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
@@ -18,6 +19,9 @@ use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run};
 use crate::workbench::report::{Report, write_recordings};
 
+/// Time after which the next seed updates the file of `--summary`.
+const SUMMARY_INTERVAL: Duration = Duration::from_secs(2);
+
 /// Whether a test is that of a seed, or the result of a reduction.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Size {
@@ -31,13 +35,22 @@ pub(super) struct Output<'a> {
     subject: &'a Subject<'a>,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,
+    /// When the file of `--summary` was last written.
+    summarized: Mutex<Instant>,
 }
 
 impl<'a> Output<'a> {
     pub(super) fn new(args: &'a ExploreArgs, tested: Tested<'a>, subject: &'a Subject<'a>) -> Self {
         let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
-        Self { args, tested, subject, progress, started: Instant::now() }
+        Self {
+            args,
+            tested,
+            subject,
+            progress,
+            started: Instant::now(),
+            summarized: Mutex::new(Instant::now()),
+        }
     }
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
@@ -86,8 +99,10 @@ impl Observer for Output<'_> {
         if self.args.json {
             print(format!("{}\n", json(seed)).as_bytes())?;
         }
-        if seed.is_new_failure {
-            // A scheduler can kill a long search, and its failures must not be lost then.
+        // A scheduler can kill a long search at any time, and its results must not be lost then.
+        let mut summarized = self.summarized.lock().expect("no thread panicked");
+        if seed.is_new_failure || summarized.elapsed() >= SUMMARY_INTERVAL {
+            *summarized = Instant::now();
             summary::write(self.args, findings, Stage::Running)?;
         }
         Ok(())

@@ -89,16 +89,17 @@ pub(super) fn read(path: &Path) -> io::Result<Summary> {
 struct Identity<'a> {
     seed: Option<IgnoredAny>,
     search: Option<IgnoredAny>,
+    shard: Option<IgnoredAny>,
     #[serde(borrow)]
     version: Option<&'a RawValue>,
 }
 
 fn parse(text: &str) -> Result<Summary, String> {
-    if text.trim_start().starts_with('[') {
-        return Err("found an array".to_owned());
+    if text.trim_start().starts_with(|first| first != '{') {
+        return Err(format!("found no JSON object, but `{}`", excerpt(text.trim_start())));
     }
     let first = serde_json::Deserializer::from_str(text).into_iter::<Identity<'_>>().next();
-    let Identity { seed, search, version } =
+    let Identity { seed, search, shard, version } =
         first.ok_or("the file is empty")?.map_err(|error| error.to_string())?;
     if seed.is_some() {
         return Err("found the result of one seed, as --json prints it".to_owned());
@@ -106,8 +107,9 @@ fn parse(text: &str) -> Result<Summary, String> {
     if let Some(version) = version.map(RawValue::get).filter(|version| version.parse() != Ok(VERSION)) {
         return Err(format!("found version {}, and this program reads version {VERSION}", excerpt(version)));
     }
-    if search.is_none() || version.is_none() {
-        return Err("found no fields `version` and `search`".to_owned());
+    let required = [("version", version.is_some()), ("search", search.is_some()), ("shard", shard.is_some())];
+    if let Some((name, _)) = required.into_iter().find(|(_, is_present)| !is_present) {
+        return Err(format!("missing field `{name}`"));
     }
     serde_json::from_str(text).map_err(|error| error.to_string())
 }

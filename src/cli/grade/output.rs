@@ -171,13 +171,14 @@ pub(super) fn junit_cases(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<
     cases
 }
 
-/// Returns the outcome of a task, with the command that repeats its failed test after the reason.
+/// Returns the outcome of a task, with the details and the command of its failed test after the reason.
 fn with_command(graded: &Graded<'_>) -> CaseOutcome {
     let mut outcome = graded.outcome.clone();
     if let (CaseOutcome::Failed(reason) | CaseOutcome::Error(reason), Some(command)) =
         (&mut outcome, &graded.command)
     {
-        *reason = format!("{reason}\nrepeat with: {command}");
+        let lines = [&*reason].into_iter().chain(&graded.details).map(String::as_str);
+        *reason = format!("{}\nrepeat with: {command}", lines.collect::<Vec<_>>().join("\n"));
     }
     outcome
 }

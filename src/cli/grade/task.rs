@@ -72,10 +72,9 @@ impl Attempt<'_> {
         let program = self.program_path()?;
         for conversation in &graded.task.conversations {
             let command = self.command(&program);
-            if let Some(reason) =
-                conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped)?
-            {
-                return Ok(CaseOutcome::Failed(reason));
+            let outcome = conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
+            if outcome != CaseOutcome::Passed {
+                return Ok(outcome);
             }
         }
 
@@ -104,9 +103,20 @@ impl Attempt<'_> {
             path::absolute(file)
         } else if program.contains('/') {
             Err(io::Error::other(format!("no program {program}: there is no such file")))
+        } else if let Some(script) = self.script().filter(|script| !folder.join(script).exists()) {
+            Err(io::Error::other(format!("no script {}: there is no such file", script.display())))
         } else {
             Ok(program.into())
         }
+    }
+
+    /// Returns the script in `--bin python3 -- node.py`.
+    fn script(&self) -> Option<&Path> {
+        let first = Path::new(self.grader.args.args.first()?);
+        let is_option = first.as_os_str().as_encoded_bytes().starts_with(b"-");
+        let is_script =
+            ["py", "js", "cjs", "mjs", "rb", "exs", "java"].contains(&first.extension()?.to_str()?);
+        (is_script && !is_option).then_some(first)
     }
 
     /// Returns a command that runs in the submission's folder.

@@ -31,6 +31,9 @@ pub(super) struct LogsArgs {
     /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
     #[arg(long, visible_alias = "operation", value_name = "NUMBER", value_parser = target)]
     op: Option<Target>,
+    /// Show only what the node of this operation did between its request and its response: a number, or `wrong`
+    #[arg(long, value_name = "NUMBER", value_parser = target, conflicts_with_all = ["op", "at"])]
+    during: Option<Target>,
     /// Print the state of each node at this time, from its lines `state! KEY=VALUE …` on stderr
     #[arg(long, value_name = "SECONDS", value_parser = seconds, conflicts_with_all = ["op", "from", "to", "types", "hide", "texts"])]
     at: Option<Duration>,
@@ -47,7 +50,7 @@ pub(super) struct LogsArgs {
 const EXAMPLES: &str = "Examples:
   messenger logs --type stderr,operation,fault
   messenger logs --node n2 --from 1.5 --to 2 --hide heartbeat
-  messenger logs --op wrong
+  messenger logs --during wrong
   messenger logs --at 2s
   messenger logs store/lin-kv/latest --grep leader --json";
 
@@ -74,9 +77,10 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         return print_states(args, &log, time, bodies);
     }
 
-    let mut records = match args.op {
-        Some(target) => causes::of_operations(&log, &operations(&log, target)?),
-        None => log.records.iter().collect(),
+    let mut records = match (args.op, args.during) {
+        (Some(target), _) => causes::of_operations(&log, &operations(&log, "--op", target)?),
+        (_, Some(target)) => causes::during_operations(&log, &operations(&log, "--during", target)?),
+        _ => log.records.iter().collect(),
     };
     records.retain(|record| args.filter.matches(record, &log));
     if records.is_empty() {
@@ -129,22 +133,19 @@ fn read(folder: &Path) -> io::Result<Log> {
     Ok(Log::new(records, messages, results.wrong_operations))
 }
 
-/// Returns the numbers of the operations of `--op`.
-fn operations(log: &Log, target: Target) -> io::Result<Vec<usize>> {
+/// Returns the numbers of the operations that an option names.
+fn operations(log: &Log, option: &str, target: Target) -> io::Result<Vec<usize>> {
     let count = log.records.iter().filter(|record| record.event == Kind::Invoke).count();
-    match target {
-        Target::Number(number) if number < count => Ok(vec![number]),
-        Target::Number(number) => Err(invalid(format!(
-            "--op {number}: the list has {}, numbered from 0",
-            counted(count, "operation")
-        ))),
+    let listed = counted(count, "operation");
+    Err(invalid(match target {
+        Target::Number(number) if number < count => return Ok(vec![number]),
+        Target::Number(number) => format!("{option} {number}: the list has {listed}, numbered from 0"),
         Target::Wrong if log.wrong.is_empty() => {
-            Err(invalid("--op wrong: this report names no wrong operation; `--type operation` lists all"))
+            format!("{option} wrong: this report names no wrong operation; `--type operation` lists all")
         }
-        Target::Wrong if log.wrong.iter().all(|&number| number >= count) => Err(invalid(format!(
-            "--op wrong: the list has only the first {}; reduce the test with `explore`",
-            counted(count, "operation")
-        ))),
-        Target::Wrong => Ok(log.wrong.clone()),
-    }
+        Target::Wrong if log.wrong.iter().all(|&number| number >= count) => {
+            format!("{option} wrong: the list has only the first {listed}; reduce the test with `explore`")
+        }
+        Target::Wrong => return Ok(log.wrong.clone()),
+    }))
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use crate::json::text::{beginning, excerpt};
+use crate::json::value::Value;
 use crate::time::Duration;
 use crate::workbench::events::log::{Log, Message};
 use crate::workbench::events::record::{Kind, Record};
@@ -15,6 +16,9 @@ use crate::workbench::text::format::{printable, printable_with_tabs, seconds};
 
 /// Maximum characters of a short body.
 const BODY_MAX: usize = 300;
+
+/// Number of characters that each value of a short body keeps.
+const VALUE_MIN: usize = 40;
 
 #[derive(Clone, Copy)]
 pub(super) enum Bodies {
@@ -121,10 +125,41 @@ fn details(record: &Record, log: &Log, bodies: Bodies) -> String {
     }
 }
 
-/// Cuts a long body. Its type then comes first, because the field `type` can be in the part that is left out.
+/// Cuts the long values of a long body, so that its short fields stay visible. A body with many fields is cut at its end, and has
+/// its type before it.
 fn short_body<'a>(body: &'a str, kind: Option<&str>) -> Cow<'a, str> {
-    match (beginning(body, BODY_MAX), kind) {
-        (Cow::Owned(short), Some(kind)) => format!("{} {short}", excerpt(kind)).into(),
-        (short, _) => short,
+    let Cow::Owned(start) = beginning(body, BODY_MAX) else { return body.into() };
+
+    let fields: Vec<_> = Value::of_checked(body).as_object().into_iter().flatten().collect();
+    let long = fields.iter().filter(|(_, value)| value.raw().len() > VALUE_MIN).count();
+    let share = (BODY_MAX / long.max(1)).max(VALUE_MIN);
+    let fields: Vec<_> = fields
+        .iter()
+        .map(|(key, value)| format!("{}:{}", key.raw(), beginning(value.raw(), share)))
+        .collect();
+    let short = format!("{{{}}}", fields.join(","));
+
+    match kind {
+        _ if !fields.is_empty() && short.chars().count() <= 2 * BODY_MAX => short.into(),
+        Some(kind) => format!("{} {start}", excerpt(kind)).into(),
+        None => start.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_type_of_a_long_body_is_visible() {
+        let list = format!("[{}0]", "0,".repeat(BODY_MAX));
+        let body = format!(r#"{{"entries": {list}, "term": 3, "type": "append"}}"#);
+        assert_eq!(
+            short_body(&body, Some("append")),
+            format!(r#"{{"entries":{}…,"term":3,"type":"append"}}"#, &list[..BODY_MAX])
+        );
+
+        let body = format!(r#"{{{}"type":"append"}}"#, r#""a":1,"#.repeat(BODY_MAX));
+        assert_eq!(short_body(&body, Some("append")), format!("append {}…", &body[..BODY_MAX]));
     }
 }

@@ -1,6 +1,5 @@
 //! `messenger logs --at`: the state of each node at one time.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
@@ -20,26 +19,16 @@ use crate::workbench::text::format::{printable, seconds};
 /// Maximum characters of a short value.
 const VALUE_MAX: usize = 300;
 
-#[derive(Default)]
-pub(super) struct Node {
-    state: State,
-    is_killed: bool,
-}
-
 /// Returns each node by its number, after all events up to `time`.
-pub(super) fn at(log: &Log, time: Duration) -> io::Result<BTreeMap<usize, Node>> {
+pub(super) fn at(log: &Log, time: Duration) -> io::Result<BTreeMap<usize, State>> {
     check(log, time)?;
 
     let names = log.records.iter().filter_map(|record| record.node.as_deref());
-    let mut nodes: BTreeMap<_, _> = names.filter_map(number).map(|node| (node, Node::default())).collect();
+    let mut nodes: BTreeMap<_, _> = names.filter_map(number).map(|node| (node, State::default())).collect();
     for record in log.records.iter().filter(|record| record.time_us <= Some(time.as_micros())) {
         let Some(update) = update(record) else { continue };
         for number in record.node.iter().chain(&record.nodes).filter_map(|name| number(name)) {
-            let node = nodes.entry(number).or_default();
-            node.state.apply(update, |_, _| {});
-            if matches!(record.event, Kind::Fault | Kind::FaultEnd) {
-                node.is_killed = record.event == Kind::Fault;
-            }
+            nodes.entry(number).or_default().apply(update, |_, _| {});
         }
     }
     Ok(nodes)
@@ -81,14 +70,14 @@ fn update(record: &Record) -> Option<Update<'_>> {
         Kind::Note => Update::of_note(record.text.as_deref()?),
         Kind::Fault | Kind::FaultEnd => {
             let fault = Fault::EVERY.iter().find(|fault| Some(fault.name()) == record.name.as_deref())?;
-            fault.kills().then_some(Update::Clear)
+            fault.kills().then_some(if record.event == Kind::Fault { Update::Kill } else { Update::Restart })
         }
         _ => None,
     }
 }
 
 pub(super) fn print_text(
-    nodes: &BTreeMap<usize, Node>,
+    nodes: &BTreeMap<usize, State>,
     bodies: Bodies,
     mut out: impl Write,
 ) -> io::Result<()> {
@@ -97,9 +86,8 @@ pub(super) fn print_text(
         Bodies::Short => VALUE_MAX,
         Bodies::Whole => usize::MAX,
     };
-    for (number, Node { state, is_killed }) in nodes {
-        let text = if *is_killed { Cow::from("(killed)") } else { state.describe(value_max).into() };
-        writeln!(out, "n{number:<width$} {}", printable(&text))?;
+    for (number, state) in nodes {
+        writeln!(out, "n{number:<width$} {}", printable(&state.describe(value_max)))?;
     }
     out.flush()
 }
@@ -113,16 +101,16 @@ struct JsonLine<'a> {
     notes: Vec<&'static str>,
 }
 
-pub(super) fn print_json(nodes: &BTreeMap<usize, Node>, mut out: impl Write) -> io::Result<()> {
-    for (number, Node { state, is_killed }) in nodes {
+pub(super) fn print_json(states: &BTreeMap<usize, State>, mut out: impl Write) -> io::Result<()> {
+    for (number, state) in states {
         let mut values = BTreeMap::new();
-        for (key, value) in state.fields().filter(|_| !is_killed) {
+        for (key, value) in state.fields() {
             // A value that is not JSON becomes a string.
             values.insert(key, RawValue::from_string(value.to_owned()).or_else(|_| to_raw_value(value))?);
         }
 
         let notes = state.omissions.iter().map(|omission| omission.note()).collect();
-        let line = JsonLine { node: format!("n{number}"), killed: *is_killed, state: values, notes };
+        let line = JsonLine { node: format!("n{number}"), killed: state.is_killed, state: values, notes };
         serde_json::to_writer(&mut out, &line)?;
         out.write_all(b"\n")?;
     }

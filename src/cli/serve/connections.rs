@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) struct Connection {
     pub(super) stream: TcpStream,
-    /// Whether a response is being written.
+    /// Whether a request has arrived, and its response is not written yet.
     pub(super) is_busy: AtomicBool,
     opened: Instant,
 }
@@ -44,7 +44,7 @@ pub(super) fn accept_all(listener: &TcpListener, handle: impl Fn(&Connection) + 
 
 /// Waits until there is room for one more connection. Closes the oldest idle one if necessary.
 fn make_room(open: &mut Vec<Weak<Connection>>) {
-    let is_idle = |connection: &Arc<Connection>| {
+    let is_idle = |connection: Arc<Connection>| {
         !connection.is_busy.load(Ordering::Relaxed) && connection.opened.elapsed() > GRACE
     };
     loop {
@@ -52,9 +52,12 @@ fn make_room(open: &mut Vec<Weak<Connection>>) {
         if open.len() < CONNECTIONS_MAX {
             return;
         }
-        if let Some(oldest) = open.iter().filter_map(Weak::upgrade).find(is_idle) {
-            // The peer may have closed it.
-            let _ = oldest.stream.shutdown(Shutdown::Both);
+        if let Some(index) = open.iter().position(|connection| connection.upgrade().is_some_and(is_idle)) {
+            if let Some(oldest) = open.remove(index).upgrade() {
+                // The peer may have closed it.
+                let _ = oldest.stream.shutdown(Shutdown::Both);
+            }
+            return;
         }
         thread::sleep(PAUSE);
     }

@@ -23,10 +23,19 @@ impl Hosts {
     }
 }
 
+/// Parses the value of `--allow-host`.
+pub(super) fn parse(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() || text.contains(['/', '*']) {
+        return Err("expected a host name such as lab.example, without a scheme or a path");
+    }
+    Ok(text.to_owned())
+}
+
 /// Returns a host in lower case, without a port, brackets or a final dot.
 fn name(authority: &str) -> String {
     let authority = authority.trim();
     let host = match authority.rsplit_once(':') {
+        _ if authority.parse::<IpAddr>().is_ok() => authority,
         Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
         _ => authority,
     };
@@ -40,7 +49,8 @@ mod tests {
 
     #[test]
     fn only_local_and_listed_names_are_allowed() {
-        let hosts = Hosts::Local(vec!["Lab.example".to_owned()]);
+        let hosts = Hosts::Local(vec!["Lab.example".to_owned(), "fd00::1".to_owned()]);
+        assert!(hosts.allow("[fd00::1]:80") && parse("https://lab.example").is_err());
         for name in
             ["localhost", "LocalHost.:80", "a.localhost", "127.0.0.2:1", "[::1]", "[::1]:8", "lab.example:8"]
         {

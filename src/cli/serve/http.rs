@@ -93,13 +93,14 @@ pub(super) fn handle(
     let response = loop {
         let count = read_before(deadline, stream, &mut buffer)?;
         head.extend_from_slice(&buffer[..count]);
+        is_busy.store(true, Ordering::Relaxed);
         if let Some(response) = respond(&head, hosts, &get) {
             break response;
         }
+        is_busy.store(false, Ordering::Relaxed);
     };
 
     stream.set_write_timeout(Some(TIMEOUT))?;
-    is_busy.store(true, Ordering::Relaxed);
     response.write(stream)?;
     is_busy.store(false, Ordering::Relaxed);
 

@@ -25,7 +25,7 @@ pub(super) struct ServeArgs {
     #[arg(short = 'b', long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     host: String,
     /// On a loopback address, also respond to this host name, as behind a proxy; repeatable [default: only local names]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = hosts::parse)]
     allow_host: Vec<String>,
     /// Port to listen on; 0 takes a free one
     #[arg(short, long, value_name = "PORT", default_value_t = 8080)]

@@ -14,6 +14,7 @@ use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 
 #[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are options")]
 #[command(after_help = EXAMPLES, args_override_self = true,
     mut_arg("workload", |arg| arg.required(false).default_value("lin-kv")),
     mut_arg("concurrency", |arg| arg.default_value("1n")),

@@ -7,6 +7,7 @@ mod runner;
 
 use std::io;
 use std::process::ExitCode;
+use std::time::Duration;
 
 pub(super) use self::args::TestArgs;
 use self::runner::run_all;
@@ -17,6 +18,7 @@ use super::own_node::OwnNode;
 use super::shell::program_name;
 use super::terminal::invalid;
 use crate::reactor;
+use crate::workbench::report::junit::{Case, CaseOutcome};
 
 /// Runs the tests. Stops after the first test that is not valid.
 pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
@@ -35,6 +37,10 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
     let status = run_all(&args, own, &interrupts, &mut cases);
     if let Some(path) = &args.junit {
         let suite = if args.plan.is_some() { "plan" } else { args.load.workload.name() };
+        if let Err(error) = &status {
+            let outcome = CaseOutcome::Error(error.to_string());
+            cases.push(Case { name: suite.to_owned(), took: Duration::ZERO, outcome });
+        }
         write_junit(path, suite, &cases)?;
     }
     status.map(ExitCode::from)

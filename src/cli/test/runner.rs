@@ -209,7 +209,9 @@ fn print_json(mut json: serde_json::Value, page: &Path) -> io::Result<()> {
 /// With the `number` of the test, the name has that in place of the seed, and the reason has the seed.
 fn junit_case(report: &Report<'_>, number: Option<usize>, took: Duration) -> Case {
     let (workload, seed) = (report.world.workload().name(), report.world.settings().seed);
-    let reason = report.explain().into_iter().next().unwrap_or_default();
+    // An error on stderr stands before the reason of the verdict.
+    let lines = 1 + usize::from(report.results.logged.cause.is_some());
+    let reason = report.explain().into_iter().take(lines).collect::<Vec<_>>().join("\n");
     let (name, reason) = match number {
         Some(number) => (format!("{workload}, test {number}"), format!("{reason}\nseed {seed}")),
         None => (format!("{workload} with seed {seed}"), reason),

@@ -34,6 +34,7 @@ use super::record::DiskLog;
 use crate::json::value::Integer;
 use crate::node::{Context, Handler, Request, TimerId};
 use crate::store::BadRecord;
+use crate::telemetry::state::state;
 use crate::time::{Duration, Instant};
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -261,7 +262,7 @@ impl Raft {
         let status = self.server.status();
         if self.reported.replace(status) != Some(status) {
             let Status { role, term, commit, .. } = status;
-            crate::state!(role, term, leader = self.server.leader(), commit);
+            state!(role, term, leader = self.server.leader(), commit);
         }
     }
 

@@ -10,33 +10,51 @@ use rustix::io::Errno;
 /// Maximum bytes of the first line of a script, as in Linux.
 const FIRST_LINE_MAX: u64 = 256;
 
+const BLANKS: [char; 2] = [' ', '\t'];
+
 const WINDOWS_LINE_ENDS: &str =
     "the script has Windows line ends (CRLF), so its first line names no interpreter: save it with LF";
 
 /// Refuses a script whose first line makes `env` fail. The start itself succeeds, so the node would be blamed for its exit.
 pub(crate) fn check_script(path: &Path) -> io::Result<()> {
     let line = first_line(path);
-    let Some(words) = line.strip_prefix("#!") else { return Ok(()) };
-    let words: Vec<_> = words.split([' ', '\t']).filter(|word| !word.is_empty()).collect();
-    let [launcher, interpreter] = words[..] else { return Ok(()) };
-    if !launcher.ends_with("/env") || interpreter.starts_with('-') || interpreter.contains(['/', '=']) {
-        return Ok(());
-    }
-
-    let reason = if interpreter.ends_with('\r') {
-        WINDOWS_LINE_ENDS.to_owned()
-    } else if is_missing(interpreter) {
-        format!("its first line names {interpreter}, which is not on PATH")
-    } else {
-        return Ok(());
-    };
+    let Some(reason) = env_argument(&line).and_then(env_error) else { return Ok(()) };
     Err(io::Error::new(ErrorKind::NotFound, format!("{}: cannot be started: {reason}", path.display())))
 }
 
-/// Whether no folder of `PATH` has this program. A relative folder depends on where the node runs, so it may have it.
+/// Returns the text after `#!/usr/bin/env`.
+fn env_argument(line: &str) -> Option<&str> {
+    let (launcher, argument) = line.strip_prefix("#!")?.trim_start_matches(BLANKS).split_once(BLANKS)?;
+    launcher.ends_with("/env").then(|| argument.trim_matches(BLANKS))
+}
+
+/// Returns why `env` would find no program.
+fn env_error(argument: &str) -> Option<String> {
+    // With `-S`, `env` splits its argument at any white space, also at a carriage return.
+    let split = argument.strip_prefix("-S");
+    let program = split.unwrap_or(argument).split_whitespace().next()?;
+    if program.starts_with('-') || program.contains(['=', '$', '"', '\'', '\\']) {
+        return None;
+    }
+
+    if split.is_none() && argument.ends_with('\r') {
+        Some(WINDOWS_LINE_ENDS.to_owned())
+    } else if split.is_none() && program != argument && cfg!(target_os = "linux") {
+        Some(format!("Linux passes `{argument}` to env as one name: write #!/usr/bin/env -S {argument}"))
+    } else {
+        is_missing(program)
+            .then(|| format!("its first line names {program}, which is not installed or not on PATH"))
+    }
+}
+
+/// Whether `env` is sure to miss a program. A relative path depends on where the node runs.
 fn is_missing(program: &str) -> bool {
-    let has_program = |folder: &Path| folder.is_relative() || folder.join(program).exists();
-    env::var_os("PATH").is_some_and(|paths| !env::split_paths(&paths).any(|folder| has_program(&folder)))
+    let may_exist = |path: &Path| path.is_relative() || path.exists();
+    if program.contains('/') {
+        return !may_exist(Path::new(program));
+    }
+    env::var_os("PATH")
+        .is_some_and(|paths| !env::split_paths(&paths).any(|folder| may_exist(&folder.join(program))))
 }
 
 /// Adds the program and a likely reason to the error of a start.
@@ -59,13 +77,18 @@ fn hint(path: &Path, error: &io::Error) -> Option<String> {
 
     let line = first_line(path);
     let is_script = line.starts_with("#!");
-    if is_script && line.ends_with('\r') {
+    if is_script && line.ends_with('\r') && env_argument(&line).is_none() {
         return Some(WINDOWS_LINE_ENDS.to_owned());
     }
     if line.starts_with("\u{feff}#!") || line.starts_with("\u{fffd}\u{fffd}#\0!") {
         return Some(
             "the script begins with a byte order mark: save it as UTF-8 without one, and with LF".to_owned(),
         );
+    }
+    let is_not_executable = Errno::from_io_error(error) == Some(Errno::NOEXEC);
+    if is_not_executable && line.contains('\0') && path.extension().is_none_or(|extension| extension != "jar")
+    {
+        return Some("it is a binary file, perhaps built for another system or processor".to_owned());
     }
     if !is_script && let Some(hint) = source_hint(path) {
         return Some(hint);
@@ -76,7 +99,7 @@ fn hint(path: &Path, error: &io::Error) -> Option<String> {
         ErrorKind::PermissionDenied => {
             Some(format!("to make the file executable, run chmod +x {}", path.display()))
         }
-        _ => (Errno::from_io_error(error) == Some(Errno::NOEXEC)).then(|| {
+        _ => is_not_executable.then(|| {
             "the first line of a script names its interpreter, such as #!/usr/bin/env python3".to_owned()
         }),
     }
@@ -86,10 +109,7 @@ fn hint(path: &Path, error: &io::Error) -> Option<String> {
 fn source_hint(path: &Path) -> Option<String> {
     let build = |how: &str| format!("it is a source file: build it{how}, and pass the program to --bin");
     let interpret = |interpreter: &str, options: &str| {
-        format!(
-            "it has no #! line, so name its interpreter: --bin {interpreter} -- {options}{}",
-            path.display()
-        )
+        format!("it does not begin with #!, so name its interpreter: --bin {interpreter} -- {options}FILE")
     };
     Some(match path.extension()?.to_str()? {
         "go" => build(" with `go build`"),

@@ -10,6 +10,7 @@ use super::program::Program;
 use super::storage::{Storage, WriteError};
 use crate::assertions::{Told, parse_value};
 use crate::time::Instant;
+use crate::workbench::events::state;
 use crate::workbench::text::format::printable;
 use crate::workbench::world::World;
 
@@ -62,7 +63,9 @@ impl Stderr {
     /// Ends the unfinished line of a process that has ended, so that it is not joined with a line of the next process.
     pub(super) fn end_line(&mut self, now: Instant, world: &mut World) {
         if let Some(text) = self.partial.take_unfinished() {
-            world.event_log().stderr(now, self.node, &text);
+            // The value of an unfinished line can be cut, and the line can be listed after the restart.
+            let prefix = if state::fields(&text).is_some() { "(unfinished) " } else { "" };
+            world.event_log().stderr(now, self.node, &[prefix, &text].concat());
             self.write_error = WriteError::find(&text).or(self.write_error);
             self.last_lines.push(text);
         }

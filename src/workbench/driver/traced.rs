@@ -77,7 +77,7 @@ fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Runs a test in virtual time. `each_turn` is called at each instant.
+/// Runs a test in virtual time. `each_turn` is called at most once at each instant.
 ///
 /// Call it on a thread that has no child processes of its own: their exit status would be lost.
 ///

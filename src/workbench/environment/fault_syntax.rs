@@ -6,6 +6,7 @@ use std::str::FromStr;
 use super::fault::{Action, Crash, Cut, Fault, FaultError, Links, Loss, PlannedFault, Skew, parse_time};
 use super::journal::Address;
 use super::partition::Shape;
+use super::settings::Settings;
 use crate::time::Duration;
 
 /// The [module](super::fault) has examples.
@@ -137,8 +138,8 @@ impl<'a> Words<'a> {
     fn ring(&mut self) -> Result<Action, FaultError> {
         let shape = Shape::MajoritiesRing;
         self.next += 1;
-        let order = self.take("at least three nodes such as n2,n0,n1", |word| {
-            parse_nodes(word).filter(|nodes| nodes.len() >= shape.nodes_min())
+        let order = self.take("3 to 1000 nodes such as n2,n0,n1", |word| {
+            parse_nodes(word).filter(|nodes| (shape.nodes_min()..=Settings::NODES_MAX).contains(&nodes.len()))
         })?;
         Ok(Action::Partition(Links::Some(shape.cut(&order))))
     }

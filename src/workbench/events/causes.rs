@@ -1,11 +1,11 @@
-//! Finds the events that lead to an operation: those that happened before its completion, in Lamport's sense.
+//! Finds the events that lead to an operation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::Log;
 use super::record::{Kind, Record};
 
-/// Returns these operations and the events that can have affected them, in order.
+/// Returns these operations and the events that can have affected them: those that happened before, in Lamport's sense.
 ///
 /// An event can affect the later events of its node, and through a message those of the receiver. A drop counts as an
 /// event of the receiver, and a fault of the network affects all nodes.
@@ -34,6 +34,32 @@ pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a R
         }
     }
     records.reverse();
+    records
+}
+
+/// Returns these operations, and the events of their nodes while they are open, with the drops of the nodes' messages.
+pub(crate) fn during_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a Record> {
+    let mut open = BTreeMap::new();
+    let mut sent = BTreeSet::new();
+    let mut records = Vec::new();
+    for record in &log.records {
+        let target = record.operation.filter(|number| operations.contains(number));
+        if target.is_some() && record.event == Kind::Invoke {
+            open.insert(target, record.node.as_deref());
+        }
+
+        let is_of_node = open.values().any(|&node| record.node.is_none() || record.node.as_deref() == node);
+        if is_of_node && record.event == Kind::Send {
+            sent.insert(record.message);
+        }
+        if is_of_node || (record.event == Kind::Drop && sent.contains(&record.message)) {
+            records.push(record);
+        }
+
+        if record.event != Kind::Invoke {
+            open.remove(&target);
+        }
+    }
     records
 }
 

@@ -17,7 +17,6 @@ pub(crate) mod table;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::io;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -31,6 +30,7 @@ use self::pattern::check_placeholders;
 use self::points::Points;
 use self::requirement::Requirement;
 use self::session::{Session, Step};
+use crate::workbench::report::junit::CaseOutcome;
 
 /// The built-in suites by name.
 #[doc(hidden)]
@@ -350,24 +350,29 @@ impl Conversation {
         timeout: Duration,
         is_stopped: &AtomicBool,
     ) -> Result<(), String> {
-        let difference = self.run(Command::new(program), args, timeout, is_stopped);
-        difference.map_err(|error| error.to_string())?.map_or(Ok(()), Err)
+        match self.run(Command::new(program), args, timeout, is_stopped) {
+            CaseOutcome::Passed => Ok(()),
+            CaseOutcome::Failed(reason) | CaseOutcome::Error(reason) => Err(reason),
+        }
     }
 
     /// Runs the conversation as [`lead`](Self::lead) does, with a command that has no arguments yet.
     ///
-    /// Returns the first difference, if there is one. An error means that the program could not be started.
+    /// The outcome is an error if the program cannot be started.
     pub(crate) fn run(
         &self,
         mut command: Command,
         args: &[OsString],
         timeout: Duration,
         is_stopped: &AtomicBool,
-    ) -> io::Result<Option<String>> {
+    ) -> CaseOutcome {
         command.args(&self.args).args(args);
-        let mut session = Session::start(command, timeout, is_stopped)?;
+        let mut session = match Session::start(command, timeout, is_stopped) {
+            Ok(session) => session,
+            Err(error) => return CaseOutcome::Error(error.to_string()),
+        };
         let Err(mut error) = self.script.0.iter().try_for_each(|step| session.run(step)) else {
-            return Ok(None);
+            return CaseOutcome::Passed;
         };
 
         if !self.name.is_empty() {
@@ -377,6 +382,6 @@ impl Conversation {
         if !stderr.is_empty() {
             error = format!("{error}; end of its stderr: {stderr}");
         }
-        Ok(Some(error))
+        CaseOutcome::Failed(error)
     }
 }

@@ -13,8 +13,8 @@ use crate::workbench::verdict::why::Why;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::Failure;
 
-/// Maximum further sentences that are visible. The reader can unfold the others.
-const SENTENCES_MAX: usize = 3;
+/// Maximum further errors that are visible, and maximum other sentences. The reader can unfold the rest.
+const SENTENCES_MAX: usize = 2;
 
 /// Maximum causes with links.
 const CAUSES_MAX: usize = 3;
@@ -119,7 +119,7 @@ fn reason_section(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
             section.reason {
                 (lead(&first))
                 @if let Some(sentence) = &consequence {
-                    p { (with_code(sentence)) }
+                    p { (printable(sentence)) }
                 }
                 @if let Some(why) = causes.first() {
                     (cause(why))
@@ -146,16 +146,19 @@ fn reason_section(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
     }
 }
 
-/// Returns the visible and the folded sentences. Errors that show a mistake come first, and normal errors are folded.
+/// Returns the visible and the folded sentences. The first errors that show a mistake are visible, and normal errors are not.
 fn split_further(report: &Report<'_>, sentences: impl Iterator<Item = String>) -> (Vec<String>, Vec<String>) {
     let Results { errors, logged, .. } = report.results;
-    let error = |sentence: &String| errors.iter().find(|line| line.sentence == *sentence);
-
-    let (normal, mut visible): (Vec<_>, Vec<_>) =
-        sentences.partition(|sentence| error(sentence).is_some_and(|line| !line.is_suspicious));
-    visible.sort_by_key(|sentence| error(sentence).is_none() && !logged.others.contains(sentence));
-    let mut folded = visible.split_off(visible.len().min(SENTENCES_MAX));
-    folded.extend(normal);
+    let (mut visible, mut folded) = (Vec::new(), Vec::new());
+    let (mut error_places, mut other_places) = (0..SENTENCES_MAX, 0..SENTENCES_MAX);
+    for sentence in sentences {
+        let place = match errors.iter().find(|line| line.sentence == sentence) {
+            Some(line) if !line.is_suspicious => None,
+            None if !logged.others.contains(&sentence) => other_places.next(),
+            _ => error_places.next(),
+        };
+        if place.is_some() { &mut visible } else { &mut folded }.push(sentence);
+    }
     (visible, folded)
 }
 
@@ -164,7 +167,7 @@ fn lead(sentence: &str) -> Markup {
     let clause_end = sentence.find("; ").map_or(sentence.len(), |semicolon| semicolon + 1);
     let (clause, rest) = sentence.split_at(clause_end);
     html! {
-        p.lead { strong { (with_code(clause)) } (with_code(rest)) }
+        p.lead { strong { (printable(clause)) } (printable(rest)) }
     }
 }
 

@@ -43,48 +43,88 @@ pub(crate) fn names_error(line: &str) -> bool {
     is_exception || is_rust || is_ruby || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
-/// Returns the innermost frames outside libraries, such as `node.py:12, called from node.py:40`, from the lines around an error.
-pub(crate) fn place(before: &[&str], error: &str, after: &[&str]) -> Option<String> {
-    let python = before.iter().rev().take_while(|line| !is_plain(line)).filter_map(|line| python_frame(line));
-
-    let trace: Vec<_> = after.iter().copied().take_while(|line| !names_error(line)).collect();
-    let is_of_go = error.starts_with("panic: ") || error.starts_with("fatal error: ");
-    let go = if is_of_go { first_goroutine(&trace) } else { &[] }.iter().filter_map(|line| go_frame(line));
-    let others = trace.iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line));
-
-    let frames = python.chain(go).chain(others).filter(|(path, _)| !is_of_library(path));
-    let mut frames =
-        frames.filter_map(|(path, number)| Some(format!("{}:{number}", path.rsplit('/').next()?)));
-    let innermost = frames.next()?;
-    let callers: Vec<_> = frames.take(CALLERS_MAX).collect();
-    Some(if callers.is_empty() {
-        innermost
-    } else {
-        format!("{innermost}, called from {}", callers.join(", "))
-    })
+/// A line of stderr, and the lines around it.
+#[derive(Clone, Copy)]
+pub(crate) struct Excerpt<'a> {
+    pub(crate) before: &'a [&'a str],
+    pub(crate) line: &'a str,
+    pub(crate) after: &'a [&'a str],
 }
+
+impl<'a> Excerpt<'a> {
+    /// Whether the line ends a traceback of Python, or has frames of JavaScript or the JVM below it.
+    pub(crate) fn has_trace(self) -> bool {
+        is_plain(self.line) && (self.python_frames().next().is_some() || self.frames_below().next().is_some())
+    }
+
+    /// Whether Python has raised another exception while it handled this one.
+    pub(crate) fn is_handled(self) -> bool {
+        const LINKS: [&str; 2] = ["During handling of the above", "The above exception was the direct cause"];
+        self.after.get(1).is_some_and(|line| LINKS.iter().any(|link| line.starts_with(link)))
+    }
+
+    /// Returns the innermost frames of an error outside libraries, such as `node.py:12, called from node.py:40`.
+    pub(crate) fn place(self) -> Option<String> {
+        let is_of_go = self.line.starts_with("panic: ") || self.line.starts_with("fatal error: ");
+        let go =
+            if is_of_go { first_goroutine(self.after) } else { &[] }.iter().filter_map(|line| go_frame(line));
+
+        let frames =
+            self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(self.frames_below());
+        let frames = frames.filter(|(path, _)| !is_of_library(path));
+        let mut frames =
+            frames.filter_map(|(path, number)| Some(format!("{}:{number}", path.rsplit('/').next()?)));
+        let innermost = frames.next()?;
+        let callers: Vec<_> = frames.take(CALLERS_MAX).collect();
+        Some(if callers.is_empty() {
+            innermost
+        } else {
+            format!("{innermost}, called from {}", callers.join(", "))
+        })
+    }
+
+    fn python_frames(self) -> impl Iterator<Item = Frame<'a>> {
+        let trace = self.before.iter().rev().take_while(|line| line.starts_with(' '));
+        trace.filter_map(|line| python_frame(line))
+    }
+
+    fn frames_below(self) -> impl Iterator<Item = Frame<'a>> {
+        self.after.iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line))
+    }
+
+    /// Returns the place that Ruby and Rust print in the line of the error.
+    fn own_frame(self) -> Option<Frame<'a>> {
+        let rust = self.line.split_once(" panicked at ").map(|(_, place)| place);
+        let mut parts = rust.or_else(|| Some(self.line.split_once(":in ")?.0))?.split(':');
+        Some((parts.next()?, parts.next()?.parse().ok()?))
+    }
+}
+
+/// A file and a line in it.
+type Frame<'a> = (&'a str, u32);
 
 /// Returns the lines of the goroutine that has the error. After a recovered panic, the frames of the recovery are left out.
 fn first_goroutine<'a>(trace: &'a [&'a str]) -> &'a [&'a str] {
-    let start = trace.iter().position(|line| line.starts_with("goroutine ")).unwrap_or(trace.len());
+    let mut own = trace.iter().take_while(|line| !names_error(line));
+    let start = own.position(|line| line.starts_with("goroutine ")).unwrap_or(trace.len());
     let lines = trace[start..].split(|line| line.is_empty()).next().unwrap_or_default();
     &lines[lines.iter().position(|line| line.starts_with("panic(")).unwrap_or(0)..]
 }
 
 /// Parses `  File "/home/ann/node.py", line 12, in on_read`.
-fn python_frame(line: &str) -> Option<(&str, u32)> {
+fn python_frame(line: &str) -> Option<Frame<'_>> {
     let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
     Some((path, rest.split(',').next()?.parse().ok()?))
 }
 
 /// Parses `\t/home/ann/main.go:12 +0x1d`.
-fn go_frame(line: &str) -> Option<(&str, u32)> {
+fn go_frame(line: &str) -> Option<Frame<'_>> {
     let (path, number) = line.strip_prefix('\t')?.split(" +0x").next()?.rsplit_once(':')?;
     Some((path, number.parse().ok()?))
 }
 
 /// Parses `at read (/home/ann/node.js:12:3)`, `at /home/ann/node.js:12:3` or `at Node.read(Node.java:12)`.
-fn frame(line: &str) -> Option<(&str, u32)> {
+fn frame(line: &str) -> Option<Frame<'_>> {
     let frame = line.trim().strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
     let place =
         frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).map_or(frame, |(_, place)| place);
@@ -115,7 +155,7 @@ mod tests {
     fn place_in(stderr: &str) -> Option<String> {
         let lines: Vec<_> = stderr.lines().collect();
         let error = lines.iter().position(|line| names_error(line)).unwrap();
-        place(&lines[..error], lines[error], &lines[error + 1..])
+        Excerpt { before: &lines[..error], line: lines[error], after: &lines[error + 1..] }.place()
     }
 
     #[test]
@@ -141,6 +181,8 @@ mod tests {
             ),
             ("TypeError: no\n    at JSON.parse (<anonymous>)\n    at file:///a/node.mjs:7:1", "node.mjs:7"),
             ("java.lang.Error: no\n\tat java.base/A.b(A.java:1)\n\tat Node.read(Node.java:8)", "Node.java:8"),
+            ("/a/node.rb:7:in `add': undefined method `+' for nil (NoMethodError)", "node.rb:7"),
+            ("thread 'main' panicked at src/log.rs:99:5:", "log.rs:99"),
         ] {
             assert_eq!(place_in(stderr).as_deref(), Some(expected), "{stderr}");
         }

@@ -76,7 +76,7 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
         // The code of a service says all about its error.
         let route = Route::of(entry);
         let has_own_text = !matches!(route, Route::FromService(_)) || !is_routine(error.code);
-        let mut key = (route, error.code, has_own_text.then(|| pattern(&error.text)));
+        let mut key = (route, error.code, has_own_text.then(|| ends(&error.text).map(pattern)));
         if groups.len() >= TEXTS_MAX && !groups.contains_key(&key) {
             key.2 = None;
         }
@@ -87,6 +87,11 @@ fn group(entries: &[Entry]) -> Vec<Group<'_>> {
             .or_insert_with(|| Group::new(entry, error));
     }
     groups.into_values().collect()
+}
+
+/// Returns the first and the last line of a text. A stack trace names its error in one of them.
+fn ends(text: &str) -> [&str; 2] {
+    [text.lines().next(), text.lines().next_back()].map(Option::unwrap_or_default)
 }
 
 /// Whether correct nodes and services send this code because of the data or a fault.

@@ -5,6 +5,7 @@ use super::reason::{self, Purpose, Reason};
 use super::{Results, effects, faults, silence};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
+use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
 use crate::workbench::world::World;
@@ -30,7 +31,8 @@ impl Results {
             self.accept_short_plan(world);
         }
         if self.verdict != Verdict::Valid {
-            self.logged = Logged::of(world, self.end_of_causes(world), &self.names);
+            let wrong = self.offending(world.history()).first().and_then(|&index| world.history().get(index));
+            self.logged = Logged::of(world, |node| self.end_of_causes(node, wrong), &self.names);
         }
         if self.verdict == Verdict::Invalid {
             self.losses = faults::losses(world);
@@ -42,16 +44,17 @@ impl Results {
         }
     }
 
-    /// Returns the time up to which an error on stderr can be the cause of the first reason, if it can be at all.
-    fn end_of_causes(&self, world: &World) -> Option<Instant> {
+    /// Returns the time up to which an error on a node's stderr can be the cause of the first reason, if it can be at all.
+    ///
+    /// `wrong` is the operation that this reason is about.
+    fn end_of_causes(&self, node: usize, wrong: Option<&Invocation>) -> Option<Instant> {
         match self.reasons.first()? {
-            Reason::Anomaly => {
-                let offending = self.finding.offending(world.history()).into_iter();
-                let ends = offending.filter_map(|index| Some(world.history().get(index)?.interval.completed));
-                ends.max().or(Some(Instant::END))
+            // The errors of other nodes after the first request without a response are consequences.
+            Reason::Unresponsive if wrong?.node != node => Some(wrong?.interval.invoked),
+            Reason::Anomaly | Reason::Unresponsive => {
+                Some(wrong.map_or(Instant::END, |wrong| wrong.interval.completed))
             }
-            Reason::Unresponsive
-            | Reason::NoRecovery
+            Reason::NoRecovery
             | Reason::Unsupported(_)
             | Reason::Unread(_)
             | Reason::NothingChecked

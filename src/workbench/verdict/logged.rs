@@ -10,7 +10,7 @@ use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::Names;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::text::stack_trace::{names_error, place};
+use crate::workbench::text::stack_trace::{Excerpt, names_error};
 use crate::workbench::world::World;
 
 /// Maximum number of errors that are described.
@@ -45,8 +45,8 @@ pub(crate) struct LoggedCause {
 }
 
 impl Logged {
-    /// Only an error up to the time `until` can be the cause of the verdict. With `None`, no error can.
-    pub(super) fn of(world: &World, until: Option<Instant>, names: &Names) -> Self {
+    /// `until` returns the time up to which an error of a node can be the cause of the verdict, if it can be at all.
+    pub(super) fn of(world: &World, until: impl Fn(usize) -> Option<Instant>, names: &Names) -> Self {
         let mut lines = BTreeMap::<usize, Stderr<'_>>::new();
         for (at, node, text) in world.journal().events.stderr_lines() {
             let stderr = lines.entry(node).or_default();
@@ -64,11 +64,13 @@ impl Logged {
         let first_fault = world.faults().iter().map(|window| window.from).min();
         let quiet = world.started()..first_fault.unwrap_or(Instant::END);
         let can_be_cause = |Group { first, .. }: &Group| {
-            (first.class == Class::Bug || quiet.contains(&first.at)) && Some(first.at) <= until
+            (first.class == Class::Bug || quiet.contains(&first.at)) && Some(first.at) <= until(first.node)
         };
 
         let mut groups = group(&lines);
-        groups.sort_by_key(|group| (group.first.class, group.first.at));
+        groups.sort_by_key(|group| {
+            (group.first.class, group.first.at, group.first.place.is_none(), group.first.line)
+        });
         let cause = groups.iter().position(can_be_cause).map(|index| groups.remove(index).into_cause(names));
 
         groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
@@ -87,16 +89,21 @@ struct Stderr<'a> {
 impl Stderr<'_> {
     /// Returns the errors in order.
     fn errors(&self, node: usize) -> impl DoubleEndedIterator<Item = Error> {
-        (0..self.lines.len()).filter_map(move |index| {
-            let (class, text) = classify(self.lines[index])?;
-            let before = &self.lines[index.saturating_sub(TRACE_MAX)..index];
-            let after = &self.lines[index + 1..self.lines.len().min(index + 1 + TRACE_MAX)];
-
-            // Rust prints the text of a panic below its place.
-            let next = after.first().filter(|_| text.contains(" panicked at ") && text.ends_with(':'));
-            let whole = next.map_or_else(|| text.to_owned(), |next| format!("{text} {next}"));
-            let place = names_error(text).then(|| place(before, text, after)).flatten();
-            Some(Error { node, at: self.times[index], class, text: whole, place })
+        (0..self.lines.len()).filter_map(move |line| {
+            let excerpt = Excerpt {
+                before: &self.lines[line.saturating_sub(TRACE_MAX)..line],
+                line: without_date(self.lines[line]).trim_end(),
+                after: &self.lines[line + 1..self.lines.len().min(line + 1 + TRACE_MAX)],
+            };
+            let class = classify(excerpt)?;
+            Some(Error {
+                node,
+                at: self.times[line],
+                line,
+                class,
+                text: text(excerpt),
+                place: excerpt.place(),
+            })
         })
     }
 }
@@ -113,25 +120,45 @@ enum Class {
 struct Error {
     node: usize,
     at: Instant,
+    /// The index of the line in the stderr of the node.
+    line: usize,
     class: Class,
     text: String,
     /// The file and line of an exception.
     place: Option<String>,
 }
 
-/// Returns the class and the text of a line that reports an error.
-fn classify(line: &str) -> Option<(Class, &str)> {
-    let own = LOG_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix));
-    let text = own.unwrap_or_else(|| without_date(line)).trim_end();
+/// Returns the class of a line that reports an error.
+fn classify(excerpt: Excerpt<'_>) -> Option<Class> {
+    let line = excerpt.line;
+    if excerpt.has_trace() {
+        return (!excerpt.is_handled()).then_some(Class::Bug);
+    }
 
-    let class = match code(text) {
-        _ if names_error(text) => Class::Bug,
-        _ if own.is_none() && !has_error_level(text) => return None,
-        Some(code) if is_routine(Some(code)) => return own.map(|_| (Class::Other, text)),
-        Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH) => Class::Bug,
-        _ => Class::Other,
-    };
-    Some((class, text))
+    let is_own = LOG_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
+    // A line that ends with a colon is a heading, except that of a panic in Rust.
+    let is_exception = names_error(line) && (!line.ends_with(':') || line.contains(" panicked at "));
+    if !is_own && !is_exception && !has_error_level(line) {
+        return None;
+    }
+
+    // Without a trace, an exception can be one that the node has caught and logged.
+    let name = line.split([':', ' ']).next().unwrap_or_default();
+    let may_be_normal = name == "Error" || ["Timeout", "Connect"].iter().any(|word| name.contains(word));
+    match code(line) {
+        Some(code) if is_routine(Some(code)) => is_own.then_some(Class::Other),
+        Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH) => Some(Class::Bug),
+        _ if is_exception && !may_be_normal => Some(Class::Bug),
+        _ => Some(Class::Other),
+    }
+}
+
+/// Returns the text of an error. Rust prints that of a panic below its place.
+fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
+    match after.first() {
+        Some(next) if line.contains(" panicked at ") && line.ends_with(':') => format!("{line} {next}"),
+        _ => LOG_PREFIXES.iter().find_map(|prefix| line.strip_prefix(prefix)).unwrap_or(line).to_owned(),
+    }
 }
 
 /// Removes the date and time with which loggers begin a line.
@@ -147,27 +174,36 @@ fn without_date(line: &str) -> &str {
     rest
 }
 
-/// Whether a line begins with `error` or `fatal`, or has such a level in one of the usual forms of loggers.
-fn has_error_level(text: &str) -> bool {
-    const LEVELS: [&str; 5] = ["[ERROR]", " ERROR ", "level=error", "level=ERROR", "\"level\":\"error\""];
+/// Whether a line has the level of an error, in one of the usual forms of loggers.
+fn has_error_level(line: &str) -> bool {
+    const STARTS: [&str; 8] =
+        ["error:", "error ", "Error:", "ERROR", "[error]", "fatal:", "FATAL", "[ERROR]"];
+    const LEVELS: [&str; 4] = ["[ERROR]", " ERROR ", "level=error", "level=ERROR"];
 
-    let first_word = text.trim_start_matches('[').split([' ', ':', ']']).next().unwrap_or_default();
-    let beginning = text.get(..100).unwrap_or(text);
-    ["error", "fatal"].iter().any(|word| first_word.eq_ignore_ascii_case(word))
-        || (!text.starts_with("state!") && LEVELS.iter().any(|level| beginning.contains(level)))
+    // A line can go on with a message or a value, which can have any text.
+    let head = line.split(['{', '"']).next().unwrap_or_default();
+    let is_count =
+        line.strip_prefix("error ").is_some_and(|rest| rest.starts_with("count") || rest.starts_with("rate"));
+    let is_json = line.starts_with('{')
+        && ["error", "ERROR"].iter().any(|level| line.contains(&format!(r#""level":"{level}""#)));
+    (STARTS.iter().any(|start| line.starts_with(start)) && !is_count)
+        || (!line.starts_with("state!") && LEVELS.iter().any(|level| head.contains(level)))
+        || is_json
 }
 
 /// Returns the code in `error 10: gossip is not supported`, as the starters and this crate log it.
-fn code(text: &str) -> Option<ErrorCode> {
-    let codes = text.split("error ").skip(1).filter_map(|rest| rest.split([':', ' ']).next()?.parse().ok());
-    codes.map(ErrorCode).next()
+fn code(line: &str) -> Option<ErrorCode> {
+    let after_word = line.split("rror ").skip(1);
+    after_word.filter_map(|rest| rest.split([':', ' ']).next()?.parse().ok()).map(ErrorCode).next()
 }
 
 /// Returns the last exception of a node, if it explains why the node has exited or has not responded to `init`.
 fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
     let error = stderr.errors(failure.node).rfind(|error| error.class == Class::Bug)?;
+    // The starters log an error of the protocol, and go on.
+    let is_fatal = code(&error.text).is_none() || error.place.is_some();
     let explains = match failure.kind {
-        FailureKind::Crash => names_error(&error.text) && error.at + EXIT_DELAY_MAX >= failure.at,
+        FailureKind::Crash => is_fatal && error.at + EXIT_DELAY_MAX >= failure.at,
         FailureKind::Timeout(_) => true,
         _ => false,
     };
@@ -213,7 +249,11 @@ impl Group {
 
     fn describe(&self, names: &Names) -> String {
         let Error { node, at, text, place, .. } = &self.first;
-        let place = place.as_ref().map(|place| format!(" ({place})")).unwrap_or_default();
+        let place = place
+            .as_ref()
+            .filter(|place| !text.contains(*place))
+            .map(|place| format!(" ({place})"))
+            .unwrap_or_default();
         let count = match (self.count, self.nodes.len()) {
             (1, _) => String::new(),
             (count, nodes) => format!("; {} on {}", counted(count, "time"), counted(nodes, "node")),
@@ -229,6 +269,11 @@ impl Group {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn errors(stderr: &str) -> Vec<Error> {
+        let lines: Vec<_> = stderr.lines().collect();
+        Stderr { times: vec![Instant::START; lines.len()], lines }.errors(0).collect()
+    }
 
     #[test]
     fn lines_have_a_class() {
@@ -246,11 +291,32 @@ mod tests {
             ("time=1 level=ERROR msg=no", Some(Class::Other)),
             ("error 0: no response from n1", None),
             ("error 11: not the leader", None),
+            ("Error 11: not the leader", None),
+            ("TimeoutError: no response from n1, retrying", Some(Class::Other)),
             ("errors: 0", None),
+            ("error count: 0", None),
+            (r#"received {"text": "an ERROR here"}"#, None),
             ("state! level=error", None),
             (r#"received {"type":"error","code":13,"text":"error 13: no"}"#, None),
         ] {
-            assert_eq!(classify(line).map(|(class, _)| class), class, "{line}");
+            assert_eq!(errors(line).first().map(|error| error.class), class, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_trace_identifies_an_exception_with_any_name() {
+        let python = |error| {
+            format!("Traceback (most recent call last):\n  File \"a.py\", line 1, in f\n    g()\n{error}\n")
+        };
+        let chained = "\nDuring handling of the above exception, another exception occurred:\n\n";
+        for (stderr, expected) in [
+            (format!("Exception in thread Thread-1 (f):\n{}", python("StopIteration")), "StopIteration"),
+            (format!("{}{chained}{}", python("KeyError: 1"), python("NotLeader: n1")), "NotLeader: n1"),
+            ("failed: TypeError: no\n    at f (/a.js:1:2)".to_owned(), "failed: TypeError: no"),
+            ("thread 'main' panicked at a.rs:1:2:\nno".to_owned(), "thread 'main' panicked at a.rs:1:2: no"),
+        ] {
+            let found: Vec<_> = errors(&stderr).into_iter().map(|error| (error.class, error.text)).collect();
+            assert_eq!(found, [(Class::Bug, expected.to_owned())]);
         }
     }
 

@@ -1,6 +1,6 @@
 // Checks the states for the node of `many_states_with_markup_are_shown_as_text`.
 const checkStates = async () => {
-  const key = "<i>k</i>", value = "</script><img/src=x/onerror=alert(1)>]]\>";
+  const key = "<i>k</i>", value = "<\/script><img/src=x/onerror=alert(1)>]]\>";
   const state = () => $("timeline-state").textContent;
   const marks = () => [...document.querySelectorAll("#timeline-state mark")].map((mark) => mark.textContent);
 

@@ -191,10 +191,11 @@ func attempt(task func() error) (failure *Error) {
 		}
 	}()
 	if err := task(); err != nil {
-		log.Println(err)
 		if !errors.As(err, &failure) {
 			failure = &Error{13, err.Error()}
+			err = failure
 		}
+		log.Println(err)
 	}
 	return failure
 }

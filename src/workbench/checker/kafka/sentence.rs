@@ -123,6 +123,16 @@ impl<'a> Describer<'a> {
 
     /// The end of the sentence about two successive messages that are not neighbours in the log.
     fn wrong_order(&self, kind: Kind, case: &Case) -> String {
+        // A repeated message has the index of its last offset, but the client can have polled it at its first offset.
+        for message in [case.other.message, case.witness.message].into_iter().flatten() {
+            let facts = self.logs.facts(message);
+            if facts.first_index != facts.last_index && case.other.message != case.witness.message {
+                let value = self.history.value(message);
+                let offset = self.logs.last_offset(message).unwrap_or_default();
+                return format!(", which is out of order because {value} has {offset} as its second offset");
+            }
+        }
+
         match kind {
             Kind::SkipInPoll => format!(", without {}", self.skipped_text(case)),
             Kind::Skip => format!(": it skipped {}", self.skipped_text(case)),
@@ -132,16 +142,6 @@ impl<'a> Describer<'a> {
 
     /// Describes the messages between the two messages of a case: `3 at offset 7`, or `3 at offset 7 and 2 more`.
     fn skipped_text(&self, case: &Case) -> String {
-        // A repeated message has the index of its last offset, but the client can have polled it at its first offset.
-        for message in [case.other.message, case.witness.message].into_iter().flatten() {
-            let facts = self.logs.facts(message);
-            if facts.first_index != facts.last_index {
-                let value = self.history.value(message);
-                let offset = self.logs.last_offset(message).unwrap_or_default();
-                return format!("the messages before {value} at offset {offset}, which is its second offset");
-            }
-        }
-
         let Some(skipped) = self.skipped(case) else { return "?".to_owned() };
         let value = self.history.value(self.logs.message_at(skipped.start));
         let offset = self.logs.offset_at(skipped.start);

@@ -26,8 +26,9 @@ const VALUE_MAX: usize = 1_000;
 pub(crate) enum Update<'a> {
     /// The text after `state!`.
     Fields(&'a str),
-    /// The process has ended or starts again. In real time, the last lines of a process can arrive between the two.
-    Clear,
+    Kill,
+    /// The process starts again.
+    Restart,
     /// Lines of the node's stderr are missing from here on.
     Gap,
 }
@@ -39,7 +40,7 @@ impl<'a> Update<'a> {
 
     pub(crate) fn of_note(note: &str) -> Option<Self> {
         match note {
-            DISK_EXIT_NOTE => Some(Self::Clear),
+            DISK_EXIT_NOTE => Some(Self::Restart),
             _ => note.starts_with(STDERR_GAP_NOTE).then_some(Self::Gap),
         }
     }
@@ -57,7 +58,9 @@ pub(crate) fn for_each_update<'a>(
         EventKind::FaultStart { fault } | EventKind::FaultEnd { fault } => {
             let window = &world.faults()[fault];
             if window.fault.kills() {
-                window.nodes.iter().for_each(|&node| update(node, Update::Clear));
+                let found =
+                    if event == (EventKind::FaultStart { fault }) { Update::Kill } else { Update::Restart };
+                window.nodes.iter().for_each(|&node| update(node, found));
             }
             return;
         }
@@ -100,6 +103,7 @@ impl Omission {
 pub(crate) struct State {
     /// The keys in the order of their first values.
     fields: Vec<(String, String)>,
+    pub(crate) is_killed: bool,
     pub(crate) omissions: BTreeSet<Omission>,
 }
 
@@ -107,8 +111,11 @@ impl State {
     /// Applies an update. Calls `on_change` with each key that gets another value, and with that value.
     pub(crate) fn apply(&mut self, update: Update<'_>, on_change: impl FnMut(&str, &str)) {
         match update {
+            // In real time, the last lines of a process can arrive after its kill.
+            Update::Fields(_) if self.is_killed => {}
             Update::Fields(text) => self.merge(text, on_change),
-            Update::Clear => {
+            Update::Kill | Update::Restart => {
+                self.is_killed = matches!(update, Update::Kill);
                 self.fields.clear();
                 self.omissions.retain(|omission| *omission == Omission::Gap);
             }
@@ -116,9 +123,9 @@ impl State {
         }
     }
 
-    fn merge(&mut self, mut text: &str, mut on_change: impl FnMut(&str, &str)) {
-        while let Some((key, value, rest)) = syntax::split_field(text) {
-            text = rest;
+    fn merge(&mut self, text: &str, mut on_change: impl FnMut(&str, &str)) {
+        let mut fields = syntax::Fields::new(text);
+        for (key, value) in &mut fields {
             let short = beginning(value, VALUE_MAX);
             match self.set(key, &short) {
                 Ok(true) => on_change(key, &short),
@@ -127,7 +134,7 @@ impl State {
             }
             self.omissions.extend((short != value).then_some(Omission::LongValue));
         }
-        self.omissions.extend((!text.is_empty()).then_some(Omission::Syntax));
+        self.omissions.extend((!fields.rest.is_empty()).then_some(Omission::Syntax));
     }
 
     /// Returns whether the value has changed.
@@ -155,7 +162,8 @@ impl State {
     /// Returns `role=leader term=3`, with at most `value_max` characters of each value, and the notes of the omissions.
     pub(crate) fn describe(&self, value_max: usize) -> String {
         let fields = self.fields().map(|(key, value)| format!("{key}={}", beginning(value, value_max)));
-        let none = self.fields.is_empty().then(|| "(no state)".to_owned());
+        let none =
+            self.fields.is_empty().then(|| if self.is_killed { "(killed)" } else { "(no state)" }.to_owned());
         let notes = self.omissions.iter().map(|omission| format!("({})", omission.note()));
         fields.chain(none).chain(notes).collect::<Vec<_>>().join(" ")
     }
@@ -204,7 +212,11 @@ mod tests {
     fn a_kill_clears_all_but_a_gap() {
         let mut state = state(&["a=1", "?"]);
         state.apply(Update::Gap, |_, _| {});
-        state.apply(Update::Clear, |_, _| {});
-        assert_eq!(state.describe(1), format!("(no state) ({})", Omission::Gap.note()));
+        for (update, text) in
+            [(Update::Kill, "killed"), (Update::Fields("a=2"), "killed"), (Update::Restart, "no state")]
+        {
+            state.apply(update, |_, _| {});
+            assert_eq!(state.describe(1), format!("({text}) ({})", Omission::Gap.note()));
+        }
     }
 }

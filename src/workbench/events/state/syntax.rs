@@ -9,16 +9,38 @@ pub(crate) fn fields(line: &str) -> Option<&str> {
     (rest.is_empty() || rest.starts_with(char::is_whitespace)).then(|| rest.trim())
 }
 
-/// Splits `key=value` from the start of a text. Returns the key, the value and the rest.
+/// The keys and values of a text such as `role=leader term=3`.
 ///
 /// A value ends before the next `key=` that follows a space. A value in quotes or brackets does not end before these close.
-pub(super) fn split_field(text: &str) -> Option<(&str, &str, &str)> {
-    let (key, rest) = split_key(text)?;
-    let enclosed = enclosed_length(rest).unwrap_or(0);
+pub(super) struct Fields<'a> {
+    /// The text that is not read yet. If it is not empty at the end, it has no key.
+    pub(super) rest: &'a str,
+    /// Whether a quote or bracket did not close. Later ones are not followed, which would take quadratic time.
+    has_unclosed: bool,
+}
 
-    let mut spaces = rest[enclosed..].match_indices([' ', '\t']).map(|(at, _)| enclosed + at);
-    let end = spaces.find(|&at| split_key(&rest[at + 1..]).is_some()).unwrap_or(rest.len());
-    Some((key, unquoted(rest[..end].trim()), rest[end..].trim_start()))
+impl<'a> Fields<'a> {
+    pub(super) const fn new(text: &'a str) -> Self {
+        Self { rest: text, has_unclosed: false }
+    }
+}
+
+impl<'a> Iterator for Fields<'a> {
+    type Item = (&'a str, &'a str);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let (key, rest) = split_key(self.rest)?;
+        let mut enclosed = 0;
+        if rest.starts_with(['"', '[', '{', '(']) && !self.has_unclosed {
+            enclosed = enclosed_length(rest).unwrap_or(0);
+            self.has_unclosed = enclosed == 0;
+        }
+
+        let mut spaces = rest[enclosed..].match_indices([' ', '\t']).map(|(at, _)| enclosed + at);
+        let end = spaces.find(|&at| split_key(&rest[at + 1..]).is_some()).unwrap_or(rest.len());
+        self.rest = rest[end..].trim_start();
+        Some((key, unquoted(rest[..end].trim())))
+    }
 }
 
 fn split_key(text: &str) -> Option<(&str, &str)> {
@@ -41,7 +63,7 @@ fn enclosed_length(text: &str) -> Option<usize> {
             _ => {}
         }
         if depth == 0 && !is_in_string {
-            return (at > 0).then_some(at + 1);
+            return Some(at + 1);
         }
     }
     None
@@ -63,13 +85,8 @@ fn is_json(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn parse(mut text: &str) -> Vec<(&str, &str)> {
-        let mut pairs = Vec::new();
-        while let Some((key, value, rest)) = split_field(text) {
-            pairs.push((key, value));
-            text = rest;
-        }
-        pairs
+    fn parse(text: &str) -> Vec<(&str, &str)> {
+        Fields::new(text).collect()
     }
 
     #[test]

@@ -33,14 +33,17 @@ pub(super) fn write_changes(events: &[Event<'_>], world: &World, out: &mut Vec<u
                 write_change(event, node, key, value, out);
             };
             let state = states.entry(node).or_default();
-            let mut noted = state.omissions.len();
-            if matches!(update, Update::Clear) {
+            let mut known = state.omissions.len();
+            if matches!(update, Update::Kill | Update::Restart) {
                 write(None, "");
-                noted = 0;
+                known = 0;
+            }
+            if matches!(update, Update::Kill) {
+                write(Some(""), "killed");
             }
 
             state.apply(update, |key, value| write(Some(key), value));
-            if state.omissions.len() > noted {
+            if state.omissions.len() > known {
                 let notes: Vec<_> = state.omissions.iter().map(|omission| omission.note()).collect();
                 write(Some(""), &notes.join("; "));
             }

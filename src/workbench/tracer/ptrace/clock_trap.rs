@@ -14,7 +14,8 @@ static IS_ALLOWED: AtomicBool = AtomicBool::new(false);
 #[cfg(feature = "cli")]
 pub(crate) fn allow_clock_trap() {
     // A preloaded library can replace the allocator.
-    let has_only_own_code = std::env::var_os("LD_PRELOAD").is_none_or(|libraries| libraries.is_empty());
+    let has_only_own_code = std::env::var_os("LD_PRELOAD").is_none_or(|libraries| libraries.is_empty())
+        && !std::path::Path::new("/etc/ld.so.preload").exists();
     IS_ALLOWED.store(cfg!(target_arch = "x86_64") && has_only_own_code, Ordering::Relaxed);
 }
 

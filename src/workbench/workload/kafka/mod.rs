@@ -190,7 +190,8 @@ impl Finding for kafka::KafkaResults {
 
     /// An operation has the same index in the checker's input as in the history.
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
-        let first = self.anomalies.values().flat_map(|findings| findings.listed.iter().take(3));
+        // The other kinds are often consequences of the first one.
+        let first = self.anomalies.values().take(1).flat_map(|findings| findings.listed.iter().take(3));
         // The send of a missing message is correct, but a poll without the message is not.
         let wrong = |anomaly: &kafka::Anomaly| match &anomaly.cause {
             Some(Cause::Missed { send, polls, .. }) if *send == anomaly.operation => {

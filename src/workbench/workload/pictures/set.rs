@@ -184,7 +184,7 @@ mod tests {
         };
 
         let svg = draw(&results, &[read], &names).unwrap().svg;
-        for text in [">&lt;e&gt;, from line 7 on<", ">line 9<", ">none<"] {
+        for text in [">&lt;e&gt;, from line 7 on<", ">line 9<", ">missing<"] {
             assert!(svg.contains(text), "{text} is not in {svg}");
         }
     }
@@ -216,6 +216,6 @@ mod tests {
             .collect();
 
         let svg = draw(&results, &history, &names).unwrap().svg;
-        assert_eq!([PRESENT, ">none<"].map(|text| svg.matches(text).count()), [1, 2], "{svg}");
+        assert_eq!([PRESENT, ">missing<"].map(|text| svg.matches(text).count()), [1, 2], "{svg}");
     }
 }

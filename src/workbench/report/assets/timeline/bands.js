@@ -9,7 +9,7 @@ const ROLES = ["follower", "candidate", "leader"];
 
 const faultsInView = () => data.faults.filter((fault) => fault.from <= to && (fault.to ?? last) >= from);
 
-// Returns the lane, the colour and the label of each node that a partition cuts off from others. Each side has its own colour.
+// Returns the lane, the colour and the label of each node that a partition cuts off from others. Four colours tell the sides apart.
 /** @param {Fault} fault */
 const sidesOf = (fault) => {
   const sides = [""];
@@ -17,8 +17,8 @@ const sidesOf = (fault) => {
     const senders = new Set(fault.cuts.flatMap(([senders, receivers]) => (receivers.includes(node) ? senders : [])));
     const names = data.nodes.filter((_, sender) => senders.has(sender)).join(",");
     if (!sides.includes(names)) sides.push(names);
-    const colour = [colours.ok, colours.fail][sides.indexOf(names) % 2];
-    return names ? [{ lane: nodeLanes[node], colour, text: "receives nothing from " + names }] : [];
+    const colour = [colours.stderr, colours.fail, colours.ok, colours.info][sides.indexOf(names) % 4];
+    return names ? [{ lane: nodeLanes[node], colour, text: "cut from " + names }] : [];
   });
 };
 

@@ -27,15 +27,16 @@ const valuesOf = (operation) => {
 /** @param {Operation} operation */
 const exchangedFor = (operation) => {
   const { client, invoked, completed } = operation, node = data.nodes[operation.node];
-  // The calls of the node belong to this operation if the node has no other operation at the same time.
-  const isAlone = !operations.some((other) =>
+  // The calls of the node belong to this operation if the node has no other operation at the same time. For a wrong
+  // operation, a call too many is better than a missing one.
+  const hasCalls = wrong.has(operation.index) || !operations.some((other) =>
     other !== operation && other.node === operation.node && other.invoked <= completed && other.completed >= invoked);
 
   const places = [], calls = new Set();
   for (let place = lowerBound(sent, invoked); sent[place] <= completed; place++) {
-    if (!isAlone && !messageLines[place].includes('"' + client + '"')) continue;
+    if (!hasCalls && !messageLines[place].includes('"' + client + '"')) continue;
     const { src, dest, body } = message(place);
-    const isCall = isAlone && src === node && body.msg_id !== undefined && body.in_reply_to === undefined;
+    const isCall = hasCalls && src === node && body.msg_id !== undefined && body.in_reply_to === undefined;
     if (isCall) calls.add(dest + " " + src + " " + body.msg_id);
     if (isCall || src === client || dest === client || calls.has(src + " " + dest + " " + body.in_reply_to)) places.push(place);
   }

@@ -49,7 +49,7 @@ const messagesDetail = (places) => {
   sheet = clamp(sheet, 0, sheets - 1);
   const rows = places.slice(sheet * SHEET, (sheet + 1) * SHEET).map(messageRow);
   const parts = [
-    element("p", { class: "note" }, counted(places.length, "message") + " caused by it or with its value"),
+    element("p", { class: "note" }, counted(places.length, "message") + ": its own, the calls of its node meanwhile, and those with its value"),
     element("div", { class: "wide" }, element("table", {}, element("tbody", {}, ...rows))),
   ];
   if (sheets === 1) return parts;

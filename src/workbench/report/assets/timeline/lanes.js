@@ -1,7 +1,7 @@
 // The lanes of the timeline: clients first, then nodes, then services. Lengths are in pixels.
 
 const AXIS = 22, GAP = 10, LABEL = 64;
-const CLIENT_HEIGHT = 20, NODE_HEIGHT = stateKeys.size ? 38 : 28;
+const CLIENT_HEIGHT = 20, NODE_HEIGHT = stateKeys.size || data.nodes.length <= 5 ? 38 : 28;
 // If the lanes need more, those without a part in the selection become thin, so that all are visible at once.
 const LANES_HEIGHT = 400;
 const THIN_LANES_HEIGHT_MIN = 80;
