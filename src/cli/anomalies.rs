@@ -16,7 +16,7 @@ struct Row {
     section: &'static str,
     header: &'static str,
     line: &'static str,
-    /// The paragraph on causes, in a section whose table has none.
+    /// The list of causes, in a section whose table has none.
     causes: Option<&'static str>,
 }
 
@@ -34,7 +34,7 @@ fn cells(line: &str) -> impl Iterator<Item = &str> {
 fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for section in VERDICTS.split("\n## ") {
-        let causes = section.split("\n\n").find(|paragraph| paragraph.starts_with("Usual causes"));
+        let causes = section.split_once("Usual causes:\n").map(|(_, list)| list);
         let mut table = section.lines().skip_while(|line| !line.starts_with(HEADER));
         let (Some(section), Some(header)) = (section.lines().next(), table.next()) else { continue };
         let lines = table.skip(1).take_while(|line| line.starts_with('|'));
@@ -69,7 +69,15 @@ pub(super) fn help(name: &str) -> Option<String> {
                     .map(|(what, text)| format!("  {what}: {text}")),
             );
             lines.extend(with_suffix.map(|(suffix, meaning)| format!("  {suffix}: {meaning}")));
-            lines.extend(row.causes.map(|causes| format!("  {}", causes.trim().replace('\n', " "))));
+            // Each item of the list begins with its anomalies.
+            let names =
+                row.names().chain(with_suffix.map(|(suffix, _)| suffix)).map(|name| format!("`{name}`"));
+            let names: Vec<_> = names.collect();
+            let causes = row.causes.into_iter().flat_map(|causes| causes.lines().skip(1));
+            let causes = causes.filter(|cause| names.iter().any(|name| cause.contains(name)));
+            lines.extend(
+                causes.filter_map(|cause| Some(format!("  usual cause: {}", cause.split_once(": ")?.1))),
+            );
         }
     }
     (!lines.is_empty()).then(|| lines.join("\n") + "\n\nSee also: help verdicts\n")
@@ -86,6 +94,7 @@ mod tests {
         assert!(names.iter().all(|name| help(name).is_some()));
         assert!(Kind::ALL.iter().all(|kind| names.iter().any(|name| name == kind.name())));
         assert_eq!(help("verdict"), None);
+        assert_eq!(help("G2-item-realtime").unwrap().matches("usual cause: ").count(), 2);
 
         let text = help("G1c-realtime").unwrap();
         assert!(

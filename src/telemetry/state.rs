@@ -29,6 +29,7 @@ macro_rules! state {
 }
 
 /// The path for the modules of this crate, which import from files and not from the root.
+#[cfg(feature = "serde")]
 pub(crate) use state;
 
 /// A line of [`state!`](crate::state).

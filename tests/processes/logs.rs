@@ -323,10 +323,27 @@ fn the_events_during_an_operation_are_those_of_its_node_and_its_drops() {
     let events = tested.events(&format!("--during {}", invocation["operation"]));
 
     assert_eq!(events[0], *invocation);
-    let completion = events.iter().rfind(|event| event["event"] != "drop").unwrap();
-    assert!(completion["operation"] == invocation["operation"] && completion["event"] != "invoke");
-    let node = &invocation["node"];
-    let (drops, others): (Vec<&Value>, Vec<_>) = events.iter().partition(|event| event["event"] == "drop");
-    assert!(drops.iter().any(|event| event["src"] == *node));
-    assert!(others.iter().all(|event| event["node"] == *node || event["node"].is_null()));
+    let is_own = |event: &&Value| event["operation"] == invocation["operation"];
+    assert_eq!(events.iter().filter(is_own).count(), 2);
+    assert!(events.iter().any(|event| event["event"] == "drop" && event["src"] == invocation["node"]));
+    assert!(events.iter().all(|event| event["operation"].is_null() || event["node"] == invocation["node"]));
+}
+
+#[test]
+fn the_events_during_a_forwarded_operation_have_the_reaction_of_the_leader() {
+    let tested = Tested(folder("forwarded"));
+    let mut test = messenger(&["test", "-w", "lin-kv", "--node", "raft", "--seed", "1"]);
+    test.args(LOSSY.split(' '));
+    tested.run(test);
+
+    let all = tested.events("");
+    let forward =
+        all.iter().rposition(|event| event["event"] == "send" && event["type"] == "forward").unwrap();
+    let is_invocation = |event: &&Value| event["event"] == "invoke" && event["node"] == all[forward]["node"];
+    let operation = &all[..forward].iter().rfind(is_invocation).unwrap()["operation"];
+    let events = tested.events(&format!("--during {operation}"));
+    assert!(
+        events.iter().any(|event| event["event"] == "receive" && event["type"] == "forward"),
+        "{events:?}"
+    );
 }

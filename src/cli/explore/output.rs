@@ -101,7 +101,8 @@ impl Observer for Output<'_> {
         }
         // A scheduler can kill a long search at any time, and its results must not be lost then.
         let mut summarized = self.summarized.lock().expect("no thread panicked");
-        if seed.is_new_failure || summarized.elapsed() >= SUMMARY_INTERVAL {
+        let is_due = summarized.elapsed() >= SUMMARY_INTERVAL && summary::is_replaced(self.args);
+        if seed.is_new_failure || is_due {
             *summarized = Instant::now();
             summary::write(self.args, findings, Stage::Running)?;
         }

@@ -62,6 +62,13 @@ pub(super) fn write(args: &ExploreArgs, findings: &Findings, stage: Stage<'_>) -
     replace(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
 }
 
+/// Whether `--summary` names a regular file, so that a further write only replaces it.
+pub(super) fn is_replaced(args: &ExploreArgs) -> bool {
+    args.summary
+        .as_ref()
+        .is_some_and(|path| fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file()))
+}
+
 /// Replaces a file in one step, so that it is complete whenever the process is killed.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     // A rename would replace a link or a device, such as /dev/stdout, and not write to it.

@@ -22,6 +22,15 @@ use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::text::format::with_path;
 
+/// Programs whose first argument is a script, with the extensions of such scripts.
+const INTERPRETERS: [(&str, &[&str]); 5] = [
+    ("python", &["py"]),
+    ("pypy", &["py"]),
+    ("node", &["js", "cjs", "mjs"]),
+    ("ruby", &["rb"]),
+    ("java", &["java"]),
+];
+
 /// What all tasks of a grade share.
 pub(super) struct Grader<'a> {
     pub(super) args: &'a GradeArgs,
@@ -112,11 +121,11 @@ impl Attempt<'_> {
 
     /// Returns the script in `--bin python3 -- node.py`.
     fn script(&self) -> Option<&Path> {
+        let name = self.program.as_ref()?.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
         let first = Path::new(self.grader.args.args.first()?);
         let is_option = first.as_os_str().as_encoded_bytes().starts_with(b"-");
-        let is_script =
-            ["py", "js", "cjs", "mjs", "rb", "exs", "java"].contains(&first.extension()?.to_str()?);
-        (is_script && !is_option).then_some(first)
+        let extensions = INTERPRETERS.iter().find(|(known, _)| *known == name)?.1;
+        (!is_option && extensions.contains(&first.extension()?.to_str()?)).then_some(first)
     }
 
     /// Returns a command that runs in the submission's folder.

@@ -141,7 +141,9 @@ fn operations(log: &Log, option: &str, target: Target) -> io::Result<Vec<usize>>
         Target::Number(number) if number < count => return Ok(vec![number]),
         Target::Number(number) => format!("{option} {number}: the list has {listed}, numbered from 0"),
         Target::Wrong if log.wrong.is_empty() => {
-            format!("{option} wrong: this report names no wrong operation; `--type operation` lists all")
+            format!(
+                "{option} wrong: this report names no wrong operation; `--type operation` lists all, and `--type note` the protocol errors"
+            )
         }
         Target::Wrong if log.wrong.iter().all(|&number| number >= count) => {
             format!("{option} wrong: the list has only the first {listed}; reduce the test with `explore`")

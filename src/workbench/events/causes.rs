@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::Log;
 use super::record::{Kind, Record};
+use crate::workbench::environment::journal::Address;
 
 /// Returns these operations and the events that can have affected them: those that happened before, in Lamport's sense.
 ///
@@ -37,25 +38,38 @@ pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a R
     records
 }
 
-/// Returns these operations, and the events of their nodes while they are open, with the drops of the nodes' messages.
+/// Time after the arrival of a message in which the events of its receiver count as the reaction.
+const REACTION_US: u64 = 1_000;
+
+/// Returns these operations, and the events of their nodes while they are open. For each message that such a node sends, it
+/// adds the drop, or the arrival at another node with the reaction of that node.
 pub(crate) fn during_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a Record> {
     let mut open = BTreeMap::new();
     let mut sent = BTreeSet::new();
+    let mut reactions = BTreeMap::new();
     let mut records = Vec::new();
     for record in &log.records {
+        let node = record.node.as_deref();
         let target = record.operation.filter(|number| operations.contains(number));
         if target.is_some() && record.event == Kind::Invoke {
-            open.insert(target, record.node.as_deref());
+            open.insert(target, node);
         }
 
-        let is_of_node = open.values().any(|&node| record.node.is_none() || record.node.as_deref() == node);
+        let is_of_node = open.values().any(|&own| node.is_none() || node == own);
         if is_of_node && record.event == Kind::Send {
             sent.insert(record.message);
         }
-        if is_of_node || (record.event == Kind::Drop && sent.contains(&record.message)) {
-            records.push(record);
+        let is_sent = sent.contains(&record.message);
+        let is_at_node = node.and_then(Address::parse).is_some_and(|address| address.node().is_some());
+        if is_sent && is_at_node && record.event == Kind::Receive && !open.is_empty() {
+            reactions.insert(node, record.time_us.map(|time| time.saturating_add(REACTION_US)));
         }
 
+        let is_reaction =
+            record.operation.is_none() && reactions.get(&node).is_some_and(|end| record.time_us <= *end);
+        if is_of_node || is_reaction || (is_sent && record.event == Kind::Drop) {
+            records.push(record);
+        }
         if record.event != Kind::Invoke {
             open.remove(&target);
         }

@@ -3,6 +3,9 @@
 /// Maximum callers in a place. The innermost frames are often helpers, such as those that write a response.
 const CALLERS_MAX: usize = 2;
 
+/// Maximum further lines of the text of an error.
+const TEXT_LINES_MAX: usize = 8;
+
 /// Whether a line is neither empty nor indented.
 pub(crate) fn is_plain(line: &str) -> bool {
     line.starts_with(|c: char| !c.is_whitespace())
@@ -52,9 +55,16 @@ pub(crate) struct Excerpt<'a> {
 }
 
 impl<'a> Excerpt<'a> {
-    /// Whether the line ends a traceback of Python, or has frames of JavaScript or the JVM below it.
-    pub(crate) fn has_trace(self) -> bool {
-        is_plain(self.line) && (self.python_frames().next().is_some() || self.frames_below().next().is_some())
+    /// Whether the line names an exception. The trace identifies one with an unusual name.
+    pub(crate) fn is_exception(self) -> bool {
+        let Self { before, line, after } = self;
+        let is_heading = line.starts_with("Exception ") && line.ends_with(':');
+        let above_frames = before.iter().rfind(|line| !line.starts_with(' '));
+        let ends_traceback =
+            above_frames.is_some_and(|line| line.starts_with("Traceback (most recent call last)"));
+        let has_frames = after.first().is_some_and(|line| is_frame(line))
+            && (line.contains("Error") || line.contains("Exception"));
+        is_plain(line) && !is_heading && (names_error(line) || ends_traceback || has_frames)
     }
 
     /// Whether Python has raised another exception while it handled this one.
@@ -88,8 +98,11 @@ impl<'a> Excerpt<'a> {
         trace.filter_map(|line| python_frame(line))
     }
 
+    /// The text of an error can have several lines, so its frames need not follow at once.
     fn frames_below(self) -> impl Iterator<Item = Frame<'a>> {
-        self.after.iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line))
+        let text =
+            self.after.iter().take(TEXT_LINES_MAX).take_while(|line| !is_frame(line) && !names_error(line));
+        self.after[text.count()..].iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line))
     }
 
     /// Returns the place that Ruby and Rust print in the line of the error.

@@ -1,11 +1,10 @@
 //! Finds the reasons for the verdict among the results of a test.
 
-use super::logged::Logged;
+use super::logged::{Deadlines, Logged};
 use super::reason::{self, Purpose, Reason};
 use super::{Results, effects, faults, silence};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
-use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
 use crate::workbench::world::World;
@@ -31,8 +30,7 @@ impl Results {
             self.accept_short_plan(world);
         }
         if self.verdict != Verdict::Valid {
-            let wrong = self.offending(world.history()).first().and_then(|&index| world.history().get(index));
-            self.logged = Logged::of(world, |node| self.end_of_causes(node, wrong), &self.names);
+            self.logged = Logged::of(world, self.deadlines(world), &self.names);
         }
         if self.verdict == Verdict::Invalid {
             self.losses = faults::losses(world);
@@ -44,15 +42,20 @@ impl Results {
         }
     }
 
-    /// Returns the time up to which an error on a node's stderr can be the cause of the first reason, if it can be at all.
-    ///
-    /// `wrong` is the operation that this reason is about.
-    fn end_of_causes(&self, node: usize, wrong: Option<&Invocation>) -> Option<Instant> {
+    /// Returns how late an error on stderr can be the cause of the first reason, if it can be at all.
+    fn deadlines(&self, world: &World) -> Option<Deadlines> {
+        let history = world.history();
+        let until = |at| Some(Deadlines { bug: at, other: at });
         match self.reasons.first()? {
-            // The errors of other nodes after the first request without a response are consequences.
-            Reason::Unresponsive if wrong?.node != node => Some(wrong?.interval.invoked),
-            Reason::Anomaly | Reason::Unresponsive => {
-                Some(wrong.map_or(Instant::END, |wrong| wrong.interval.completed))
+            Reason::Anomaly => {
+                let witnesses =
+                    self.finding.first_witnesses(history).into_iter().filter_map(|index| history.get(index));
+                until(witnesses.map(|witness| witness.interval.completed).max().unwrap_or(Instant::END))
+            }
+            // The timeouts that other nodes log from the first request without a response on are consequences.
+            Reason::Unresponsive => {
+                let interval = history[self.silent.first()?.first_timeout(history)?].interval;
+                Some(Deadlines { bug: interval.completed, other: interval.invoked })
             }
             Reason::NoRecovery
             | Reason::Unsupported(_)
@@ -60,7 +63,7 @@ impl Results {
             | Reason::NothingChecked
             | Reason::NoSuccess(_)
             | Reason::NotObserved(_)
-            | Reason::Unavailable => Some(Instant::END),
+            | Reason::Unavailable => until(Instant::END),
             Reason::Ended(_)
             | Reason::ProtocolError
             | Reason::Undecided

@@ -10,7 +10,7 @@ use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::Names;
 use crate::workbench::text::format::counted;
 use crate::workbench::text::pattern::pattern;
-use crate::workbench::text::stack_trace::{Excerpt, names_error};
+use crate::workbench::text::stack_trace::Excerpt;
 use crate::workbench::world::World;
 
 /// Maximum number of errors that are described.
@@ -44,9 +44,16 @@ pub(crate) struct LoggedCause {
     pub(crate) sentence: String,
 }
 
+/// The times up to which an error of each [`Class`] can be the cause of the verdict.
+#[derive(Clone, Copy)]
+pub(super) struct Deadlines {
+    pub(super) bug: Instant,
+    pub(super) other: Instant,
+}
+
 impl Logged {
-    /// `until` returns the time up to which an error of a node can be the cause of the verdict, if it can be at all.
-    pub(super) fn of(world: &World, until: impl Fn(usize) -> Option<Instant>, names: &Names) -> Self {
+    /// Without `deadlines`, no error can be the cause of the verdict.
+    pub(super) fn of(world: &World, deadlines: Option<Deadlines>, names: &Names) -> Self {
         let mut lines = BTreeMap::<usize, Stderr<'_>>::new();
         for (at, node, text) in world.journal().events.stderr_lines() {
             let stderr = lines.entry(node).or_default();
@@ -64,7 +71,10 @@ impl Logged {
         let first_fault = world.faults().iter().map(|window| window.from).min();
         let quiet = world.started()..first_fault.unwrap_or(Instant::END);
         let can_be_cause = |Group { first, .. }: &Group| {
-            (first.class == Class::Bug || quiet.contains(&first.at)) && Some(first.at) <= until(first.node)
+            deadlines.is_some_and(|Deadlines { bug, other }| match first.class {
+                Class::Bug => first.at <= bug,
+                Class::Other => first.at <= other && quiet.contains(&first.at),
+            })
         };
 
         let mut groups = group(&lines);
@@ -95,15 +105,10 @@ impl Stderr<'_> {
                 line: without_date(self.lines[line]).trim_end(),
                 after: &self.lines[line + 1..self.lines.len().min(line + 1 + TRACE_MAX)],
             };
-            let class = classify(excerpt)?;
-            Some(Error {
-                node,
-                at: self.times[line],
-                line,
-                class,
-                text: text(excerpt),
-                place: excerpt.place(),
-            })
+            let is_exception = excerpt.is_exception() && !excerpt.is_handled();
+            let place = is_exception.then(|| excerpt.place()).flatten();
+            let class = classify(excerpt.line, is_exception, place.is_some())?;
+            Some(Error { node, at: self.times[line], line, class, is_exception, text: text(excerpt), place })
         })
     }
 }
@@ -123,32 +128,28 @@ struct Error {
     /// The index of the line in the stderr of the node.
     line: usize,
     class: Class,
+    is_exception: bool,
     text: String,
     /// The file and line of an exception.
     place: Option<String>,
 }
 
 /// Returns the class of a line that reports an error.
-fn classify(excerpt: Excerpt<'_>) -> Option<Class> {
-    let line = excerpt.line;
-    if excerpt.has_trace() {
-        return (!excerpt.is_handled()).then_some(Class::Bug);
-    }
-
+fn classify(line: &str, is_exception: bool, has_trace: bool) -> Option<Class> {
     let is_own = LOG_PREFIXES.iter().any(|prefix| line.starts_with(prefix));
-    // A line that ends with a colon is a heading, except that of a panic in Rust.
-    let is_exception = names_error(line) && (!line.ends_with(':') || line.contains(" panicked at "));
     if !is_own && !is_exception && !has_error_level(line) {
         return None;
     }
 
-    // Without a trace, an exception can be one that the node has caught and logged.
+    // A fault or another node can cause these. Without a trace, `Error` can also be the first word of a sentence.
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    let may_be_normal = name == "Error" || ["Timeout", "Connect"].iter().any(|word| name.contains(word));
+    let is_of_network = ["Timeout", "Connect"].iter().any(|word| name.contains(word));
     match code(line) {
+        _ if is_of_network => Some(Class::Other),
+        _ if has_trace => Some(Class::Bug),
         Some(code) if is_routine(Some(code)) => is_own.then_some(Class::Other),
         Some(ErrorCode::NOT_SUPPORTED | ErrorCode::MALFORMED_REQUEST | ErrorCode::CRASH) => Some(Class::Bug),
-        _ if is_exception && !may_be_normal => Some(Class::Bug),
+        _ if is_exception && name != "Error" => Some(Class::Bug),
         _ => Some(Class::Other),
     }
 }
@@ -176,19 +177,19 @@ fn without_date(line: &str) -> &str {
 
 /// Whether a line has the level of an error, in one of the usual forms of loggers.
 fn has_error_level(line: &str) -> bool {
-    const STARTS: [&str; 8] =
-        ["error:", "error ", "Error:", "ERROR", "[error]", "fatal:", "FATAL", "[ERROR]"];
     const LEVELS: [&str; 4] = ["[ERROR]", " ERROR ", "level=error", "level=ERROR"];
+
+    let mut words = line.trim_start_matches('[').split([' ', ':', ']']);
+    let is_first = words
+        .next()
+        .is_some_and(|word| ["error", "fatal"].iter().any(|level| word.eq_ignore_ascii_case(level)))
+        && !matches!(words.next(), Some("count" | "rate"));
+    let is_json = line.starts_with('{')
+        && [r#""level":"error""#, r#""level":"ERROR""#].iter().any(|level| line.contains(level));
 
     // A line can go on with a message or a value, which can have any text.
     let head = line.split(['{', '"']).next().unwrap_or_default();
-    let is_count =
-        line.strip_prefix("error ").is_some_and(|rest| rest.starts_with("count") || rest.starts_with("rate"));
-    let is_json = line.starts_with('{')
-        && ["error", "ERROR"].iter().any(|level| line.contains(&format!(r#""level":"{level}""#)));
-    (STARTS.iter().any(|start| line.starts_with(start)) && !is_count)
-        || (!line.starts_with("state!") && LEVELS.iter().any(|level| head.contains(level)))
-        || is_json
+    is_first || is_json || (!line.starts_with("state!") && LEVELS.iter().any(|level| head.contains(level)))
 }
 
 /// Returns the code in `error 10: gossip is not supported`, as the starters and this crate log it.
@@ -199,11 +200,9 @@ fn code(line: &str) -> Option<ErrorCode> {
 
 /// Returns the last exception of a node, if it explains why the node has exited or has not responded to `init`.
 fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
-    let error = stderr.errors(failure.node).rfind(|error| error.class == Class::Bug)?;
-    // The starters log an error of the protocol, and go on.
-    let is_fatal = code(&error.text).is_none() || error.place.is_some();
+    let error = stderr.errors(failure.node).rfind(|error| error.is_exception || error.class == Class::Bug)?;
     let explains = match failure.kind {
-        FailureKind::Crash => is_fatal && error.at + EXIT_DELAY_MAX >= failure.at,
+        FailureKind::Crash => error.is_exception && error.at + EXIT_DELAY_MAX >= failure.at,
         FailureKind::Timeout(_) => true,
         _ => false,
     };
@@ -293,7 +292,17 @@ mod tests {
             ("error 11: not the leader", None),
             ("Error 11: not the leader", None),
             ("TimeoutError: no response from n1, retrying", Some(Class::Other)),
-            ("errors: 0", None),
+            ("Fatal: cannot open the log", Some(Class::Other)),
+            ("error counting votes", Some(Class::Other)),
+            ("panic: error 20: no key\ngoroutine 1 [running]:\nmain.f()\n\t/a/main.go:5", Some(Class::Bug)),
+            ("AssertionError [ERR_ASSERTION]: Expected values to be strictly equal:", Some(Class::Bug)),
+            (
+                "Error: Cannot find module 'a'\nRequire stack:\n- /a.js\n    at f (/a.js:1:2)",
+                Some(Class::Bug),
+            ),
+            ("  File \"a.py\", line 1, in f\nbecame leader", None),
+            ("Trace: became leader\n    at f (/a.js:1:2)", None),
+            ("ERRORS: 0", None),
             ("error count: 0", None),
             (r#"received {"text": "an ERROR here"}"#, None),
             ("state! level=error", None),

@@ -246,6 +246,11 @@ pub trait Finding: fmt::Debug {
         self.anomalies().into_iter().next()
     }
 
+    /// The indices of the operations that together are the anomaly of the first sentence.
+    fn first_witnesses(&self, history: &[Invocation]) -> Vec<usize> {
+        self.offending(history).into_iter().take(1).collect()
+    }
+
     /// The weakest consistency models that are violated. Jepsen calls them `not`.
     fn refuted(&self) -> Vec<String> {
         Vec::new()

@@ -483,6 +483,10 @@ impl Finding for IsolationResults {
         self.simplest().map(|(finding, _)| finding.anomaly.name().to_owned())
     }
 
+    fn first_witnesses(&self, history: &[Invocation]) -> Vec<usize> {
+        self.offending(history)
+    }
+
     fn refuted(&self) -> Vec<String> {
         self.refuted.not.iter().map(ToString::to_string).collect()
     }

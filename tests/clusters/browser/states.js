@@ -20,7 +20,10 @@ const checkStates = async () => {
   // The lanes have the colours of the roles, or of any other key.
   const canvas = /** @type {HTMLCanvasElement} */ ($("timeline-canvas"));
   const hasColour = (colour) => {
-    const pixels = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height).data;
+    // A second read of one canvas makes the browser print a warning.
+    const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d");
+    copy.drawImage(canvas, 0, 0);
+    const pixels = copy.getImageData(0, 0, canvas.width, canvas.height).data;
     return new Uint32Array(pixels.buffer).includes(colour);
   };
   const LEADER = 0xffacef86;

@@ -126,10 +126,15 @@ impl<'a> Describer<'a> {
         // A repeated message has the index of its last offset, but the client can have polled it at its first offset.
         for message in [case.other.message, case.witness.message].into_iter().flatten() {
             let facts = self.logs.facts(message);
-            if facts.first_index != facts.last_index && case.other.message != case.witness.message {
+            if facts.first_index != facts.last_index
+                && case.other.message != case.witness.message
+                && case.other.offset < case.witness.offset
+            {
                 let value = self.history.value(message);
                 let offset = self.logs.last_offset(message).unwrap_or_default();
-                return format!(", which is out of order because {value} has {offset} as its second offset");
+                return format!(
+                    ": the order is ambiguous, because {value} has {offset} as its second offset"
+                );
             }
         }
 

@@ -73,7 +73,7 @@ impl MutexResults {
         if operation.completion == Completion::Ok {
             format!("{client} {verb} {lock} ({invoked} to {})", names.time(operation.interval.completed))
         } else {
-            format!("{client} {verb} {lock} ({invoked}, no response)")
+            format!("{client} {verb} {lock} ({invoked}, indeterminate)")
         }
     }
 }

@@ -84,7 +84,7 @@ impl RegisterOperation {
                 format!("{client} {action} ({invoked} to {})", names.time(self.interval.completed))
             }
             Completion::Fail => format!("{client} {action} ({invoked}, failed)"),
-            Completion::Info => format!("{client} {action} ({invoked}, no response)"),
+            Completion::Info => format!("{client} {action} ({invoked}, indeterminate)"),
         }
     }
 }

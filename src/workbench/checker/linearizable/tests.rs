@@ -149,7 +149,7 @@ fn a_sentence_has_at_most_eight_values() {
 
 #[test]
 fn an_operation_is_displayed_with_default_names() {
-    assert_eq!(indeterminate(write(4, 2_000, 3_000)).to_string(), "c8 wrote 4 (0.002 s, no response)");
+    assert_eq!(indeterminate(write(4, 2_000, 3_000)).to_string(), "c8 wrote 4 (0.002 s, indeterminate)");
 }
 
 #[test]

@@ -464,7 +464,7 @@ impl SetFullResults {
     /// With `has_remarks`, the first sentence of each class of anomalies says why Maelstrom does not report it.
     pub(crate) fn sentences(&self, has_remarks: bool) -> Vec<String> {
         let remark = |reason| has_remarks.then_some(reason);
-        let lost = remark("the last read that was invoked shows it");
+        let lost = remark("it checks only the last of the final reads");
         let denied = remark("it ignores refused values");
         let unexpected = remark("it checks only whether added values are present");
 

@@ -192,14 +192,15 @@ impl Finding for kafka::KafkaResults {
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         // The other kinds are often consequences of the first one.
         let first = self.anomalies.values().take(1).flat_map(|findings| findings.listed.iter().take(3));
-        // The send of a missing message is correct, but a poll without the message is not.
         let wrong = |anomaly: &kafka::Anomaly| match &anomaly.cause {
+            // The send of a missing message is correct, but a poll without the message is not.
             Some(Cause::Missed { send, polls, .. }) if *send == anomaly.operation => {
-                *polls.first().unwrap_or(send)
+                vec![*polls.first().unwrap_or(send)]
             }
-            _ => anomaly.operation,
+            Some(Cause::SameOffset { first, again }) => vec![*again, *first],
+            _ => vec![anomaly.operation],
         };
-        first.map(wrong).collect()
+        first.flat_map(wrong).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {

@@ -50,7 +50,7 @@ fn a_skip_to_a_duplicate_names_its_second_offset() {
     let mut script = script();
     script.send(0, "x", 1, 0).send(0, "x", 2, 1).poll(1, "x", &[(0, 1), (1, 2), (2, 2)]);
     let skip = first(&script, Kind::SkipInPoll);
-    assert!(skip.sentence.ends_with(", which is out of order because 2 has 2 as its second offset"));
+    assert!(skip.sentence.ends_with(": the order is ambiguous, because 2 has 2 as its second offset"));
     assert_eq!(skip.cause, None);
 
     let repeated = first(&script, Kind::NonmonotonicInPoll);
