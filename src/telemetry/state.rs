@@ -20,12 +20,14 @@ use crate::json::to_json::ToJson;
 #[macro_export]
 macro_rules! state {
     ($($key:ident $(= $value:expr)?),+ $(,)?) => {
-        if let ::std::option::Option::Some(line) = $crate::telemetry::state::Line::begin() {
-            line$(.field(::std::stringify!($key), &$crate::state!(@value $key $($value)?)))+.write();
+        if let ::std::option::Option::Some(mut line) = $crate::telemetry::state::Line::begin() {
+            $({
+                $(let $key = &$value;)?
+                line.field(::std::stringify!($key), &$key);
+            })+
+            line.write();
         }
     };
-    (@value $key:ident) => { $key };
-    (@value $key:ident $value:expr) => { $value };
 }
 
 /// The path for the modules of this crate, which import from files and not from the root.
@@ -44,8 +46,7 @@ impl Line {
     }
 
     /// Appends a key and its value. A value that JSON cannot represent is `?`.
-    #[must_use]
-    pub fn field(mut self, key: &str, value: &(impl ToJson + ?Sized)) -> Self {
+    pub fn field(&mut self, key: &str, value: &(impl ToJson + ?Sized)) {
         self.0.push(b' ');
         self.0.extend_from_slice(key.trim_start_matches("r#").as_bytes());
         self.0.push(b'=');
@@ -55,7 +56,6 @@ impl Line {
             self.0.truncate(start);
             self.0.push(b'?');
         }
-        self
     }
 
     /// Writes the line to the stderr of the node.

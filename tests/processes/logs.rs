@@ -204,7 +204,7 @@ fn filters_select_events() {
 
     let drops = tested.logs("--type drop");
     assert!(
-        drops.lines().all(|line| line.ends_with("x… (partition n0|n1,n2)")) && !drops.is_empty(),
+        drops.lines().all(|line| line.ends_with("x…} (partition n0|n1,n2)")) && !drops.is_empty(),
         "{drops}"
     );
     assert!(tested.logs("--type drop --full").contains(&"x".repeat(400)));

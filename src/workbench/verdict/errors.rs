@@ -24,7 +24,7 @@ const TEXTS_MAX: usize = 100;
 /// Maximum characters of a text.
 const TEXT_LENGTH_MAX: usize = 200;
 
-/// Number of errors of a group whose requests are looked up.
+/// Maximum errors of a group whose requests are looked up. They are spread over the whole test.
 const SAMPLES_MAX: usize = 50;
 
 /// Maximum messages of a link that are searched for the request of an error.
@@ -42,7 +42,8 @@ pub(crate) struct ErrorLine {
 pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     let entries = journal.entries();
     let mut groups = group(entries);
-    groups.sort_by_key(|group| (is_routine(group.error.code), Reverse(group.count), group.first().id));
+    groups
+        .sort_by_key(|group| (is_routine(group.error.code), Reverse(group.messages.len()), group.first().id));
 
     // Each route and code is listed once before any is listed with a second text.
     let mut ranks = BTreeMap::new();
@@ -56,9 +57,13 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
         is_suspicious: !is_routine(group.error.code),
     };
     let mut notes = Vec::new();
-    if !others.is_empty() {
-        let count = others.iter().map(|group| group.count).sum();
-        notes.push(format!("… and {}", counted(count, "other error")));
+    if let Some(Group { error, .. }) = others.iter().min_by_key(|group| Reverse(group.messages.len())) {
+        let count = counted(others.iter().map(|group| group.messages.len()).sum(), "other error");
+        notes.push(format!(
+            "… and {count}, most often {}: \"{}\"",
+            error.describe_code(),
+            shortened(&error.text)
+        ));
     }
     if !groups.is_empty() && (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
@@ -110,42 +115,37 @@ pub(super) const fn is_routine(code: Option<ErrorCode>) -> bool {
 }
 
 struct Group<'a> {
-    /// The first [`SAMPLES_MAX`] messages.
-    samples: Vec<&'a Entry>,
+    messages: Vec<&'a Entry>,
     /// The error of the first message.
     error: Error,
-    count: usize,
     has_other_texts: bool,
 }
 
 impl<'a> Group<'a> {
     fn new(first: &'a Entry, error: Error) -> Self {
-        Self { samples: vec![first], error, count: 1, has_other_texts: false }
+        Self { messages: vec![first], error, has_other_texts: false }
     }
 
     fn add(&mut self, entry: &'a Entry, error: &Error) {
-        self.count += 1;
         self.has_other_texts |= self.error.text != error.text;
-        if self.samples.len() < SAMPLES_MAX {
-            self.samples.push(entry);
-        }
+        self.messages.push(entry);
     }
 
     fn first(&self) -> &'a Entry {
-        self.samples[0]
+        self.messages[0]
     }
 
     fn describe(&self, entries: &[Entry], names: &Names) -> String {
-        let Self { samples, error, count, has_other_texts } = self;
+        let Self { messages, error, has_other_texts } = self;
         let first = self.first();
         let mut sentence = format!("error {} {}", error.describe_code(), Route::of(first));
 
-        let requests: BTreeSet<_> =
-            samples.iter().filter_map(|sample| request_type(sample, entries)).collect();
+        let samples = messages.iter().step_by(messages.len().div_ceil(SAMPLES_MAX));
+        let requests: BTreeSet<_> = samples.filter_map(|sample| request_type(sample, entries)).collect();
         if !requests.is_empty() {
             let _ = write!(sentence, " for {}", beginning(&list(requests), TEXT_LENGTH_MAX));
         }
-        let _ = write!(sentence, ", {}", times(*count));
+        let _ = write!(sentence, ", {}", times(messages.len()));
         if !error.text.is_empty() {
             let similar = if *has_other_texts { " and similar" } else { "" };
             let _ = write!(sentence, ": \"{}\"{similar}", shortened(&error.text));
@@ -297,7 +297,7 @@ mod tests {
         let sentences = sentences(usize::MAX, &messages);
         assert!(sentences[0].starts_with("error 13 (crash) to clients, 20 times"), "{sentences:?}");
         assert!(sentences[1].starts_with("error 20 (key-does-not-exist) from lin-kv"), "{sentences:?}");
-        assert_eq!(sentences[LISTED_MAX..], ["… and 97 other errors"]);
+        assert_eq!(sentences[LISTED_MAX..], [r#"… and 97 other errors, most often 13 (crash): "xxxx""#]);
     }
 
     #[test]
