@@ -27,7 +27,7 @@ pub(super) const fn is_listed(event: &Event<'_>) -> bool {
 pub(super) fn write_rows(events: &[Event<'_>], out: &mut Vec<u8>) {
     let mut previous = Instant::START;
     let mut texts = 0;
-    for event in events.iter().filter(|event| is_listed(event)) {
+    for event in events {
         let (kind, index) = match event.kind {
             EventKind::Invoke { operation } => (0, operation),
             EventKind::Complete { operation } => (1, operation),
@@ -102,7 +102,7 @@ mod tests {
             kind: EventKind::Complete { operation },
         });
         let mut rows = Vec::new();
-        write_rows(&events, &mut rows);
+        write_rows(&events.into_iter().filter(is_listed).collect::<Vec<_>>(), &mut rows);
         assert_eq!(rows, b"1,1,199999\n6,1,0\n");
     }
 }

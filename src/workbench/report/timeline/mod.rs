@@ -60,9 +60,12 @@ pub(super) fn section(report: &Report<'_>, found: &[Picture]) -> Markup {
         return Markup::default();
     }
 
-    let events = events(world);
+    let mut events = events(world);
     let last_event = events.last().map_or(Instant::START, |event| event.at);
     let lanes = Lanes::new(world, &report.results.names, last_event);
+    if world.history().len() > data::OPERATIONS_MAX {
+        events.retain(events::is_listed);
+    }
     let (visible, folded) = found.split_at(found.len().min(PICTURES_MAX));
     html! {
         section #timeline {

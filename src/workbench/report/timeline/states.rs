@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::events::is_listed;
 use crate::json::write::WriteJson as _;
 use crate::workbench::events::Event;
 use crate::workbench::events::state::{self, State, Update, for_each_update};
@@ -26,7 +25,7 @@ pub(super) fn write_changes(events: &[Event<'_>], world: &World, out: &mut Vec<u
 
     let mut states = BTreeMap::<usize, State>::new();
     let mut count = 0;
-    for (event, Event { kind, .. }) in events.iter().filter(|event| is_listed(event)).enumerate() {
+    for (event, Event { kind, .. }) in events.iter().enumerate() {
         for_each_update(*kind, world, |node, update| {
             let mut write = |key: Option<&str>, value: &str| {
                 count += 1;
