@@ -4,6 +4,7 @@ pub(crate) mod chart;
 pub(crate) mod format;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod lines;
+pub(crate) mod log_line;
 pub(crate) mod pattern;
 pub(crate) mod stack_trace;
 pub(crate) mod svg;

@@ -46,6 +46,15 @@ pub(crate) fn names_error(line: &str) -> bool {
     is_exception || is_rust || is_ruby || PREFIXES.iter().any(|prefix| line.starts_with(prefix))
 }
 
+/// Returns the name with which a stack trace begins, such as `NotLeader` in `NotLeader: n1`.
+fn trace_name<'a>(line: &'a str, next: Option<&&str>) -> Option<&'a str> {
+    let name = line.split(':').next()?;
+    let class = name.rsplit('.').next()?;
+    let is_name = class.starts_with(|c: char| c.is_ascii_uppercase())
+        && name.chars().all(|c| c.is_alphanumeric() || "_.$".contains(c));
+    (is_name && next.is_some_and(|line| is_frame(line))).then_some(name)
+}
+
 /// A line of stderr, and the lines around it.
 #[derive(Clone, Copy)]
 pub(crate) struct Excerpt<'a> {
@@ -58,13 +67,18 @@ impl<'a> Excerpt<'a> {
     /// Whether the line names an exception. The trace identifies one with an unusual name.
     pub(crate) fn is_exception(self) -> bool {
         let Self { before, line, after } = self;
-        let is_heading = line.starts_with("Exception ") && line.ends_with(':');
+        // The JVM quotes the name of the thread, and has the exception in the same line.
+        let is_heading = line.starts_with("Exception ")
+            && line.ends_with(':')
+            && !line.starts_with("Exception in thread \"");
         let above_frames = before.iter().rfind(|line| !line.starts_with(' '));
         let ends_traceback =
             above_frames.is_some_and(|line| line.starts_with("Traceback (most recent call last)"));
         let has_frames = after.first().is_some_and(|line| is_frame(line))
             && (line.contains("Error") || line.contains("Exception"));
-        is_plain(line) && !is_heading && (names_error(line) || ends_traceback || has_frames)
+        // `console.trace` prints frames without an error.
+        let has_own_name = trace_name(line, after.first()).is_some_and(|name| name != "Trace");
+        is_plain(line) && !is_heading && (names_error(line) || ends_traceback || has_frames || has_own_name)
     }
 
     /// Whether Python has raised another exception while it handled this one.
@@ -100,8 +114,10 @@ impl<'a> Excerpt<'a> {
 
     /// The text of an error can have several lines, so its frames need not follow at once.
     fn frames_below(self) -> impl Iterator<Item = Frame<'a>> {
-        let text =
-            self.after.iter().take(TEXT_LINES_MAX).take_while(|line| !is_frame(line) && !names_error(line));
+        let is_text = |&(index, line): &(usize, &&str)| {
+            !is_frame(line) && !names_error(line) && trace_name(line, self.after.get(index + 1)).is_none()
+        };
+        let text = self.after.iter().enumerate().take(TEXT_LINES_MAX).take_while(is_text);
         self.after[text.count()..].iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line))
     }
 
@@ -204,6 +220,8 @@ mod tests {
     #[test]
     fn the_trace_of_another_error_is_not_used() {
         assert_eq!(place_in("KeyError: 1\nTypeError: no\n    at f (/a/node.js:12:3)"), None);
+        assert_eq!(place_in("Error: slow\nsent\nTrace: leader\n    at f (/a/node.js:12:3)"), None);
+        assert_eq!(place_in("Error: slow\nNotLeader: n1\n    at f (/a/node.js:12:3)"), None);
         assert_eq!(place_in("  File \"node.py\", line 4, in b\nsent\nKeyError: 1"), None);
     }
 }

@@ -9,6 +9,7 @@ use crate::wire::error::ErrorCode;
 use crate::workbench::cluster::{Failure, FailureKind};
 use crate::workbench::history::Names;
 use crate::workbench::text::format::counted;
+use crate::workbench::text::log_line::{error_code, has_error_level, without_date};
 use crate::workbench::text::pattern::pattern;
 use crate::workbench::text::stack_trace::Excerpt;
 use crate::workbench::world::World;
@@ -98,7 +99,7 @@ struct Stderr<'a> {
 
 impl Stderr<'_> {
     /// Returns the errors in order.
-    fn errors(&self, node: usize) -> impl DoubleEndedIterator<Item = Error> {
+    fn errors(&self, node: usize) -> impl Iterator<Item = Error> {
         (0..self.lines.len()).filter_map(move |line| {
             let excerpt = Excerpt {
                 before: &self.lines[line.saturating_sub(TRACE_MAX)..line],
@@ -144,7 +145,7 @@ fn classify(line: &str, is_exception: bool, has_trace: bool) -> Option<Class> {
     // A fault or another node can cause these. Without a trace, `Error` can also be the first word of a sentence.
     let name = line.split([':', ' ']).next().unwrap_or_default();
     let is_of_network = ["Timeout", "Connect"].iter().any(|word| name.contains(word));
-    match code(line) {
+    match error_code(line) {
         _ if is_of_network => Some(Class::Other),
         _ if has_trace => Some(Class::Bug),
         Some(code) if is_routine(Some(code)) => is_own.then_some(Class::Other),
@@ -162,51 +163,17 @@ fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
     }
 }
 
-/// Removes the date and time with which loggers begin a line.
-fn without_date(line: &str) -> &str {
-    let mut rest = line;
-    while let Some((word, after)) = rest.split_once(' ')
-        && word.starts_with(|c: char| c.is_ascii_digit())
-        && word.contains(['/', ':', '-'])
-        && word.chars().all(|c| c.is_ascii_digit() || "/:-.,+TZ".contains(c))
-    {
-        rest = after;
-    }
-    rest
-}
-
-/// Whether a line has the level of an error, in one of the usual forms of loggers.
-fn has_error_level(line: &str) -> bool {
-    const LEVELS: [&str; 4] = ["[ERROR]", " ERROR ", "level=error", "level=ERROR"];
-
-    let mut words = line.trim_start_matches('[').split([' ', ':', ']']);
-    let is_first = words
-        .next()
-        .is_some_and(|word| ["error", "fatal"].iter().any(|level| word.eq_ignore_ascii_case(level)))
-        && !matches!(words.next(), Some("count" | "rate"));
-    let is_json = line.starts_with('{')
-        && [r#""level":"error""#, r#""level":"ERROR""#].iter().any(|level| line.contains(level));
-
-    // A line can go on with a message or a value, which can have any text.
-    let head = line.split(['{', '"']).next().unwrap_or_default();
-    is_first || is_json || (!line.starts_with("state!") && LEVELS.iter().any(|level| head.contains(level)))
-}
-
-/// Returns the code in `error 10: gossip is not supported`, as the starters and this crate log it.
-fn code(line: &str) -> Option<ErrorCode> {
-    let after_word = line.split("rror ").skip(1);
-    after_word.filter_map(|rest| rest.split([':', ' ']).next()?.parse().ok()).map(ErrorCode).next()
-}
-
-/// Returns the last exception of a node, if it explains why the node has exited or has not responded to `init`.
+/// Returns the last exception that explains why a node has exited or has not responded to `init`.
+///
+/// Other threads can log more while a node exits, so a line such as `Error: shutting down` counts only if there is no other.
 fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
-    let error = stderr.errors(failure.node).rfind(|error| error.is_exception || error.class == Class::Bug)?;
-    let explains = match failure.kind {
+    let explains = |error: &Error| match failure.kind {
         FailureKind::Crash => error.is_exception && error.at + EXIT_DELAY_MAX >= failure.at,
-        FailureKind::Timeout(_) => true,
+        FailureKind::Timeout(_) => error.is_exception || error.class == Class::Bug,
         _ => false,
     };
-    explains.then(|| Group::new(error))
+    let is_sure = |error: &Error| error.class == Class::Bug || error.place.is_some();
+    stderr.errors(failure.node).filter(explains).max_by_key(is_sure).map(Group::new)
 }
 
 /// Errors that differ only in their values.
@@ -287,6 +254,20 @@ mod tests {
             ("messenger: warn: line 3: not JSON", Some(Class::Other)),
             ("ERROR:root:no term", Some(Class::Other)),
             ("2026-01-01T00:00:01.000Z [ERROR] raft: failed to heartbeat", Some(Class::Other)),
+            ("2026-01-01T00:00:01.000Z\tERROR\tmain.go:5\tno term", Some(Class::Other)),
+            ("1.7e+09\tERROR\tno term", Some(Class::Other)),
+            ("ERROR[0000] no term", Some(Class::Other)),
+            ("ERROR|no term", Some(Class::Other)),
+            ("ERROR count is negative", Some(Class::Other)),
+            ("ERROR_COUNT=0", None),
+            ("error=nil", None),
+            (
+                "Exception in thread \"main\" java.lang.Error: wrong state:\n\tat A.b(A.java:1)",
+                Some(Class::Bug),
+            ),
+            ("NotLeader: n1\n    at f (/a.js:1:2)", Some(Class::Bug)),
+            ("raft.Node$Stale\n\tat A.b(A.java:1)", Some(Class::Bug)),
+            ("NotLeader: n1", None),
             ("time=1 level=ERROR msg=no", Some(Class::Other)),
             ("error 0: no response from n1", None),
             ("error 11: not the leader", None),
@@ -326,6 +307,29 @@ mod tests {
         ] {
             let found: Vec<_> = errors(&stderr).into_iter().map(|error| (error.class, error.text)).collect();
             assert_eq!(found, [(Class::Bug, expected.to_owned())]);
+        }
+    }
+
+    #[test]
+    fn a_line_during_the_exit_does_not_replace_the_exception() {
+        let failure = Failure {
+            node: 0,
+            at: Instant::START,
+            reason: String::new(),
+            verdict: FailureKind::Crash.verdict(),
+            line: None,
+            unnoticed: None,
+            count: 1,
+            kind: FailureKind::Crash,
+        };
+        for (lines, expected) in [
+            (vec!["KeyError: 1", "Error: shutting down"], "KeyError: 1"),
+            (vec!["KeyError: 1", "TypeError: no", "ConnectionError: retrying"], "TypeError: no"),
+            (vec!["KeyError: 1", "TimeoutError: no", "    at f (/a.js:1:2)"], "TimeoutError: no"),
+            (vec!["Error: slow", "Error: no such file"], "Error: no such file"),
+        ] {
+            let stderr = Stderr { times: vec![Instant::START; lines.len()], lines };
+            assert_eq!(fatal_error(&stderr, &failure).unwrap().first.text, expected);
         }
     }
 
