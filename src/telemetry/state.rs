@@ -2,6 +2,8 @@
 
 use std::io::{self, Write as _};
 
+#[cfg(all(unix, feature = "workbench"))]
+use super::capture::is_capturing;
 use crate::assertions::is_tested_process;
 use crate::json::to_json::ToJson;
 
@@ -19,12 +21,15 @@ use crate::json::to_json::ToJson;
 /// ```
 #[macro_export]
 macro_rules! state {
+    (@value $key:ident) => {
+        $key
+    };
+    (@value $key:ident = $value:expr) => {
+        $value
+    };
     ($($key:ident $(= $value:expr)?),+ $(,)?) => {
         if let ::std::option::Option::Some(mut line) = $crate::telemetry::state::Line::begin() {
-            $({
-                $(let $key = &$value;)?
-                line.field(::std::stringify!($key), &$key);
-            })+
+            $(line.field(::std::stringify!($key), &$crate::state!(@value $key $(= $value)?));)+
             line.write();
         }
     };
@@ -70,9 +75,6 @@ impl Line {
     }
 }
 
-#[cfg(all(unix, feature = "workbench"))]
-use super::capture::is_capturing;
-
 #[cfg(not(all(unix, feature = "workbench")))]
 const fn is_capturing() -> bool {
     false
@@ -89,6 +91,13 @@ mod tests {
         let ((), line) = capture(|| state!(r#type = "leader", term, log, entries = log.len(),));
         let expected = "state! type=\"leader\" term=3 log=[\"a b\\n\",null] entries=2\n";
         assert_eq!(String::from_utf8(line).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_key_can_be_a_keyword_or_the_name_of_a_constant() {
+        const QUORUM: u8 = 2;
+        let ((), line) = capture(|| state!(type = 1, match = "ab"[1..], QUORUM = QUORUM + 1));
+        assert_eq!(String::from_utf8(line).unwrap(), "state! type=1 match=\"b\" QUORUM=3\n");
     }
 
     #[test]
