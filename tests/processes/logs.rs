@@ -342,8 +342,11 @@ fn the_events_during_a_forwarded_operation_have_the_reaction_of_the_leader() {
     let is_invocation = |event: &&Value| event["event"] == "invoke" && event["node"] == all[forward]["node"];
     let operation = &all[..forward].iter().rfind(is_invocation).unwrap()["operation"];
     let events = tested.events(&format!("--during {operation}"));
-    assert!(
-        events.iter().any(|event| event["event"] == "receive" && event["type"] == "forward"),
-        "{events:?}"
-    );
+    let arrival =
+        events.iter().position(|event| event["event"] == "receive" && event["type"] == "forward").unwrap();
+
+    // The leader syncs its log before it sends the entry.
+    let is_of_leader = |event: &&Value| event["event"] == "send" && event["node"] == events[arrival]["node"];
+    let sends: Vec<_> = events[arrival..].iter().filter(is_of_leader).collect();
+    assert!(sends.iter().any(|send| send["dest"] != all[forward]["node"]), "{events:?}");
 }

@@ -31,7 +31,7 @@ pub(super) struct LogsArgs {
     /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
     #[arg(long, visible_alias = "operation", value_name = "NUMBER", value_parser = target)]
     op: Option<Target>,
-    /// Show only what the node of this operation did between its request and its response: a number, or `wrong`
+    /// Show only what the node of this operation did until its response, and how other nodes reacted: a number, or `wrong`
     #[arg(long, value_name = "NUMBER", value_parser = target, conflicts_with_all = ["op", "at"])]
     during: Option<Target>,
     /// Print the state of each node at this time, from its lines `state! KEY=VALUE …` on stderr
@@ -137,7 +137,7 @@ fn read(folder: &Path) -> io::Result<Log> {
 fn operations(log: &Log, option: &str, target: Target) -> io::Result<Vec<usize>> {
     let count = log.records.iter().filter(|record| record.event == Kind::Invoke).count();
     let listed = counted(count, "operation");
-    Err(invalid(match target {
+    let error = match target {
         Target::Number(number) if number < count => return Ok(vec![number]),
         Target::Number(number) => format!("{option} {number}: the list has {listed}, numbered from 0"),
         Target::Wrong if log.wrong.is_empty() => {
@@ -149,5 +149,6 @@ fn operations(log: &Log, option: &str, target: Target) -> io::Result<Vec<usize>>
             format!("{option} wrong: the list has only the first {listed}; reduce the test with `explore`")
         }
         Target::Wrong => return Ok(log.wrong.clone()),
-    }))
+    };
+    Err(invalid(error))
 }

@@ -38,8 +38,16 @@ pub(crate) fn of_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&'a R
     records
 }
 
-/// Time after the arrival of a message in which the events of its receiver count as the reaction.
+/// Time for which a reaction lasts after its first message.
 const REACTION_US: u64 = 1_000;
+
+/// The events of a node after the arrival of a message.
+#[derive(Clone, Copy)]
+enum Reaction {
+    /// The node has sent nothing yet, for example because it syncs its log first.
+    Pending,
+    Until(Option<u64>),
+}
 
 /// Returns these operations, and the events of their nodes while they are open. For each message that such a node sends, it
 /// adds the drop, or the arrival at another node with the reaction of that node.
@@ -62,16 +70,27 @@ pub(crate) fn during_operations<'a>(log: &'a Log, operations: &[usize]) -> Vec<&
         let is_sent = sent.contains(&record.message);
         let is_at_node = node.and_then(Address::parse).is_some_and(|address| address.node().is_some());
         if is_sent && is_at_node && record.event == Kind::Receive && !open.is_empty() {
-            reactions.insert(node, record.time_us.map(|time| time.saturating_add(REACTION_US)));
+            reactions.insert(node, Reaction::Pending);
+        }
+        if record.event == Kind::Send
+            && let Some(reaction @ Reaction::Pending) = reactions.get_mut(&node)
+        {
+            *reaction = Reaction::Until(record.time_us.map(|time| time.saturating_add(REACTION_US)));
         }
 
-        let is_reaction =
-            record.operation.is_none() && reactions.get(&node).is_some_and(|end| record.time_us <= *end);
+        let is_reaction = record.operation.is_none()
+            && reactions.get(&node).is_some_and(|reaction| match *reaction {
+                Reaction::Pending => true,
+                Reaction::Until(end) => record.time_us <= end,
+            });
         if is_of_node || is_reaction || (is_sent && record.event == Kind::Drop) {
             records.push(record);
         }
         if record.event != Kind::Invoke {
             open.remove(&target);
+        }
+        if open.is_empty() {
+            reactions.clear();
         }
     }
     records
