@@ -41,6 +41,7 @@ pub mod grade;
 pub mod history;
 #[doc(hidden)]
 pub mod history_file;
+pub(crate) mod relay;
 #[doc(hidden)]
 pub mod report;
 pub mod test_cluster;

@@ -27,12 +27,13 @@ const LAYERS: [&str; 18] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 18] = [
+const WORKBENCH: [&str; 19] = [
     "text",
     "history",
     "checker",
     "trace",
     "environment",
+    "relay",
     "cluster",
     "workload",
     "history_file",

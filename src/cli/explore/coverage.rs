@@ -21,7 +21,7 @@ pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder
         *idle_network == Some(IdleNetwork::NoMessages) && fault.kind().group == Group::Network
     };
     for fault in ineffective.iter().filter(|fault| !is_explained(fault)) {
-        lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0)));
+        lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0, 0)));
     }
 
     if data_folder == DataFolder::Empty && tried.iter().chain(ineffective).any(|fault| fault.needs_files()) {

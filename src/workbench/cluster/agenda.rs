@@ -3,6 +3,7 @@
 
 use crate::time::Instant;
 use crate::timer::Wheel;
+use crate::workbench::relay::{Datagram, Flow};
 
 pub(super) type Agenda<E> = Wheel<Event<E>>;
 
@@ -13,6 +14,10 @@ pub(super) enum Event<E> {
     Fault(usize),
     /// The packet with this key arrives.
     Arrival(usize),
+    /// A segment of this flow is due.
+    Segment(Box<Flow>),
+    /// The datagram with this number in the journal arrives.
+    Datagram(Box<(u64, Datagram)>),
     /// A node has not responded to `init` in time.
     InitTimeout(usize),
     /// A node that has exited after a disk error restarts.

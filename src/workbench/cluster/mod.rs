@@ -13,6 +13,7 @@ mod inbox;
 mod output;
 mod packets;
 mod response;
+mod sockets;
 mod transit;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ use self::fault_events::FaultEvents;
 use self::frame::NodeNames;
 use self::packets::Packets;
 pub(crate) use self::response::{Response, ToClient};
+use self::sockets::SocketTraffic;
 use crate::json::parser::Parser;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;
@@ -53,6 +55,7 @@ pub(crate) struct Cluster<E> {
     inbox_max: usize,
     pub(crate) network: Network,
     packets: Packets,
+    sockets: SocketTraffic,
     /// If links keep their order, the time of the last arrival for each sender and receiver.
     last_arrivals: Option<BTreeMap<(usize, usize), Instant>>,
     services: Services,
@@ -134,6 +137,7 @@ impl<E> Cluster<E> {
             inbox_max: limits.inbox_bytes,
             network: Network::new(seed, settings.latency, numbers.end),
             packets: Packets::new(limits.under_way_bytes),
+            sockets: SocketTraffic::default(),
             last_arrivals: settings.search.orders_links.then(BTreeMap::new),
             services: Services::default(),
             nemesis: Nemesis::new(settings),
@@ -190,6 +194,8 @@ impl<E> Cluster<E> {
             match event {
                 Event::Fault(source) => self.toggle_fault(source),
                 Event::Arrival(packet) => self.arrive(packet),
+                Event::Segment(flow) => self.advance_flow(*flow),
+                Event::Datagram(arrival) => self.handle_datagram(arrival.0, arrival.1),
                 Event::InitTimeout(node) => self.handle_init_timeout(node),
                 Event::Restart(node) => self.restart(node),
                 Event::Owner(event) | Event::OwnerLast(event) => on_event(self, event),
@@ -299,6 +305,7 @@ impl<E> Cluster<E> {
     /// Applies commands to the state of the nodes, and passes them to the driver.
     fn apply(&mut self, commands: Vec<ProcessCommand>) {
         self.fault_events.update(&self.nemesis.windows, &mut self.journal.events);
+        self.advance_flows();
         self.commands.extend(&commands);
         for command in commands {
             match command {

@@ -20,15 +20,7 @@ use crate::workbench::environment::services::Service;
 impl<E> Cluster<E> {
     /// Sends a message over the network.
     pub(super) fn send(&mut self, id: u64, sender: Address, src: Address, dest: Address, mut text: Vec<u8>) {
-        let delivery = self.network.send(sender, dest);
-        if self.network.is_disturbed() {
-            self.nemesis.note_delivery(sender, dest, &delivery);
-        }
-        let Delivery { copies, fate: decisions } = delivery;
-        if copies.is_empty() {
-            self.drop_on_link(id, Dropped::Loss, sender, dest);
-        }
-
+        let Delivery { copies, fate: decisions } = self.draw_delivery(id, sender, dest);
         for (copy, &delay) in (1..).zip(&copies) {
             let text = if copy < copies.len() { text.clone() } else { mem::take(&mut text) };
             let key = self.packets.insert(Packet { id, sender, src, dest, text, decisions });
@@ -41,8 +33,21 @@ impl<E> Cluster<E> {
         }
     }
 
+    /// Draws the latencies of a message, and records the effects of faults.
+    #[inline]
+    pub(super) fn draw_delivery(&mut self, id: u64, sender: Address, dest: Address) -> Delivery {
+        let delivery = self.network.send(sender, dest);
+        if self.network.is_disturbed() {
+            self.nemesis.note_delivery(sender, dest, &delivery);
+        }
+        if delivery.copies.is_empty() {
+            self.drop_on_link(id, Dropped::Loss, sender, dest);
+        }
+        delivery
+    }
+
     /// Returns when a message arrives: after the earlier messages of its link, if links keep their order.
-    fn keep_order(&mut self, sender: Address, receiver: Address, arrival: Instant) -> Instant {
+    pub(super) fn keep_order(&mut self, sender: Address, receiver: Address, arrival: Instant) -> Instant {
         let (Some(last_arrivals), Address::Node(sender), Address::Node(receiver)) =
             (&mut self.last_arrivals, sender, receiver)
         else {
@@ -52,8 +57,19 @@ impl<E> Cluster<E> {
         *last_arrivals.entry((sender, receiver)).and_modify(after_last).or_insert(arrival)
     }
 
-    /// Records that a partition or a loss has dropped a message. The strongest active fault of that kind gets the effect.
+    /// Records that a partition or a loss has dropped a message.
     fn drop_on_link(&mut self, id: u64, cause: Dropped, sender: Address, receiver: Address) {
+        let fault = self.charge_fault(cause, sender, receiver);
+        self.journal.dropped_at(self.now, id, cause, fault);
+    }
+
+    /// Adds a message to the effect of the strongest active fault of a kind. Returns the index of that fault.
+    pub(super) fn charge_fault(
+        &mut self,
+        cause: Dropped,
+        sender: Address,
+        receiver: Address,
+    ) -> Option<usize> {
         let link = sender.node().zip(receiver.node());
         let drops = |window: &Window| match (&window.action, cause) {
             (Action::Partition(links), Dropped::Partition) | (Action::Loss(_, links), Dropped::Loss) => {
@@ -66,11 +82,7 @@ impl<E> Cluster<E> {
         let windows = &mut self.nemesis.windows;
         let active =
             (0..windows.len()).filter(|&index| windows[index].to.is_none() && drops(&windows[index]));
-        let fault = strongest(windows, active);
-        if let Some(fault) = fault {
-            windows[fault].effect += 1;
-        }
-        self.journal.dropped_at(self.now, id, cause, fault);
+        strongest(windows, active).inspect(|&fault| windows[fault].effect += 1)
     }
 
     /// The last kill of a node, as an index into the faults.
@@ -82,20 +94,8 @@ impl<E> Cluster<E> {
     /// before the restart.
     pub(super) fn arrive(&mut self, packet: usize) {
         let Packet { id, sender, src, dest, text, decisions } = self.packets.remove(packet);
-        if let Address::Node(receiver) = dest {
-            let is_blocked =
-                matches!(sender, Address::Node(sender) if self.network.is_blocked(sender, receiver));
-            if is_blocked {
-                return self.drop_on_link(id, Dropped::Partition, sender, dest);
-            }
-            if self.nodes[receiver].is_dead {
-                return self.journal.dropped_at(
-                    self.now,
-                    id,
-                    Dropped::DeadReceiver,
-                    self.last_kill(receiver),
-                );
-            }
+        if dest.node().is_some_and(|receiver| self.drop_on_arrival(id, sender, receiver)) {
+            return;
         }
 
         self.journal.received_with(self.now, src, dest, id, || body_of(&mut self.parser, &text).into());
@@ -108,6 +108,19 @@ impl<E> Cluster<E> {
             Address::Service(service) => self.serve(service, src, &text, decisions),
             Address::Client(_) => unreachable!("messages to clients arrive at once"),
         }
+    }
+
+    /// Drops a message if a partition cuts its link, or if its receiver is killed. Returns whether it is dropped.
+    #[inline]
+    pub(super) fn drop_on_arrival(&mut self, id: u64, sender: Address, receiver: usize) -> bool {
+        if sender.node().is_some_and(|sender| self.network.is_blocked(sender, receiver)) {
+            self.drop_on_link(id, Dropped::Partition, sender, Address::Node(receiver));
+        } else if self.nodes[receiver].is_dead {
+            self.journal.dropped_at(self.now, id, Dropped::DeadReceiver, self.last_kill(receiver));
+        } else {
+            return false;
+        }
+        true
     }
 
     /// Whether a message to a node responds to one of its requests.

@@ -124,6 +124,17 @@ impl Flood {
             body: BodyHeader,
         }
 
+        self.count_with(node, || {
+            Some(excerpt(&serde_json::from_slice::<Message>(line).ok()?.body.kind).to_string())
+        });
+    }
+
+    /// Counts a segment or a datagram of this type.
+    pub(super) fn count_parcel(&mut self, node: usize, kind: &str) {
+        self.count_with(node, || Some(kind.to_owned()));
+    }
+
+    fn count_with(&mut self, node: usize, kind: impl FnOnce() -> Option<String>) {
         self.charged += 1;
         self.restless += 1;
         self.messages += 1;
@@ -131,9 +142,9 @@ impl Flood {
         if self.charged.is_multiple_of(SAMPLE_EVERY)
             && self.is_suspicious()
             && self.sample.len() < SAMPLE_MAX
-            && let Ok(Message { body }) = serde_json::from_slice(line)
+            && let Some(kind) = kind()
         {
-            *self.sample.entry((node, excerpt(&body.kind).to_string())).or_default() += 1;
+            *self.sample.entry((node, kind)).or_default() += 1;
         }
     }
 

@@ -26,6 +26,8 @@ mod scripted;
 pub mod simulation;
 #[cfg(all(unix, feature = "cli"))]
 mod slow_start;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod sockets;
 #[cfg(unix)]
 pub(crate) mod start_error;
 #[cfg(unix)]

@@ -16,6 +16,7 @@ pub(crate) use super::originals::Originals;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
+use super::sockets::relay;
 use super::stderr::Stderr;
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
@@ -327,6 +328,7 @@ impl Test<'_> {
     fn kill(&mut self, number: usize, world: &mut World) {
         self.outputs.get_mut(&number).expect("each node has one").stderr.end_line(self.now, world);
         self.injector.kill(self.tracer.nodes[number].take(), number);
+        world.network().reset_flows(number, self.tracer.sockets.remove_node(number));
     }
 
     fn set_paused(&mut self, number: usize, is_paused: bool) {
@@ -341,7 +343,8 @@ impl Test<'_> {
         for _ in 0..world.settings().limits.turns_per_instant {
             busy = None;
             for node in world.settings().node_numbers() {
-                if self.take_turn(world, node)? {
+                let has_relayed = relay(&mut self.tracer, world, &mut self.flood, node);
+                if self.take_turn(world, node)? || has_relayed {
                     busy = Some(node);
                 }
                 if world.failure().is_some_and(|failure| failure.verdict == Verdict::Unknown) {
@@ -355,7 +358,7 @@ impl Test<'_> {
         Ok(busy)
     }
 
-    /// Lets a node read its input and run until it waits. Returns whether it read input or wrote to stdout.
+    /// Lets a node read its input and run until it waits. Returns whether it had input or output.
     fn take_turn(&mut self, world: &mut World, number: usize) -> io::Result<bool> {
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         if node.is_paused {
@@ -370,6 +373,7 @@ impl Test<'_> {
         let fed = if inbox.is_empty() { 0 } else { node.feed(inbox.waiting()) };
         inbox.consume(fed);
         self.tracer.settle(number)?;
+        let has_relayed = relay(&mut self.tracer, world, &mut self.flood, number);
 
         let Some(node) = &mut self.tracer.nodes[number] else { return Ok(false) };
         for (fault, count) in node.faults.take_effects().into_iter().filter(|&(_, count)| count > 0) {
@@ -390,7 +394,7 @@ impl Test<'_> {
         let end = if node.is_preempted() { TurnEnd::Preempted } else { TurnEnd::Waiting };
         self.flood.end_turn(world, number, line_count, end);
 
-        let is_busy = fed > 0 || !node.pipes.out.is_empty();
+        let is_busy = fed > 0 || has_relayed || !node.pipes.out.is_empty();
         node.pipes.clear();
 
         if let Some(feature) = &node.unsupported {

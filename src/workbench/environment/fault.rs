@@ -142,14 +142,20 @@ impl Fault {
     }
 
     /// Describes the [effect](super::nemesis::Window::effect) of faults of this kind: `dropped 14 messages`.
-    pub(crate) fn describe_effect(self, effect: u64) -> String {
+    ///
+    /// `segments` is the part of the effect that is delayed segments of TCP.
+    pub(crate) fn describe_effect(self, effect: u64, segments: u64) -> String {
         let (verb, noun) = self.kind().effect;
-        match effect {
+        let count = |count, noun| counted(usize::try_from(count).unwrap_or(usize::MAX), noun);
+        let delayed = format!("delayed {}", count(segments, "TCP segment"));
+        match effect - segments {
+            0 if segments > 0 => delayed,
+            rest if segments > 0 => format!("{verb} {}, {delayed}", count(rest, noun)),
             0 if self.needs_files() && self.kills() => {
                 format!("no effect beyond the kill ({verb} no {noun})")
             }
             0 => format!("no effect ({verb} no {noun})"),
-            _ => format!("{verb} {}", counted(usize::try_from(effect).unwrap_or(usize::MAX), noun)),
+            _ => format!("{verb} {}", count(effect, noun)),
         }
     }
 

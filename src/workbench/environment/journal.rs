@@ -4,6 +4,7 @@ mod event;
 mod event_log;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use log::info;
@@ -81,6 +82,8 @@ pub struct Journal {
     /// Messages between nodes, and between nodes and services.
     pub servers: Traffic,
     logging: Logging,
+    /// The fault that has delayed a segment of TCP, by the number of the segment.
+    delays: BTreeMap<u64, usize>,
     /// The order of these messages among the other events of the test.
     pub(crate) events: EventLog,
 }
@@ -107,6 +110,7 @@ impl Journal {
             clients: none,
             servers: none,
             logging,
+            delays: BTreeMap::new(),
             events: EventLog::new(messages_max),
         }
     }
@@ -188,6 +192,18 @@ impl Journal {
         if let Some(message) = self.index(id) {
             self.events.push(now, EventKind::Drop { message, cause, fault });
         }
+    }
+
+    /// Records that a partition or a loss has delayed a segment of TCP.
+    pub(crate) fn delayed(&mut self, id: u64, fault: usize) {
+        if self.index(id).is_some() {
+            self.delays.insert(id, fault);
+        }
+    }
+
+    /// The fault that has [delayed](Self::delayed) a segment.
+    pub(crate) fn delaying_fault(&self, id: u64) -> Option<usize> {
+        self.delays.get(&id).copied()
     }
 
     fn index(&self, id: u64) -> Option<usize> {

@@ -38,6 +38,8 @@ pub struct Window {
     pub to: Option<Instant>,
     /// Number of messages, nodes, changes of files or calls that the fault has affected, depending on its kind.
     pub effect: u64,
+    /// The part of `effect` that is segments of TCP, which a partition or a loss delays and does not drop.
+    pub(crate) delayed_segments: u64,
     /// The time of the fault in a plan.
     pub(crate) planned_at: Instant,
     /// Whether the fault is a crash that still waits for writes.
@@ -261,6 +263,7 @@ impl Nemesis {
             from: now,
             to: None,
             effect: immediate_effect(&action),
+            delayed_segments: 0,
             planned_at: now,
             is_armed: action.is_armed(),
             has_missed_writes: false,

@@ -111,7 +111,7 @@ fn faults(report: &Report<'_>) -> Markup {
             window.target.clone(),
             names.time(window.from),
             to,
-            window.fault.describe_effect(window.effect),
+            window.fault.describe_effect(window.effect, window.delayed_segments),
         ]);
     }
 

@@ -21,6 +21,7 @@ mod launch;
 mod node;
 mod ptrace;
 mod signals;
+mod sockets;
 mod syscalls;
 mod threads;
 mod time;
@@ -47,6 +48,7 @@ pub(crate) use self::ptrace::filter::{FilterScope, TracedWrites};
 use self::ptrace::processor::Processor;
 use self::ptrace::stop::{Stop, try_wait, wait};
 use self::ptrace::ticker::Ticker;
+pub(crate) use self::sockets::Sockets;
 use self::time::epoch::Epochs;
 use crate::time::{Duration, Instant};
 
@@ -69,11 +71,12 @@ pub(crate) struct Tracer {
     clock: u64,
     epochs: Epochs,
     ids: Ids,
+    pub(crate) sockets: Sockets,
     /// The instructions of the seccomp filter.
     filter: Vec<[u8; 8]>,
     /// The time at which the blocked calls of all nodes were last checked, and the nodes' changes until then.
     checked: (Instant, u64),
-    /// Whether a node has connected or sent to a socket of another node.
+    /// Whether a node has connected or sent to a socket of another node that is not mapped, such as a Unix socket.
     pub(crate) has_connected_nodes: bool,
     ticker: Ticker,
     _processor: Option<Processor>,
@@ -100,6 +103,7 @@ impl Tracer {
             clock: 0,
             epochs: Epochs::new(seed),
             ids: Ids::new(seed),
+            sockets: Sockets::default(),
             filter: filter(scope),
             checked: (Instant::START, 0),
             has_connected_nodes: false,
@@ -140,7 +144,8 @@ impl Tracer {
     }
 
     fn start_of<'a>(&self, number: usize, command: &'a Command, seed: u64) -> Start<'a> {
-        Start { command, number, seed, epochs: self.epochs, ids: self.ids.clone(), now: nanos(self.now) }
+        let (ids, sockets) = (self.ids.clone(), self.sockets.clone());
+        Start { command, number, seed, epochs: self.epochs, ids, sockets, now: nanos(self.now) }
     }
 
     /// Lets a node run until it waits.
@@ -166,8 +171,20 @@ impl Tracer {
 
         if let Some(node) = &self.nodes[number] {
             self.clock = node.clock;
+            if node.has_sockets {
+                node.show_processes();
+                self.sockets.note_turn(number);
+            }
         }
         Ok(())
+    }
+
+    /// Lets a node check its blocked calls in its next turn, because one of its sockets has changed.
+    pub(crate) fn wake(&mut self, number: usize) {
+        if let Some(node) = &mut self.nodes[number] {
+            node.note_change();
+            node.wake_spinning_threads();
+        }
     }
 
     /// Prepares a step of time to `due`. Returns whether the nodes have to check their blocked calls first.

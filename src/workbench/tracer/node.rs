@@ -19,6 +19,7 @@ use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
 use super::launch::launch;
 use super::ptrace::stop::{Stop, new_child, wait};
+use super::sockets::{Sockets, restore_file_limit};
 use super::threads::effort::Effort;
 use super::threads::thread::{Resume, State, Thread};
 use super::time::epoch::Epochs;
@@ -27,12 +28,16 @@ use super::time::vdso::ClockPage;
 
 /// See the [module](self).
 pub(crate) struct Node {
+    pub(super) number: usize,
     /// The node's first process.
     pub(super) main: Pid,
     pub(crate) pipes: Pipes,
     pub(super) descriptors: Descriptors,
     pub(super) pipe_inodes: PipeInodes,
     pub(super) connections: Connections,
+    pub(super) sockets: Sockets,
+    /// Whether one of these sockets belongs to this node, or did.
+    pub(super) has_sockets: bool,
     /// The exit status of the node's first process.
     pub(crate) status: Option<ExitStatus>,
     /// A feature that the node used, but the tracer does not support.
@@ -87,6 +92,7 @@ pub(super) struct Start<'a> {
     pub(super) seed: u64,
     pub(super) epochs: Epochs,
     pub(super) ids: Ids,
+    pub(super) sockets: Sockets,
     /// The time of the test, in nanoseconds.
     pub(super) now: u64,
 }
@@ -110,6 +116,7 @@ impl Node {
     pub(super) fn start(start: Start<'_>, filter: &[[u8; 8]]) -> io::Result<Self> {
         let (mut child, main) = launch(start.command, filter)?;
         let mut node = Self::new(main, Pipes::take(&mut child)?, start)?;
+        restore_file_limit(main);
         node.ids.add(main);
         node.begin_program(main)?;
         node.make_ready(0, Resume::Continue);
@@ -118,12 +125,15 @@ impl Node {
 
     /// Returns a node with one stopped thread.
     pub(super) fn new(main: Pid, pipes: Pipes, start: Start<'_>) -> io::Result<Self> {
-        let Start { command, number, seed, epochs, ids, now } = start;
+        let Start { command, number, seed, epochs, ids, sockets, now } = start;
         Ok(Self {
+            number,
             main,
             descriptors: Descriptors::new(pipes.stdin_inode()?, number as u64),
             pipe_inodes: PipeInodes::default(),
             connections: Connections::default(),
+            sockets,
+            has_sockets: false,
             pipes,
             status: None,
             unsupported: None,

@@ -14,6 +14,7 @@ pub(crate) struct KindEffect {
     pub(crate) count: usize,
     /// The sum of their [effects](crate::workbench::environment::nemesis::Window::effect).
     pub(crate) effect: u64,
+    delayed_segments: u64,
     /// Number of faults whose node made too few writes for a kill between two of them.
     missed_writes: usize,
 }
@@ -27,6 +28,7 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
             fault,
             count: windows.clone().count(),
             missed_writes: windows.clone().filter(|window| window.has_missed_writes).count(),
+            delayed_segments: windows.clone().map(|window| window.delayed_segments).sum(),
             effect: windows.map(|window| window.effect).sum(),
         }
     })
@@ -35,12 +37,12 @@ pub(crate) fn by_kind(world: &World) -> impl Iterator<Item = KindEffect> {
 /// `partition (2 times): dropped 14 messages`.
 impl fmt::Display for KindEffect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { fault, count, effect, missed_writes } = *self;
+        let Self { fault, count, effect, delayed_segments, missed_writes } = *self;
         let name = fault.name();
         match count {
             0 => write!(f, "{name} did not occur"),
-            1 => write!(f, "{name} (once): {}", fault.describe_effect(effect)),
-            _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect)),
+            1 => write!(f, "{name} (once): {}", fault.describe_effect(effect, delayed_segments)),
+            _ => write!(f, "{name} ({count} times): {}", fault.describe_effect(effect, delayed_segments)),
         }?;
         if missed_writes > 0 {
             write!(

@@ -160,6 +160,12 @@ impl World {
         &self.clients.progress.refusals
     }
 
+    /// The network, for the sockets of nodes.
+    #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+    pub(crate) const fn network(&mut self) -> &mut Cluster {
+        &mut self.cluster
+    }
+
     /// Handles a line that a node wrote.
     pub fn handle_line(&mut self, now: Instant, node: usize, line: NextLine<'_>) {
         let Self { cluster, clients, .. } = self;

@@ -2,8 +2,8 @@
 //!
 //! A peer outside the test runs in real time. Virtual time does not wait for it, so its responses are late.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
 use std::{fmt, fs};
 
 use nix::libc;
@@ -11,7 +11,8 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::file_name;
+use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
+use crate::workbench::tracer::sockets::{Sockets, sockaddr};
 
 /// Maximum number of connections that are kept for a node. The oldest is dropped first.
 const CONNECTIONS_MAX: usize = 256;
@@ -42,7 +43,7 @@ pub(in crate::workbench::tracer) enum Address {
 
 impl Connections {
     /// Notes a traced call that names the peer of a socket, or reads from it.
-    pub(in crate::workbench::tracer) fn note_call(&mut self, tid: Pid, call: &Call) {
+    pub(in crate::workbench::tracer) fn note_call(&mut self, tid: Pid, call: &Call, sockets: &Sockets) {
         let [socket, second, third, _, fifth, sixth] = call.args();
         let (address, length) = match call.number() {
             libc::SYS_connect => (second, third),
@@ -55,7 +56,7 @@ impl Connections {
             _ => return,
         };
 
-        if let Some(peer) = Address::read(tid, address, length)
+        if let Some(peer) = Address::read(tid, address, length).filter(|peer| !peer.is_mapped(sockets))
             && let Some(inode) = socket_inode(tid, int(socket))
         {
             self.insert(Connection { fd: int(socket), inode, peer, is_outside: None, was_read: false });
@@ -83,6 +84,11 @@ impl Connections {
         self.0.push_back(new);
     }
 
+    /// Removes the connections to addresses that a node has bound by now.
+    pub(super) fn remove_mapped(&mut self, sockets: &Sockets) {
+        self.0.retain(|connection| !connection.peer.is_mapped(sockets));
+    }
+
     /// The peers that are not [located](Self::locate) yet.
     pub(super) fn unlocated(&self) -> impl Iterator<Item = &Address> {
         self.0.iter().filter(|connection| connection.is_outside.is_none()).map(|connection| &connection.peer)
@@ -97,7 +103,7 @@ impl Connections {
         }
         // Many programs try a socket that does not exist. Each outside connection costs calls at each step of time.
         self.0.retain(|connection| {
-            connection.is_outside == Some(false) || own.inodes.contains(&connection.inode)
+            connection.is_outside == Some(false) || own.tables.inodes.contains(&connection.inode)
         });
     }
 
@@ -126,20 +132,18 @@ impl Address {
     /// Parses a `sockaddr_in`, `sockaddr_in6` or `sockaddr_un`.
     fn parse(bytes: &[u8]) -> Option<Self> {
         let (family, rest) = bytes.split_first_chunk()?;
-        let ip = match (i32::from(u16::from_ne_bytes(*family)), rest) {
-            // The IP address follows the port of 2 bytes, and in IPv6 also the flow information of 4 bytes.
-            (libc::AF_INET, _) => IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?),
-            (libc::AF_INET6, _) => IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?),
-            (libc::AF_UNIX, [0, ..]) => {
-                return Some(Self::Unix(String::from_utf8_lossy(rest).replace('\0', "@")));
-            }
+        match (i32::from(u16::from_ne_bytes(*family)), rest) {
+            (libc::AF_UNIX, [0, ..]) => Some(Self::Unix(String::from_utf8_lossy(rest).replace('\0', "@"))),
             (libc::AF_UNIX, _) => {
                 let path = rest.split(|&byte| byte == 0).next()?;
-                return Some(Self::Unix(String::from_utf8_lossy(path).into_owned()));
+                Some(Self::Unix(String::from_utf8_lossy(path).into_owned()))
             }
-            _ => return None,
-        };
-        Some(Self::Internet(SocketAddr::new(ip, u16::from_be_bytes(*rest.first_chunk()?))))
+            _ => sockaddr::parse(bytes).map(Self::Internet),
+        }
+    }
+
+    fn is_mapped(&self, sockets: &Sockets) -> bool {
+        matches!(*self, Self::Internet(address) if sockets.is_bound(address))
     }
 }
 
@@ -154,8 +158,7 @@ impl fmt::Display for Address {
 
 /// The addresses to which the processes of a test have bound sockets.
 pub(super) struct OwnAddresses {
-    /// All open sockets.
-    inodes: BTreeSet<u64>,
+    tables: Tables,
     ports: BTreeSet<u16>,
     /// The last components of paths, because a server and its client can have different working directories.
     names: BTreeSet<String>,
@@ -164,9 +167,13 @@ pub(super) struct OwnAddresses {
 impl OwnAddresses {
     pub(in crate::workbench::tracer) fn read(processes: &BTreeSet<Pid>) -> Self {
         let inodes: BTreeSet<u64> = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
-        let ports = read_ports(&inodes, LOCAL_ADDRESS);
-        let paths = read_column("unix", Columns { inode: 6, address: 7 }, &inodes);
-        Self { inodes, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
+        let namespace = |process: Pid| (fs::read_link(format!("/proc/{process}/ns/net")).ok(), process);
+        let namespaces = processes.iter().copied().map(namespace).collect::<BTreeMap<_, _>>();
+        let tables = Tables { processes: namespaces.into_values().collect(), inodes };
+
+        let ports = tables.ports(LOCAL_ADDRESS);
+        let paths = tables.column("unix", Columns { inode: 6, address: 7 });
+        Self { tables, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
     }
 
     pub(in crate::workbench::tracer) fn contains(&self, address: &Address) -> bool {
@@ -183,7 +190,7 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
         |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
     let nodes: Vec<_> = nodes.iter().map(read).collect();
     nodes.iter().any(|node| {
-        let peers = read_ports(&node.inodes, REMOTE_ADDRESS);
+        let peers = node.tables.ports(REMOTE_ADDRESS);
         peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))
     })
 }
@@ -192,11 +199,12 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
 const LOCAL_ADDRESS: usize = 1;
 const REMOTE_ADDRESS: usize = 2;
 
-/// Returns the ports of these sockets in one of the columns.
-fn read_ports(inodes: &BTreeSet<u64>, address: usize) -> BTreeSet<u16> {
-    let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();
-    let addresses = tables.flat_map(|table| read_column(table, Columns { inode: 9, address }, inodes));
-    addresses.filter_map(|address| parse_port(&address)).collect()
+/// The rows of some sockets in the tables of `/proc/PID/net`.
+struct Tables {
+    /// A process in each network namespace.
+    processes: Vec<Pid>,
+    /// All open sockets.
+    inodes: BTreeSet<u64>,
 }
 
 /// The layout of a table in `/proc/net`.
@@ -206,21 +214,31 @@ struct Columns {
     address: usize,
 }
 
-/// Returns the addresses of these sockets from a table in `/proc/net`. A path can have spaces.
-fn read_column(table: &str, columns: Columns, inodes: &BTreeSet<u64>) -> Vec<String> {
-    if inodes.is_empty() {
-        return Vec::new();
+impl Tables {
+    /// Returns the ports of the sockets in one of the columns.
+    fn ports(&self, address: usize) -> BTreeSet<u16> {
+        let tables = ["tcp", "tcp6", "udp", "udp6"].into_iter();
+        let addresses = tables.flat_map(|table| self.column(table, Columns { inode: 9, address }));
+        addresses.filter_map(|address| parse_port(&address)).collect()
     }
-    let address = |line: &str| {
-        let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-        inodes.get(&fields.get(columns.inode)?.parse().ok()?)?;
-        // The only address after the inode is the path of a Unix socket. It is the rest of the line.
-        let end = if columns.address > columns.inode { fields.len() } else { columns.address + 1 };
-        Some(fields.get(columns.address..end)?.join(" "))
-    };
 
-    let text = fs::read(format!("/proc/net/{table}")).unwrap_or_default();
-    String::from_utf8_lossy(&text).lines().filter_map(address).collect()
+    /// Returns the addresses of the sockets from a table. A path can have spaces.
+    fn column(&self, table: &str, columns: Columns) -> Vec<String> {
+        if self.inodes.is_empty() {
+            return Vec::new();
+        }
+        let address = |line: &str| {
+            let fields: Vec<&str> = line.split_ascii_whitespace().collect();
+            self.inodes.get(&fields.get(columns.inode)?.parse().ok()?)?;
+            // The only address after the inode is the path of a Unix socket. It is the rest of the line.
+            let end = if columns.address > columns.inode { fields.len() } else { columns.address + 1 };
+            Some(fields.get(columns.address..end)?.join(" "))
+        };
+
+        let read = |process| fs::read(format!("/proc/{process}/net/{table}")).unwrap_or_default();
+        let text: Vec<u8> = self.processes.iter().flat_map(read).collect();
+        String::from_utf8_lossy(&text).lines().filter_map(address).collect()
+    }
 }
 
 /// Returns 8080 for `0100007F:1F90`.
@@ -232,15 +250,6 @@ fn last_component(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
 
-fn socket_inodes(process: Pid) -> impl Iterator<Item = u64> {
-    let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-    entries.filter_map(move |entry| socket_inode(process, entry.file_name().to_str()?.parse().ok()?))
-}
-
-fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
-    file_name(tid, fd).to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -249,7 +258,7 @@ mod tests {
     fn a_new_socket_finds_a_peer_that_was_not_there_at_the_first_attempt() {
         let peer = || Address::Unix("server".to_owned());
         let own = |names: &[&str]| OwnAddresses {
-            inodes: BTreeSet::from([1, 2]),
+            tables: Tables { processes: Vec::new(), inodes: BTreeSet::from([1, 2]) },
             ports: BTreeSet::new(),
             names: names.iter().map(|&name| name.to_owned()).collect(),
         };

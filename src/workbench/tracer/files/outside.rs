@@ -18,6 +18,9 @@ impl Tracer {
     /// It first locates the new peers, and notes whether one of them is another node. This makes no system call for nodes
     /// without connections.
     pub(crate) fn find_awaited_peer(&mut self) -> Option<(usize, String)> {
+        for node in self.nodes.iter_mut().flatten() {
+            node.connections.remove_mapped(&self.sockets);
+        }
         if self.nodes.iter().flatten().any(|node| node.connections.unlocated().next().is_some()) {
             let threads = self.nodes.iter().flatten().flat_map(|node| &node.threads);
             let processes: BTreeSet<Pid> = threads.map(|thread| thread.process).collect();

@@ -40,6 +40,43 @@ pub(in crate::workbench::tracer) fn file_name(tid: Pid, fd: i32) -> PathBuf {
     fs::read_link(format!("/proc/{tid}/fd/{fd}")).unwrap_or_default()
 }
 
+/// The open descriptors of a thread, in order.
+pub(in crate::workbench::tracer) fn descriptors(tid: Pid) -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir(format!("/proc/{tid}/fd")).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+pub(in crate::workbench::tracer) fn socket_inodes(tid: Pid) -> impl Iterator<Item = u64> {
+    descriptors(tid).filter_map(move |fd| socket_inode(tid, fd))
+}
+
+pub(in crate::workbench::tracer) fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
+    file_name(tid, fd).to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+}
+
+/// A descriptor that is registered with an epoll instance.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::workbench::tracer) struct Interest {
+    pub(in crate::workbench::tracer) fd: u64,
+    pub(in crate::workbench::tracer) events: u32,
+    pub(in crate::workbench::tracer) data: u64,
+}
+
+impl Interest {
+    /// Parses the file of an epoll instance in `fdinfo`.
+    pub(in crate::workbench::tracer) fn parse_all(info: &str) -> impl Iterator<Item = Self> {
+        info.lines().filter_map(|line| {
+            let ["tfd:", fd, "events:", events, "data:", data, ..] =
+                line.split_ascii_whitespace().collect::<Vec<_>>()[..]
+            else {
+                return None;
+            };
+            let (events, data) = (u32::from_str_radix(events, 16).ok()?, u64::from_str_radix(data, 16).ok()?);
+            Some(Self { fd: fd.parse().ok()?, events, data })
+        })
+    }
+}
+
 /// The value of the line that begins with `name`.
 pub(in crate::workbench::tracer) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)).map(str::trim_ascii)

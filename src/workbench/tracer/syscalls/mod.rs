@@ -11,6 +11,8 @@ mod futex;
 mod io;
 mod ipc;
 mod made_up;
+mod mapped;
+mod message;
 mod path;
 mod poll;
 mod process;
@@ -22,9 +24,11 @@ mod stat;
 mod status;
 pub(super) mod syscall;
 pub(super) mod table;
+mod tcp;
 mod time;
 mod timer;
 mod transfer;
+mod udp;
 mod unseen;
 mod usage;
 
@@ -58,7 +62,7 @@ impl Node {
         self.note_change();
         self.end_stalls_for_collection(index);
         self.count_sleeps(index, &call);
-        self.connections.note_call(self.threads[index].tid, &call);
+        self.connections.note_call(self.threads[index].tid, &call, &self.sockets);
         let syscall = table::find(&call);
         let deadline = match self.effort.count_call() {
             Some(delay) => Some(self.clock + delay),
@@ -117,6 +121,7 @@ impl Node {
         let call = self.threads[index].call();
         let action = self
             .begin_disk_call(index, &call)
+            .or_else(|| self.begin_socket_transfer(index, &call))
             .unwrap_or_else(|| (table::find(&call).enter)(self, index, &call));
         self.perform(index, action)
     }
@@ -126,6 +131,7 @@ impl Node {
         self.note_change();
         self.threads[index].progress.fifo.close();
         let call = self.threads[index].call();
+        let result = self.finish_socket_transfer(index, &call, result);
         let action = (table::find(&call).exit)(self, index, &call, result);
         // The file has the node's time by now, which a sync has to keep.
         self.finish_disk_call(index, result);

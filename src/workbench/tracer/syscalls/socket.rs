@@ -1,14 +1,19 @@
-//! Connections, and the options of sockets that depend on time.
+//! Decides whether a call concerns a socket of the test, and keeps real time out of the calls on other sockets.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::rc::Rc;
 
 use nix::libc;
-use nix::unistd::Pid;
 
+use super::message::Direction;
+use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::tracer::action::{Action, failure};
-use crate::workbench::tracer::arch::{Call, to_arg};
+use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
+use crate::workbench::tracer::sockets::sockaddr;
+use crate::workbench::tracer::sockets::stand_in::Real;
+use crate::workbench::tracer::sockets::table::Kind;
 use crate::workbench::tracer::threads::thread::{NEVER, NO_SOCKET_TIMEOUT};
 
 const DNS_PORT: u16 = 53;
@@ -16,14 +21,16 @@ const DNS_PORT: u16 = 53;
 impl Node {
     /// Allows only connections to this machine, because other machines do not run in virtual time.
     pub(super) fn connect(&mut self, index: usize, call: &Call) -> Action {
-        let [socket, address, ..] = call.args();
-        let thread = &self.threads[index];
-        let attempt = Action::Try { call: *call, deadline: NEVER, timed_out: failure(libc::EINPROGRESS) };
-        let Some(address) = read_socket_address(thread.tid, address) else { return attempt };
+        let [socket, address, length, ..] = call.args();
+        let address = sockaddr::read(self.threads[index].tid, address, length);
+        if let Some(action) = self.connect_mapped(index, call, address.and_then(sockaddr::destination)) {
+            return action;
+        }
 
-        let ip = address.ip().to_canonical();
-        if ip.is_loopback() || ip.is_unspecified() {
-            if thread.progress.is_repeated { attempt } else { self.disable_delay(index, socket) }
+        let attempt = Action::Try { call: *call, deadline: NEVER, timed_out: failure(libc::EINPROGRESS) };
+        let Some(address) = address else { return attempt };
+        if sockaddr::destination(address).is_some() {
+            if self.threads[index].progress.is_repeated { attempt } else { self.disable_delay(index, socket) }
         } else if address.port() == DNS_PORT {
             // Some programs look up their host name at the start, but work without a response.
             Action::error(libc::ENETUNREACH)
@@ -32,9 +39,71 @@ impl Node {
         }
     }
 
+    /// Returns `None` if the kernel has to make the call. `to` is the destination if that is a loopback address.
+    fn connect_mapped(&mut self, index: usize, call: &Call, to: Option<SocketAddr>) -> Option<Action> {
+        let [fd, ..] = call.args();
+        let is_replaced = self
+            .with_socket(index, call, |socket| matches!(socket.kind, Kind::Listener(_) | Kind::Stream(_)));
+        if is_replaced == Some(true) {
+            return Some(Action::error(libc::EISCONN));
+        }
+        let Some(to) = to else {
+            self.with_socket(index, call, |socket| socket.peer = None);
+            return None;
+        };
+
+        let real =
+            Real::examine(self.threads[index].tid, int(fd)).filter(|real| real.is_v6 || to.is_ipv4())?;
+        match real.protocol {
+            Protocol::Udp => Some(self.connect_datagrams(index, call, real, to)),
+            // The kernel has begun this connection.
+            Protocol::Tcp if self.threads[index].progress.restart_code.is_some() => None,
+            Protocol::Tcp => self
+                .connect_stream(index, call, real, to)
+                .or_else(|| self.unmap(index, fd, real).then(|| self.disable_delay(index, fd))),
+        }
+    }
+
+    /// Handles the entry of a call that sends or receives. Returns `None` if the call needs no change.
+    pub(super) fn begin_socket_transfer(&mut self, index: usize, call: &Call) -> Option<Action> {
+        let direction = Direction::of(call)?;
+        let stream = self.with_socket(index, call, |socket| match &socket.kind {
+            Kind::Stream(state) => Some(Rc::clone(state)),
+            _ => None,
+        });
+        // The other calls always stop at their exit.
+        let is_read = matches!(call.number(), libc::SYS_read | libc::SYS_readv);
+        let may_have_address =
+            matches!(call.number(), libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_sendmmsg);
+        match (stream, direction) {
+            (Some(Some(state)), Direction::Send) => self.send_on_stream(index, call, &state),
+            (Some(Some(state)), Direction::Receive) => {
+                (is_read && state.is_reset.get()).then(|| Action::block(call))
+            }
+            (Some(None), _) if self.follow_peer(index, call) => Some(Action::Rewind),
+            (Some(None), Direction::Send) => self.send_datagrams(index, call),
+            (Some(None), Direction::Receive) => is_read.then(|| Action::block(call)),
+            (None, _) => may_have_address.then(|| self.send_datagrams(index, call)).flatten(),
+        }
+    }
+
+    /// Returns the result of a call, as a socket of the internet has it.
+    pub(super) fn finish_socket_transfer(&self, index: usize, call: &Call, result: i64) -> i64 {
+        let is_receive = result >= 0 && Direction::of(call) == Some(Direction::Receive);
+        let Some(inode) = is_receive.then(|| self.mapped(index, call)).flatten() else { return result };
+        if let Some(Kind::Stream(state)) = self.sockets.lock().table.get(inode).map(|socket| &socket.kind) {
+            return self.finish_stream_read(index, call, state, result);
+        }
+        self.finish_datagram_read(index, call, inode, result);
+        result
+    }
+
     /// Accepted sockets inherit the options of this one.
     pub(super) fn listen(&mut self, index: usize, call: &Call) -> Action {
         let [socket, ..] = call.args();
+        if let Some(action) = self.listen_mapped(index, call) {
+            return action;
+        }
         if self.threads[index].progress.is_repeated {
             Action::Make
         } else {
@@ -93,19 +162,4 @@ impl Node {
         };
         true
     }
-}
-
-/// Reads a `sockaddr_in` or `sockaddr_in6`. Returns `None` for other families of addresses.
-fn read_socket_address(tid: Pid, addr: u64) -> Option<SocketAddr> {
-    let mut bytes = [0; 24];
-    memory::read(tid, addr, &mut bytes);
-
-    let family = u16::from_ne_bytes([bytes[0], bytes[1]]);
-    let port = u16::from_be_bytes([bytes[2], bytes[3]]);
-    let ip = match i32::from(family) {
-        libc::AF_INET => IpAddr::from(*bytes[4..].first_chunk::<4>()?),
-        libc::AF_INET6 => IpAddr::from(*bytes[8..].first_chunk::<16>()?),
-        _ => return None,
-    };
-    Some(SocketAddr::new(ip, port))
 }

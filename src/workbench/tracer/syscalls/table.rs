@@ -70,10 +70,19 @@ const STREAMS: &[Syscall] = &[
     always(libc::SYS_sendmsg, Node::transfer).exit(Node::finish_transfer).waits("sendmsg", Output),
     always(libc::SYS_sendmmsg, block).waits("sendmmsg", Output),
     always(libc::SYS_connect, Node::connect).exit(Node::finish_connect).waits("connect", Input),
-    noted(libc::SYS_bind),
+    always(libc::SYS_bind, Node::bind).only_if(Node::binds_loopback).never_stalls(),
     always(libc::SYS_listen, Node::listen),
-    always(libc::SYS_accept, block).waits("accept", Shared("a connection")),
-    always(libc::SYS_accept4, block).waits("accept", Shared("a connection")),
+    always(libc::SYS_accept, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),
+    always(libc::SYS_accept4, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),
+    always(libc::SYS_getsockname, Node::socket_name).only_if(Node::is_mapped).never_stalls(),
+    // bash makes this call for its stdin.
+    when(libc::SYS_getpeername, Condition::AnyAbove(&[(0, 0)]), Node::socket_name)
+        .only_if(Node::is_mapped)
+        .never_stalls(),
+    always(libc::SYS_setsockopt, Node::setsockopt).only_if(Node::is_mapped).never_stalls(),
+    always(libc::SYS_getsockopt, Node::getsockopt)
+        .only_if(Node::gets_made_up_option)
+        .exit(Node::finish_getsockopt),
 ];
 
 const POLLS: &[Syscall] = &[
@@ -131,8 +140,6 @@ const IDS: &[Syscall] = &[
     always(libc::SYS_waitid, Node::waitid).exit(Node::finish_waitid).waits("waitid", Child),
     when(libc::SYS_clock_getres, IsVirtual { arg: 0 }, Node::clock_getres),
     when(libc::SYS_ioctl, OneOf { arg: 1, values: &ID_REQUESTS }, Node::ioctl).exit(Node::finish_ioctl),
-    when(libc::SYS_getsockopt, OneOf { arg: 2, values: &[libc::SO_PEERCRED] }, observe)
-        .exit(Node::finish_getsockopt),
     takes_id::<0>(libc::SYS_pidfd_open),
     takes_id::<0>(libc::SYS_prlimit64),
     takes_id::<1>(libc::SYS_getpriority),

@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Lets the threads that spin or compute handle new input.
-    pub(super) fn wake_spinning_threads(&mut self) {
+    pub(in crate::workbench::tracer) fn wake_spinning_threads(&mut self) {
         for index in 0..self.threads.len() {
             if matches!(self.threads[index].state, State::Held(Wait::Turn)) {
                 self.threads[index].activity.free_spins = SPINS_PER_INPUT;

@@ -3,6 +3,7 @@
 mod open;
 mod read;
 
+use crate::workbench::tracer::ptrace::procfs::Interest;
 use std::path::PathBuf;
 
 /// What the descriptors of a process refer to. A copy shares the devices and inherited files, which are not listed.
@@ -65,14 +66,6 @@ struct Epoll {
     interests: Vec<Interest>,
     /// Whether it has no event to report.
     is_quiet: bool,
-}
-
-/// A descriptor that is registered with an epoll instance.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Interest {
-    fd: u64,
-    events: u32,
-    data: u64,
 }
 
 impl Open {

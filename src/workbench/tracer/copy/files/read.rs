@@ -9,13 +9,14 @@ use nix::libc;
 use nix::unistd::Pid;
 use rustix::fs::{Mode, OFlags};
 
-use super::{Counter, Descriptor, Epoll, Interest, Open, OpenFiles, Pipe, SocketPair, Stored};
+use super::{Counter, Descriptor, Epoll, Open, OpenFiles, Pipe, SocketPair, Stored};
 use crate::workbench::tracer::arch::to_arg;
 use crate::workbench::tracer::copy::caller::Caller;
 use crate::workbench::tracer::files::descriptors::MEMORY_DEVICES;
 use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::procfs::Interest;
 use crate::workbench::tracer::ptrace::procfs::{OpenFile, field, file_name};
 
 /// Maximum open files. Each is marked with the number of another signal.
@@ -174,16 +175,7 @@ impl Counter {
 
 impl Epoll {
     fn read(caller: &Caller, open: Open, info: &str) -> io::Result<Self> {
-        let interest = |line: &str| {
-            let ["tfd:", fd, "events:", events, "data:", data, ..] =
-                line.split_ascii_whitespace().collect::<Vec<_>>()[..]
-            else {
-                return None;
-            };
-            let (events, data) = (u32::from_str_radix(events, 16).ok()?, u64::from_str_radix(data, 16).ok()?);
-            Some(Interest { fd: fd.parse().ok()?, events, data })
-        };
-        let mut interests: Vec<_> = info.lines().filter_map(interest).collect();
+        let mut interests: Vec<_> = Interest::parse_all(info).collect();
         // The kernel lists them by its own addresses.
         interests.sort_unstable();
 

@@ -1,0 +1,215 @@
+//! The tracer's ends of the connections between nodes.
+
+use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+use std::sync::OnceLock;
+
+use nix::libc;
+use nix::unistd::Pid;
+use rustix::buffer::spare_capacity;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::fstat;
+use rustix::io::{Errno, ioctl_fionread, read, retry_on_intr};
+use rustix::net::sockopt::{set_socket_send_buffer_size, socket_peercred};
+use rustix::net::{self, AddressFamily, SendFlags, Shutdown, SocketAddrUnix, SocketFlags, SocketType};
+use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
+
+use super::Error;
+use super::stand_in::{self, BACKLOG, BUFFER_BYTES};
+use super::table::StreamState;
+use crate::workbench::relay::streams::Taken;
+use crate::workbench::relay::{Flow, Segment};
+
+const FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
+
+/// The limit of open files with which this process has started. It is set when the limit is raised.
+static FILE_LIMIT: OnceLock<Rlimit> = OnceLock::new();
+
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Ends {
+    /// Each end has the flow from its node.
+    by_flow: BTreeMap<Flow, End>,
+    /// The socket to which nodes connect, and its name.
+    listener: Option<(OwnedFd, String)>,
+    connections: u64,
+}
+
+struct End {
+    socket: OwnedFd,
+    state: Rc<StreamState>,
+    /// Whether the node writes no more.
+    has_closed: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Drained,
+    /// The flow had no room for all bytes.
+    HasMore,
+}
+
+impl Ends {
+    /// Returns the number of a new connection.
+    pub(in crate::workbench::tracer) const fn next_connection(&mut self) -> u64 {
+        self.connections += 1;
+        self.connections
+    }
+
+    /// The name to which a node connects for an end.
+    pub(in crate::workbench::tracer) fn name(&mut self) -> Result<String, Error> {
+        let listener = self.listener.take().map_or_else(listen, Ok).map_err(Error::of_tracer)?;
+        Ok(self.listener.insert(listener).1.clone())
+    }
+
+    /// Takes the connection that a process has just made.
+    pub(in crate::workbench::tracer) fn accept(
+        &mut self,
+        flow: Flow,
+        process: Pid,
+    ) -> Result<Rc<StreamState>, Error> {
+        let (listener, _) = self.listener.as_ref().expect("the process has its name");
+        loop {
+            let socket = net::accept_with(listener, FLAGS).map_err(Error::of_tracer)?;
+            // Each program of the machine can connect to the name.
+            if socket_peercred(&socket).is_ok_and(|peer| peer.pid.as_raw_pid() == process.as_raw()) {
+                return self.insert(flow, socket);
+            }
+        }
+    }
+
+    /// Connects to the listener of a node.
+    pub(super) fn connect(&mut self, flow: Flow, name: &str) -> Result<Rc<StreamState>, Error> {
+        let socket = new_socket().map_err(Error::of_tracer)?;
+        SocketAddrUnix::new_abstract_name(name.as_bytes())
+            .and_then(|address| net::connect(&socket, &address))
+            .map_err(|_| Error::Errno(libc::ECONNREFUSED))?;
+        self.insert(flow, socket)
+    }
+
+    fn insert(&mut self, flow: Flow, socket: OwnedFd) -> Result<Rc<StreamState>, Error> {
+        set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
+        let state = Rc::default();
+        self.by_flow.insert(flow, End { socket, state: Rc::clone(&state), has_closed: false });
+        Ok(state)
+    }
+
+    /// The flows of a node that have bytes or have ended.
+    pub(super) fn ready(&self, node: usize) -> Vec<Flow> {
+        let ends = || self.by_flow.iter().filter(move |(flow, _)| flow.from.node == node);
+        let mut polled: Vec<_> = ends().map(|(_, end)| end.poll_fd()).collect();
+        let _ = retry_on_intr(|| poll(&mut polled, Some(&Timespec::default())));
+        ends()
+            .zip(polled)
+            .filter(|(_, polled)| !polled.revents().is_empty())
+            .map(|((&flow, _), _)| flow)
+            .collect()
+    }
+
+    /// Reads a flow that is [ready](Self::ready), and removes its end if the node has closed its socket.
+    pub(super) fn read(&mut self, flow: Flow, room: impl FnOnce(Flow) -> usize) -> (Vec<Segment>, Outcome) {
+        let end = self.by_flow.get_mut(&flow).expect("it is ready");
+        let mut segments = Vec::new();
+        if let Ok(available @ 1..) = ioctl_fionread(&end.socket) {
+            let bytes = end.read((available as usize).min(room(flow)));
+            let has_more = bytes.len() < available as usize;
+            segments.extend((!bytes.is_empty()).then_some(Segment::Data(bytes)));
+            if has_more {
+                return (segments, Outcome::HasMore);
+            }
+        }
+
+        let events = end.events();
+        let is_gone = events.contains(PollFlags::HUP);
+        // As in TCP, a socket that is closed with unread bytes causes an error.
+        if events.contains(PollFlags::ERR) || (is_gone && end.state.aborts.get()) {
+            segments.push(Segment::Reset);
+        } else if events.contains(PollFlags::RDHUP) {
+            end.has_closed = true;
+            segments.push(Segment::Close);
+        }
+        if is_gone {
+            self.by_flow.remove(&flow);
+        }
+        (segments, Outcome::Drained)
+    }
+
+    /// Writes to the node of an end.
+    pub(super) fn write(&self, flow: Flow, bytes: &[u8]) -> Taken {
+        match self.by_flow.get(&flow).map(|end| net::send(&end.socket, bytes, SendFlags::NOSIGNAL)) {
+            Some(Ok(count)) if count == bytes.len() => Taken::All,
+            Some(Ok(count)) => Taken::Bytes(count),
+            Some(Err(Errno::AGAIN)) => Taken::Bytes(0),
+            _ => Taken::Refused,
+        }
+    }
+
+    /// Gives the node of an end the end of its input.
+    pub(super) fn close(&self, flow: Flow) -> Taken {
+        let result = self.by_flow.get(&flow).map(|end| net::shutdown(&end.socket, Shutdown::Write));
+        if result == Some(Ok(())) { Taken::All } else { Taken::Refused }
+    }
+
+    pub(super) fn reset(&mut self, flow: Flow) -> Taken {
+        let Some(end) = self.by_flow.remove(&flow) else { return Taken::Refused };
+        // With unread bytes, the kernel reports the reset.
+        end.state.is_reset.set(ioctl_fionread(&end.socket) == Ok(0));
+        Taken::All
+    }
+
+    pub(super) fn remove_node(&mut self, node: usize) -> Vec<Flow> {
+        let flows: Vec<_> = self.by_flow.keys().copied().filter(|flow| flow.from.node == node).collect();
+        self.by_flow.retain(|flow, _| flow.from.node != node);
+        flows
+    }
+}
+
+impl End {
+    fn poll_fd(&self) -> PollFd<'_> {
+        PollFd::new(
+            &self.socket,
+            if self.has_closed { PollFlags::empty() } else { PollFlags::IN | PollFlags::RDHUP },
+        )
+    }
+
+    fn events(&self) -> PollFlags {
+        let mut polled = [self.poll_fd()];
+        let _ = retry_on_intr(|| poll(&mut polled, Some(&Timespec::default())));
+        polled[0].revents()
+    }
+
+    /// Reads bytes that the socket has. One call can return fewer, for example after a `sendfile`.
+    fn read(&self, count: usize) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(count);
+        while bytes.len() < count
+            && read(&self.socket, spare_capacity(&mut bytes)).is_ok_and(|count| count > 0)
+        {}
+        bytes
+    }
+}
+
+fn new_socket() -> Result<OwnedFd, Errno> {
+    net::socket_with(AddressFamily::UNIX, SocketType::STREAM, FLAGS, None)
+}
+
+fn listen() -> Result<(OwnedFd, String), Errno> {
+    raise_file_limit();
+    let socket = new_socket()?;
+    let name = stand_in::name(fstat(&socket)?.st_ino);
+    net::bind(&socket, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)?;
+    net::listen(&socket, BACKLOG)?;
+    Ok((socket, name))
+}
+
+/// Each connection takes two descriptors, and the usual limit of 1,024 is too low for a search on many processors.
+fn raise_file_limit() {
+    let limit = FILE_LIMIT.get_or_init(|| getrlimit(Resource::Nofile));
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..*limit });
+}
+
+/// Gives a new node the limit of open files that the first nodes had.
+pub(in crate::workbench::tracer) fn restore_file_limit(process: Pid) {
+    if let Some(&limit) = FILE_LIMIT.get() {
+        let _ = prlimit(rustix::process::Pid::from_raw(process.as_raw()), Resource::Nofile, limit);
+    }
+}

@@ -1,0 +1,188 @@
+//! The TCP and UDP sockets that nodes use on loopback addresses.
+//!
+//! The kernel never sees these addresses. A Unix socket [replaces](stand_in) each TCP socket, because it has no timers
+//! and no buffers that change with real time. It leads to a listener of the same node, or to an [end](ends) that the
+//! tracer holds. A UDP socket stays, on a port that the kernel chooses, and gets its datagrams from a [mailbox].
+
+mod ends;
+mod mailbox;
+pub(super) mod sockaddr;
+pub(super) mod stand_in;
+pub(super) mod table;
+
+use std::cell::{RefCell, RefMut};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::{io, mem};
+
+pub(super) use self::ends::restore_file_limit;
+use self::ends::{Ends, Outcome};
+pub(super) use self::mailbox::Mailbox;
+use self::mailbox::Post;
+use self::table::{Kind, Socket, Table};
+use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::streams::Taken;
+use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
+
+/// The sockets of all nodes of a test.
+#[derive(Clone, Default)]
+pub(crate) struct Sockets(Rc<RefCell<Shared>>);
+
+#[derive(Default)]
+pub(super) struct Shared {
+    pub(super) table: Table,
+    pub(super) ends: Ends,
+    pub(super) post: Post,
+    /// The openings and datagrams of the running node.
+    pub(super) outbox: Vec<Parcel>,
+    /// The nodes whose ends may have bytes.
+    unread: BTreeSet<usize>,
+    /// The limit that ends the test.
+    limit: Option<String>,
+    /// Whether a socket has dropped a datagram, and whether a note says so.
+    has_overflow: bool,
+    has_noted_overflow: bool,
+}
+
+/// Why a call on a socket fails.
+pub(super) enum Error {
+    /// The number of an error that Linux would return, too.
+    Errno(i32),
+    /// A limit of the test, as a clause.
+    Limit(String),
+}
+
+impl Error {
+    /// For a call that the tracer has made for itself.
+    fn of_tracer(error: impl Into<io::Error>) -> Self {
+        Self::Limit(format!("messenger cannot relay another socket: {}", error.into()))
+    }
+}
+
+/// For a call that the tracer has made in a node.
+impl From<io::Error> for Error {
+    fn from(error: io::Error) -> Self {
+        Self::Errno(error.raw_os_error().unwrap_or(nix::libc::EIO))
+    }
+}
+
+impl Sockets {
+    pub(super) fn lock(&self) -> RefMut<'_, Shared> {
+        self.0.borrow_mut()
+    }
+
+    /// Whether a node has had such a socket.
+    pub(crate) fn are_used(&self) -> bool {
+        self.0.borrow().table.is_used
+    }
+
+    /// Whether a node has bound this address.
+    pub(super) fn is_bound(&self, address: SocketAddr) -> bool {
+        let table = &self.0.borrow().table;
+        let address = sockaddr::destination(address);
+        address.is_some_and(|to| {
+            [Protocol::Tcp, Protocol::Udp].into_iter().any(|kind| table.owner(kind, to).is_some())
+        })
+    }
+
+    /// Notes that a node has run.
+    pub(super) fn note_turn(&self, node: usize) {
+        self.lock().unread.insert(node);
+    }
+
+    /// Takes what a node has sent to other nodes. `room` returns how many bytes a flow can take.
+    pub(crate) fn collect(&self, node: usize, mut room: impl FnMut(Flow) -> usize) -> Vec<Parcel> {
+        let Shared { ends, outbox, unread, .. } = &mut *self.lock();
+        if !unread.remove(&node) {
+            return Vec::new();
+        }
+
+        let mut parcels = mem::take(outbox);
+        for flow in ends.ready(node) {
+            let (segments, outcome) = ends.read(flow, &mut room);
+            parcels.extend(segments.into_iter().map(|segment| Parcel::Segment(flow, segment)));
+            if outcome == Outcome::HasMore {
+                unread.insert(node);
+            }
+        }
+        parcels
+    }
+
+    /// Passes a segment to the socket of its receiver.
+    pub(crate) fn deliver(&self, flow: Flow, segment: &Segment) -> Taken {
+        let shared = &mut *self.lock();
+        match segment {
+            Segment::Open => shared.open(flow).map_or_else(|error| shared.refuse(error), |()| Taken::All),
+            Segment::Data(bytes) => shared.ends.write(flow.reversed(), bytes),
+            Segment::Close => shared.ends.close(flow.reversed()),
+            Segment::Reset => shared.ends.reset(flow.reversed()),
+        }
+    }
+
+    /// Passes a datagram to the socket of its receiver, if there is one.
+    pub(crate) fn deliver_datagram(&self, datagram: Datagram) {
+        let shared = &mut *self.lock();
+        if let Err(error) = shared.put(datagram) {
+            shared.refuse(error);
+        }
+    }
+
+    /// Forgets the sockets of a killed node. Returns the flows that it had not closed.
+    pub(crate) fn remove_node(&self, node: usize) -> Vec<Flow> {
+        let shared = &mut *self.lock();
+        shared.table.remove_node(node);
+        shared.ends.remove_node(node)
+    }
+
+    /// Takes the limit that ends the test, as a clause.
+    pub(crate) fn take_limit(&self) -> Option<String> {
+        self.lock().limit.take()
+    }
+
+    /// Returns `true` once, after the first datagram for which a socket had no room.
+    pub(crate) fn take_overflow(&self) -> bool {
+        let shared = &mut *self.lock();
+        shared.has_overflow && !mem::replace(&mut shared.has_noted_overflow, true)
+    }
+}
+
+impl Shared {
+    /// Returns the number of an error for a node. A limit also ends the test.
+    pub(super) fn errno(&mut self, error: Error) -> i32 {
+        match error {
+            Error::Errno(errno) => errno,
+            Error::Limit(limit) => {
+                self.limit.get_or_insert(limit);
+                nix::libc::ENOBUFS
+            }
+        }
+    }
+
+    fn refuse(&mut self, error: Error) -> Taken {
+        self.errno(error);
+        Taken::Refused
+    }
+
+    /// Connects an end to the listener at which an opening has arrived.
+    fn open(&mut self, flow: Flow) -> Result<(), Error> {
+        let refused = || Error::Errno(nix::libc::ECONNREFUSED);
+        let listener = self.table.listener(flow.to).ok_or_else(refused)?;
+        let state = self.ends.connect(flow.reversed(), &stand_in::name(listener))?;
+        self.table.queue(listener, flow, state);
+        Ok(())
+    }
+
+    /// Adds a datagram to the mailbox of its receiver.
+    pub(super) fn put(&mut self, datagram: Datagram) -> Result<(), Error> {
+        let Some(Socket { kind: Kind::Datagram(mailbox), .. }) = self.table.receiver(&datagram) else {
+            return Ok(());
+        };
+        if mailbox.has_room(&datagram) {
+            mailbox.push(datagram, &mut self.post)
+        } else {
+            self.has_overflow = true;
+            Ok(())
+        }
+    }
+}

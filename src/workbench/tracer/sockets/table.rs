@@ -1,0 +1,216 @@
+//! The sockets of a test by their inodes, and their addresses.
+//!
+//! `close` stops no thread. Where it matters, `/proc` shows whether a socket is still open.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
+use std::rc::Rc;
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use super::Error;
+use super::mailbox::Mailbox;
+use crate::workbench::relay::addresses::{
+    Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol,
+};
+use crate::workbench::relay::{Datagram, Endpoint, Flow};
+use crate::workbench::text::format::thousands;
+use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
+
+/// Number of new sockets after which the closed ones are removed, unless more than these are open.
+const SWEEP_AFTER: usize = 256;
+
+pub(in crate::workbench::tracer) struct Socket {
+    pub(in crate::workbench::tracer) node: usize,
+    /// Whether the node uses IPv6 addresses with it.
+    pub(in crate::workbench::tracer) is_v6: bool,
+    pub(in crate::workbench::tracer) local: SocketAddr,
+    pub(in crate::workbench::tracer) peer: Option<SocketAddr>,
+    pub(in crate::workbench::tracer) kind: Kind,
+    /// The options of TCP and IP that the node has set, by level and name.
+    pub(in crate::workbench::tracer) options: BTreeMap<(i32, i32), i32>,
+    /// A thread and a descriptor that had the socket.
+    pub(in crate::workbench::tracer) seen_at: Option<(Pid, i32)>,
+}
+
+pub(in crate::workbench::tracer) enum Kind {
+    /// A TCP socket that has an address, and is not replaced yet.
+    Bound,
+    /// It has the connections that the node has not accepted, in the kernel's order.
+    Listener(VecDeque<Socket>),
+    Stream(Rc<StreamState>),
+    Datagram(Mailbox),
+}
+
+/// What a Unix socket cannot pass between a node and the tracer.
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct StreamState {
+    /// Whether a reset has arrived, and no call has reported it.
+    pub(in crate::workbench::tracer) is_reset: Cell<bool>,
+    /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.
+    pub(in crate::workbench::tracer) aborts: Cell<bool>,
+}
+
+impl Socket {
+    pub(in crate::workbench::tracer) const fn new(own: Endpoint, is_v6: bool, kind: Kind) -> Self {
+        Self {
+            node: own.node,
+            is_v6,
+            local: own.address,
+            peer: None,
+            kind,
+            options: BTreeMap::new(),
+            seen_at: None,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(in crate::workbench::tracer) struct Table {
+    sockets: OpenSockets,
+    addresses: Addresses,
+    /// Number of sockets after the latest removal of closed ones.
+    swept: usize,
+    pub(super) is_used: bool,
+}
+
+#[derive(Default)]
+struct OpenSockets {
+    by_inode: BTreeMap<u64, Socket>,
+    /// For each node, a thread of each of its processes.
+    threads: BTreeMap<usize, Vec<Pid>>,
+}
+
+impl OpenSockets {
+    fn contains(&self, inode: u64) -> bool {
+        let Some(socket) = self.by_inode.get(&inode) else { return false };
+        let mut threads = self.threads.get(&socket.node).into_iter().flatten();
+        socket.seen_at.is_some_and(|(tid, fd)| socket_inode(tid, fd) == Some(inode))
+            || threads.any(|&tid| socket_inodes(tid).any(|open| open == inode))
+    }
+}
+
+impl Table {
+    pub(in crate::workbench::tracer) fn set_threads(&mut self, node: usize, threads: Vec<Pid>) {
+        self.sockets.threads.insert(node, threads);
+    }
+
+    pub(in crate::workbench::tracer) fn get(&mut self, inode: u64) -> Option<&mut Socket> {
+        self.sockets.by_inode.get_mut(&inode)
+    }
+
+    pub(in crate::workbench::tracer) fn insert(&mut self, inode: u64, socket: Socket) {
+        if self.sockets.by_inode.len() >= self.swept + SWEEP_AFTER.max(self.swept) {
+            self.sweep();
+        }
+        self.is_used = true;
+        self.sockets.by_inode.insert(inode, socket);
+    }
+
+    /// Removes a TCP socket that is only bound, with its address.
+    pub(in crate::workbench::tracer) fn release(&mut self, inode: u64) -> Option<Socket> {
+        let socket = self.sockets.by_inode.remove(&inode)?;
+        self.addresses.release(inode, socket.local.port());
+        Some(socket)
+    }
+
+    /// Returns the address of a TCP socket, unless another socket listens there. Until then, sockets can share an address.
+    pub(in crate::workbench::tracer) fn check_listen(&mut self, inode: u64) -> Result<Binding, Error> {
+        let address = self.get(inode).expect("the socket is bound").local;
+        let own =
+            self.addresses.find(Protocol::Tcp, address).find(|binding| binding.socket == inode).copied();
+        let own = own.ok_or(Error::Errno(libc::EADDRINUSE))?;
+        self.bind(own).map(|()| own)
+    }
+
+    pub(super) fn remove_node(&mut self, node: usize) {
+        self.sockets.by_inode.retain(|_, socket| socket.node != node);
+        self.sockets.threads.remove(&node);
+    }
+
+    fn sweep(&mut self) {
+        let threads = self.sockets.threads.values().flatten();
+        let open: BTreeSet<u64> = threads.flat_map(|&tid| socket_inodes(tid)).collect();
+        self.sockets.by_inode.retain(|inode, _| open.contains(inode));
+        self.swept = self.sockets.by_inode.len();
+    }
+
+    /// Returns an address with a free port in place of port 0.
+    pub(in crate::workbench::tracer) fn with_port(
+        &mut self,
+        address: SocketAddr,
+    ) -> Result<SocketAddr, Error> {
+        if address.port() != 0 {
+            return Ok(address);
+        }
+        let port = self.choose_port().or_else(|| {
+            self.sweep();
+            self.choose_port()
+        });
+        let port = port.ok_or_else(|| {
+            let ports = thousands(CHOSEN_PORTS.len());
+            Error::Limit(format!(
+                "the nodes have {ports} open sockets with ports that the test chose, the maximum"
+            ))
+        })?;
+        Ok(SocketAddr::new(address.ip(), port))
+    }
+
+    fn choose_port(&mut self) -> Option<u16> {
+        let used: BTreeSet<u16> = self.sockets.by_inode.values().map(|socket| socket.local.port()).collect();
+        self.addresses.choose_port(|port| used.contains(&port))
+    }
+
+    pub(in crate::workbench::tracer) fn bind(&mut self, binding: Binding) -> Result<(), Error> {
+        self.addresses.bind(binding, |inode| self.sockets.contains(inode)).map_err(|error| match error {
+            BindError::InUse => Error::Errno(libc::EADDRINUSE),
+            BindError::Full => Error::Limit(format!(
+                "the nodes have bound {} addresses, the maximum",
+                thousands(BINDINGS_MAX)
+            )),
+        })
+    }
+
+    /// The node that has an address, or had it last.
+    pub(in crate::workbench::tracer) fn owner(
+        &self,
+        protocol: Protocol,
+        address: SocketAddr,
+    ) -> Option<usize> {
+        let bindings = || self.addresses.find(protocol, address);
+        let first = bindings().next()?;
+        if bindings().all(|binding| binding.node == first.node) {
+            return Some(first.node);
+        }
+        Some(bindings().find(|binding| self.sockets.contains(binding.socket)).unwrap_or(first).node)
+    }
+
+    /// The inode of the open listener at an address.
+    pub(in crate::workbench::tracer) fn listener(&self, at: Endpoint) -> Option<u64> {
+        let bindings = self.addresses.find(Protocol::Tcp, at.address);
+        let listeners = bindings.filter(|binding| binding.is_listening && binding.node == at.node);
+        listeners.map(|binding| binding.socket).find(|&inode| self.sockets.contains(inode))
+    }
+
+    /// Notes that the client of a flow has connected to a listener.
+    pub(in crate::workbench::tracer) fn queue(&mut self, listener: u64, flow: Flow, state: Rc<StreamState>) {
+        if let Some(Socket { kind: Kind::Listener(queue), is_v6, options, .. }) = self.get(listener) {
+            let accepted = Socket::new(flow.to, *is_v6, Kind::Stream(state));
+            queue.push_back(Socket { peer: Some(flow.from.address), options: options.clone(), ..accepted });
+        }
+    }
+
+    /// The open socket that takes a datagram.
+    pub(super) fn receiver(&mut self, Datagram { from, to, .. }: &Datagram) -> Option<&mut Socket> {
+        let takes = |inode: &u64| {
+            let socket = self.sockets.by_inode.get(inode).filter(|socket| socket.node == to.node);
+            socket.is_some_and(|socket| socket.peer.is_none_or(|peer| peer == from.address))
+                && self.sockets.contains(*inode)
+        };
+        let inode =
+            self.addresses.find(Protocol::Udp, to.address).map(|binding| binding.socket).find(takes)?;
+        self.get(inode)
+    }
+}

@@ -1,0 +1,193 @@
+//! Calls on the UDP [sockets of the test](crate::workbench::tracer::sockets).
+
+use std::net::SocketAddr;
+
+use nix::libc;
+use nix::unistd::Pid;
+
+use super::message::{Message, leaves_data};
+use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::{Datagram, Endpoint, Parcel};
+use crate::workbench::tracer::action::Action;
+use crate::workbench::tracer::arch::{Call, int, uint};
+use crate::workbench::tracer::node::Node;
+use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::sockets::stand_in::Real;
+use crate::workbench::tracer::sockets::table::{Kind, Socket};
+use crate::workbench::tracer::sockets::{Error, Shared, sockaddr};
+
+/// Maximum bytes of a datagram in IPv4.
+const DATAGRAM_MAX: u64 = 65_507;
+
+/// Maximum messages of one `sendmmsg` in Linux.
+const MESSAGES_MAX: u32 = 1024;
+
+impl Node {
+    /// Sets the peer of a socket. If no node has that address, the kernel connects the socket to it.
+    pub(super) fn connect_datagrams(
+        &mut self,
+        index: usize,
+        call: &Call,
+        real: Real,
+        to: SocketAddr,
+    ) -> Action {
+        let result = self.map_unbound(index, call, real).and_then(|()| self.set_peer(index, call, to));
+        self.conclude(result.map(|()| 0))
+    }
+
+    /// Gives a socket without an address one, as the kernel does.
+    fn map_unbound(&mut self, index: usize, call: &Call, real: Real) -> Result<(), Error> {
+        if self.is_mapped(index, call) {
+            return Ok(());
+        }
+        self.map(index, call.args()[0], real, sockaddr::unspecified(real.is_v6))
+    }
+
+    fn set_peer(&mut self, index: usize, call: &Call, peer: SocketAddr) -> Result<(), Error> {
+        let is_outside = self.sockets.lock().table.owner(Protocol::Udp, peer).is_none();
+        let real_peer = if is_outside { peer } else { self.sockets.lock().post.address(peer.ip())? };
+        let is_v6 = self.with_socket(index, call, |socket| socket.is_v6) == Some(true);
+        let address = sockaddr::encode(real_peer, is_v6);
+        self.threads[index].inject_with_address(libc::SYS_connect, call.args()[0], &address)?;
+
+        self.with_socket(index, call, |socket| {
+            socket.peer = Some(peer);
+            if let Kind::Datagram(mailbox) = &mut socket.kind {
+                mailbox.is_connected_outside = is_outside;
+                mailbox.has_left_test |= is_outside;
+            }
+        });
+        Ok(())
+    }
+
+    /// Connects a socket anew if a node has bound the address of its peer by now. Returns whether it has made a call.
+    pub(super) fn follow_peer(&mut self, index: usize, call: &Call) -> bool {
+        let outside_peer = |socket: &mut Socket| match &socket.kind {
+            Kind::Datagram(mailbox) if mailbox.is_connected_outside => socket.peer,
+            _ => None,
+        };
+        let Some(peer) = self.with_socket(index, call, outside_peer).flatten() else { return false };
+        if self.sockets.lock().table.owner(Protocol::Udp, peer).is_none() {
+            return false;
+        }
+        if let Err(error) = self.set_peer(index, call, peer) {
+            self.sockets.lock().errno(error);
+            self.with_socket(index, call, |socket| socket.peer = None);
+        }
+        true
+    }
+
+    /// Takes the datagrams of a call, up to the first one that leaves the test. Returns `None` if that is the first of all.
+    pub(super) fn send_datagrams(&mut self, index: usize, call: &Call) -> Option<Action> {
+        let [fd, _, count, ..] = call.args();
+        let tid = self.threads[index].tid;
+        let first = Message::read(tid, call, 0);
+        let Some(to) = self.receiver_of(index, call, &first) else {
+            self.with_socket(index, call, |socket| {
+                if let Kind::Datagram(mailbox) = &mut socket.kind {
+                    mailbox.has_left_test = true;
+                }
+            });
+            return None;
+        };
+
+        let real = Real::examine(tid, int(fd)).filter(|real| real.protocol == Protocol::Udp)?;
+        let result =
+            self.map_unbound(index, call, real).and_then(|()| self.send_datagram(index, call, &first, to));
+        if call.number() != libc::SYS_sendmmsg || result.is_err() {
+            return Some(self.conclude(result));
+        }
+
+        let further = (1..uint(count).min(MESSAGES_MAX)).take_while(|&number| {
+            let message = Message::read(tid, call, number.into());
+            self.receiver_of(index, call, &message)
+                .is_some_and(|to| self.send_datagram(index, call, &message, to).is_ok())
+        });
+        Some(Action::Return(1 + further.count() as i64))
+    }
+
+    /// The receiver of a message, if it is a node.
+    fn receiver_of(&self, index: usize, call: &Call, message: &Message) -> Option<Endpoint> {
+        let address = match message.name.addr {
+            0 => self.with_socket(index, call, |socket| socket.peer)??,
+            addr => {
+                sockaddr::destination(sockaddr::read(self.threads[index].tid, addr, message.name.length)?)?
+            }
+        };
+        Some(Endpoint { node: self.sockets.lock().table.owner(Protocol::Udp, address)?, address })
+    }
+
+    /// Returns the number of bytes.
+    fn send_datagram(
+        &self,
+        index: usize,
+        call: &Call,
+        message: &Message,
+        to: Endpoint,
+    ) -> Result<i64, Error> {
+        let tid = self.threads[index].tid;
+        let bytes = message.bytes(tid, DATAGRAM_MAX).ok_or(Error::Errno(libc::EMSGSIZE))?;
+        let length = bytes.len() as u32;
+        let local = self.with_socket(index, call, |socket| socket.local).ok_or(Error::Errno(libc::EBADF))?;
+        let from = Endpoint { node: self.number, address: sockaddr::source(local, to.address) };
+        if from.address.is_ipv4() != to.address.is_ipv4() {
+            return Err(Error::Errno(libc::EAFNOSUPPORT));
+        }
+
+        if to.node == from.node {
+            self.show_processes();
+            self.sockets.lock().put(Datagram { from, to, bytes })?;
+        } else {
+            self.sockets.lock().outbox.push(Parcel::Datagram(Datagram { from, to, bytes }));
+        }
+        if let Some(addr) = message.length_at {
+            memory::write(tid, addr, &length.to_ne_bytes());
+        }
+        Ok(length.into())
+    }
+
+    /// Shows the senders of the datagrams that a call has received from the socket with this inode.
+    pub(super) fn finish_datagram_read(&self, index: usize, call: &Call, inode: u64, result: i64) {
+        let tid = self.threads[index].tid;
+        let count = if call.number() == libc::SYS_recvmmsg { result } else { i64::from(result >= 0) };
+        let shared = &mut *self.sockets.lock();
+        for number in 0..count {
+            let message = Message::read(tid, call, number.cast_unsigned());
+            match show_sender(shared, inode, tid, &message, leaves_data(call)) {
+                Ok(false) => continue,
+                Ok(true) => {}
+                Err(error) => drop(shared.errno(error)),
+            }
+            // The kernel has only one datagram of the mailbox at a time.
+            break;
+        }
+    }
+}
+
+/// Replaces the address of the tracer in a received message. Returns whether the message is from the mailbox.
+fn show_sender(
+    shared: &mut Shared,
+    inode: u64,
+    tid: Pid,
+    message: &Message,
+    is_peek: bool,
+) -> Result<bool, Error> {
+    let Some(Socket { kind: Kind::Datagram(mailbox), is_v6, .. }) = shared.table.get(inode) else {
+        return Ok(false);
+    };
+    let Some(sender) = mailbox.sender() else { return Ok(false) };
+
+    // If the buffer had room for the whole address, it has room for the other one.
+    match sockaddr::read(tid, message.name.addr, message.name.length) {
+        Some(real) if real == shared.post.address(sender.ip())? => {
+            let address = sockaddr::encode(sender, *is_v6);
+            memory::write(tid, message.name.addr, &address[..sockaddr::significant_bytes(*is_v6)]);
+        }
+        Some(_) if mailbox.has_left_test => return Ok(false),
+        _ => {}
+    }
+    if !is_peek {
+        mailbox.pop(&mut shared.post)?;
+    }
+    Ok(true)
+}
