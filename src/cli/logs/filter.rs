@@ -87,6 +87,11 @@ impl Filter {
             && allows(&self.texts, contains)
     }
 
+    /// Whether the user has named types or texts to show.
+    pub(super) const fn selects_content(&self) -> bool {
+        !self.types.is_empty() || !self.texts.is_empty()
+    }
+
     pub(super) fn allows_node(&self, node: &str) -> bool {
         allows(&self.nodes, |name| name == node)
     }

@@ -1,6 +1,7 @@
 //! `messenger logs`: prints the operations, messages, faults and stderr of a report in one order.
 
 mod filter;
+mod folding;
 mod print;
 mod states;
 
@@ -39,7 +40,7 @@ pub(super) struct LogsArgs {
     at: Option<Duration>,
     #[command(flatten)]
     filter: Filter,
-    /// Do not shorten long bodies and values
+    /// Do not shorten long bodies and values, and do not fold the events of sockets
     #[arg(long)]
     full: bool,
     /// Print one JSON object per event, or with --at per node
@@ -90,6 +91,8 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     if args.json {
         return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
     }
+    let folded = (!args.full && !args.filter.selects_content()).then(|| folding::fold(&records));
+    let records = folded.as_ref().map_or(records, |folded| folded.iter().collect());
     print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
 }
 

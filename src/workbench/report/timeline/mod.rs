@@ -132,7 +132,7 @@ fn event_list() -> Markup {
                 select #events-node aria-label="node" { option value="" { "all nodes" } }
                 select #events-kind aria-label="kind of event" {
                     option value="" { "all kinds" }
-                    @for kind in ["operations", "messages", "dropped", "stderr", "faults"] {
+                    @for kind in ["operations", "messages", "sockets", "dropped", "stderr", "faults"] {
                         option { (kind) }
                     }
                 }

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::Entry;
+use crate::workbench::relay::body::is_socket_body;
 
 impl Mark {
     /// The path of the field that has this value, such as `messages` or `log.op`. `msg_id` and `in_reply_to` are
@@ -13,7 +14,8 @@ impl Mark {
             return None;
         }
 
-        let body = serde_json::from_str(body).ok()?;
+        // The numbers in such a body are not those of the node.
+        let body = serde_json::from_str(body).ok().filter(|_| !is_socket_body(body))?;
         match &self.key {
             Some(key) => path_to_pair(&body, key, &self.value),
             None => path_to_value(&body, &self.value),

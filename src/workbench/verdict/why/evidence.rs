@@ -204,6 +204,17 @@ impl<'a> Evidence<'a> {
 
     /// Explains why a message had not arrived when a node responded: a fault dropped it, or it arrived later.
     pub(super) fn describe_delivery(&self, entry: &Entry) -> String {
+        let delaying = self.world.journal().delaying_fault(entry.id);
+        if let Some(window) = delaying.and_then(|index| self.world.faults().get(index)) {
+            let until =
+                arrival(entry).map(|arrived| format!(" until {}", self.time(arrived))).unwrap_or_default();
+            return format!(
+                "{} {} ({}) delayed it{until}",
+                window.fault.name(),
+                window.target,
+                self.span(window)
+            );
+        }
         if let Some(arrived) = arrival(entry) {
             return format!("it arrived at {}", self.time(arrived));
         }

@@ -12,6 +12,7 @@ mod evidence;
 mod missed;
 mod overwritten;
 mod reason;
+mod sockets;
 mod stale;
 mod sum;
 mod unresponsive;
@@ -84,7 +85,9 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
 
 fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
-        Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
+        Question::Missed(missed) => erased::why(evidence, missed)
+            .or_else(|| sockets::why(evidence, missed))
+            .or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, what: (name, mark), read } => {
             doubled::shown_twice(evidence, *write, name, mark, *read)
         }

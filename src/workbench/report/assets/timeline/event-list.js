@@ -9,6 +9,7 @@ const ROW_TEXT_MAX = 300, TYPE_MAX = 32;
 const KIND_FILTERS = {
   operations: [INVOKE, COMPLETE],
   messages: [SEND, RECEIVE, DROP],
+  sockets: [SEND, RECEIVE, DROP],
   dropped: [DROP],
   stderr: [STDERR, NOTE],
   faults: [FAULT, FAULT_END],
@@ -103,14 +104,21 @@ const scrollToEvent = (event) => {
 
 const filterEvents = () => {
   const word = searched(), node = field("events-node").value, kinds = KIND_FILTERS[field("events-kind").value];
+  // Servers send far more than their clients, so their sockets are listed only on request.
+  const isFolded = !kinds && !word && !onlyRelated, wantsSockets = kinds === KIND_FILTERS.sockets;
+  let hasFolded = false;
+  /** @param {number} event */
+  const folds = (event) => event !== selected.event && events.kinds[event] !== DROP && isOfSocket(event) && (hasFolded = true);
   listedEvents = eventsBetween(0, Infinity, (event) =>
-    (!onlyRelated || onlyRelated.has(event))
+    !(isFolded && folds(event))
+    && (!wantsSockets || isOfSocket(event))
+    && (!onlyRelated || onlyRelated.has(event))
     && (!kinds || kinds.includes(events.kinds[event]))
     && (!node || concerns(event, node))
     && (!word || searchText(event).includes(word)));
 
   const part = listedEvents.length < events.count ? thousands(listedEvents.length) + " of " : "";
-  $("events-note").textContent = part + counted(events.count, "event");
+  $("events-note").textContent = part + counted(events.count, "event") + (hasFolded ? '; for the others, choose the kind "sockets"' : "");
   sizeEventList();
   eventList.scrollTop = 0;
   scrollToEvent(selected.event ?? 0);

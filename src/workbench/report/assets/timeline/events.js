@@ -23,6 +23,11 @@ const isOfMessage = (event) => events.kinds[event] >= SEND && events.kinds[event
 /** @param {number} event */
 const isText = (event) => events.kinds[event] >= STDERR;
 
+// Whether an event sends or receives a segment of TCP or a datagram.
+/** @param {number} event */
+const isOfSocket = (event) =>
+  isOfMessage(event) && /^[^{]*\{"type":"(tcp:(open|data|close|reset)|udp:data)"/.test(messageLines[events.items[event]]);
+
 // Returns the events that match, from the first one at or after a time, up to another time.
 /** @param {number} start @param {number} end @param {(event: number) => boolean} matches */
 const eventsBetween = (start, end, matches) => {
