@@ -158,6 +158,8 @@ impl Runner<'_> {
         if let Some(hint) = self.subject.take_slow_start_hint() {
             print_note(&hint);
         }
+        #[cfg(target_os = "linux")]
+        crate::workbench::report::sparse::make_sparse(&data);
         ending
     }
 

@@ -1,0 +1,195 @@
+"""Nodes that use sockets: sockets.py SCENARIO [ARGUMENT]. Each node responds to `echo`, and runs the scenario in a thread.
+
+A scenario writes its results to stderr, in lines that begin with `result`.
+"""
+
+import errno
+import hashlib
+import json
+import os
+import random
+import select
+import socket
+import struct
+import sys
+import threading
+import time
+
+PORT = 80
+
+
+def address(number):
+    return f"127.0.0.{number + 1}", PORT
+
+
+def result(*values):
+    print("result", *values, file=sys.stderr, flush=True)
+
+
+def outcome(call):
+    try:
+        return call()
+    except OSError as error:
+        return errno.errorcode.get(error.errno, "timeout")
+
+
+def connection(number):
+    """n1 connects to n0."""
+    if number == 0:
+        with socket.create_server(address(0)) as server:
+            return server.accept()[0]
+    time.sleep(0.1)
+    return socket.create_connection(address(0))
+
+
+def addresses(number, host):
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    if number == 0:
+        server = socket.create_server((host, PORT), family=family, dualstack_ipv6=host == "::")
+        peer, name = server.accept()
+        result(*(end[:2] for end in (server.getsockname(), peer.getsockname(), name, peer.getpeername())))
+        peer.sendall(b"x")
+        return
+
+    time.sleep(0.1)
+    result(outcome(lambda: socket.create_server((host, PORT), family=family)))
+    client = socket.create_connection(("::1" if host == "::1" else "127.0.0.1", PORT))
+    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 7)
+    same = socket.socket(fileno=os.dup(client.fileno()))
+    result(same.family == client.family, same.proto, same.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE))
+    result(client.getsockname()[:2], client.getpeername()[:2], client.recvfrom(1))
+
+
+def registered_first(number):
+    """The socket is in an epoll instance and has a timeout before it connects."""
+    if number == 0:
+        peer = connection(0)
+        time.sleep(0.5)
+        peer.sendall(b"x")
+        time.sleep(9)
+        return
+
+    time.sleep(0.1)
+    client, events = socket.socket(), select.epoll()
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 200_000))
+    events.register(client, select.EPOLLIN)
+    client.connect(address(0))
+    result(outcome(lambda: client.recv(1)), events.poll(1) == [(client.fileno(), select.EPOLLIN)], client.recv(1))
+
+
+def stream(number, megabytes):
+    """n1 sends, and half-closes. n0 responds with the hash."""
+    digest = hashlib.sha1()
+    peer = connection(number)
+    if number == 0:
+        while chunk := peer.recv(1 << 20):
+            digest.update(chunk)
+        peer.sendall(digest.digest())
+        return
+
+    time.sleep(0.5)
+    block = random.randbytes(1_000_000)
+    for index in range(int(megabytes)):
+        part = block[index:] + block[:index]
+        digest.update(part)
+        peer.sendall(part)
+    sent = time.monotonic()
+    peer.shutdown(socket.SHUT_WR)
+    result("intact" if peer.recv(64) == digest.digest() else "damaged", f"after {sent - STARTED:.0f} s")
+
+
+def crash(number):
+    """A fault crashes n0 between 1 s and 2 s."""
+    peer = connection(number)
+    if number == 0:
+        time.sleep(9)
+        return
+
+    peer.settimeout(2)
+    result(outcome(lambda: peer.recv(1)))
+    result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))
+
+
+def endings(number):
+    """n0 closes a connection in order, one with unread bytes, and one with SO_LINGER. Then it closes its listener."""
+    if number == 0:
+        with socket.create_server(address(0)) as server:
+            for ending in ("read", "unread", "linger"):
+                with server.accept()[0] as peer:
+                    peer.recv(1, socket.MSG_PEEK if ending == "unread" else 0)
+                    if ending == "linger":
+                        peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        return
+
+    def ask():
+        with socket.create_connection(address(0)) as peer:
+            peer.send(b"x")
+            return peer.recv(1)
+
+    time.sleep(0.1)
+    result(*(outcome(ask) for _ in range(4)))
+
+
+def datagrams(number):
+    """n1 connects before n0 has its address."""
+    link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    if number == 0:
+        time.sleep(0.1)
+        link.bind(address(0))
+        time.sleep(0.5)
+        result(link.recvfrom(9, socket.MSG_PEEK), link.recvfrom(1), os.read(link.fileno(), 9), link.recvmsg(9)[::3])
+        data, sender = link.recvfrom(9)
+        link.sendto(data, sender)
+        return
+
+    link.connect(address(0))
+    time.sleep(0.2)
+    other = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    link.send(b"one")
+    os.write(link.fileno(), b"two")
+    other.sendmsg([b"th", b"ree"], [], 0, address(0))
+    link.send(b"")
+    result(link.recvfrom(9), outcome(lambda: link.send(bytes(70_000))))
+
+
+def burst(number, count):
+    """n1 sends datagrams after 0.5 s. n0 reads them from 1.5 s on."""
+    link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    link.bind(address(number))
+    time.sleep(1.5 - number)
+    if number == 1:
+        for _ in range(int(count)):
+            link.sendto(bytes(60_000), address(0))
+        return
+
+    link.settimeout(0.1)
+    result(sum(1 for _ in iter(lambda: outcome(lambda: link.recv(1)), "timeout")))
+
+
+def many_ports(number):
+    import resource
+
+    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+    kept = [socket.socket() for _ in range(2300)]
+    for one in kept:
+        one.bind(("127.0.0.1", 0))
+    time.sleep(9)
+
+
+def preallocate(number):
+    with open(os.path.join(os.environ["MESSENGER_DATA"], "log"), "wb") as log:
+        os.posix_fallocate(log.fileno(), 0, 8 << 20)
+        log.write(b"first" + bytes(4 << 20) + b"last")
+
+
+STARTED = time.monotonic()
+for line in sys.stdin:
+    request = json.loads(line)
+    body = request["body"]
+    if body["type"] == "init":
+        arguments = [int(body["node_id"][1:]), *sys.argv[2:]]
+        threading.Thread(target=globals()[sys.argv[1]], args=arguments, daemon=True).start()
+    response = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if "echo" in body:
+        response["echo"] = body["echo"]
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": response}), flush=True)

@@ -1,0 +1,152 @@
+//! TCP and UDP between nodes in virtual time.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
+
+use crate::support::{folder, interpreter, messenger, run_text};
+use crate::workbench::{outcome, test};
+
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
+
+/// A test of a scenario of the node.
+struct Tested {
+    status: Option<i32>,
+    summary: String,
+    report: PathBuf,
+}
+
+impl Tested {
+    fn new(scenario: &str, faults: &[&str]) -> Option<Self> {
+        let python = interpreter()?;
+        let name = format!("sockets-{scenario}-{}", faults.concat());
+        let folder = folder(&name.replace(|c: char| !c.is_ascii_alphanumeric(), "-"));
+        let options = "-w echo --sim --seed 1 --node-count 2 --time-limit 30 --rate 2 --latency 10";
+        let mut args: Vec<_> = options.split(' ').collect();
+        args.extend(faults.iter().flat_map(|fault| ["--fault", fault]));
+        args.extend(["--bin", python, "--", NODE].into_iter().chain(scenario.split(' ')));
+
+        let (status, summary) = outcome(&test(&folder, &args));
+        Some(Self { status, summary, report: folder.join("latest") })
+    }
+
+    /// The results that a node has written.
+    #[track_caller]
+    fn results(&self, node: &str) -> Vec<String> {
+        assert_eq!(self.status, Some(0), "{}", self.summary);
+        let log = fs::read_to_string(self.report.join(format!("node-logs/{node}.log"))).unwrap();
+        assert!(!log.contains("Traceback"), "{log}");
+        log.lines().filter_map(|line| line.strip_prefix("result ")).map(str::to_owned).collect()
+    }
+
+    fn logs(&self, options: &[&str]) -> String {
+        run_text(messenger(&[&["logs", self.report.to_str().unwrap()], options].concat()), b"").1
+    }
+}
+
+#[test]
+fn nodes_see_the_addresses_that_they_have_asked_for() {
+    for (host, seen, client) in [
+        ("127.0.0.1", "127.0.0.1", "127.0.0.1"),
+        ("0.0.0.0", "127.0.0.1", "127.0.0.1"),
+        ("::1", "::1", "::1"),
+        ("::", "::ffff:127.0.0.1", "127.0.0.1"),
+    ] {
+        let Some(tested) = Tested::new(&format!("addresses {host}"), &[]) else { return };
+        let server = format!("('{host}', 80) ('{seen}', 80) ('{seen}', 61000) ('{seen}', 61000)");
+        assert_eq!(tested.results("n0"), [server]);
+        let client = format!("('{client}', 61000) ('{client}', 80) (b'x', None)");
+        assert_eq!(tested.results("n1"), ["EADDRINUSE", "True 6 7", &client]);
+    }
+}
+
+#[test]
+fn a_socket_keeps_its_timeout_and_its_place_in_an_epoll_instance() {
+    let Some(tested) = Tested::new("registered_first", &[]) else { return };
+    assert_eq!(tested.results("n1"), ["EAGAIN True b'x'"]);
+}
+
+#[test]
+fn a_stream_of_100_megabytes_arrives_intact_under_each_fault() {
+    for (fault, effect, seconds_min) in [
+        ("partition n0|n1 at 0.3s for 3s", "TCP segments", 3),
+        ("partition n1->n0 at 0.3s for 3s", "TCP segments", 3),
+        ("pause n0 at 0.3s for 3s", "paused 1 node", 3),
+        ("loss 0.5 at 0.3s", "TCP segments", 2),
+        ("slow 100ms at 0.3s", "slow (once): delayed", 2),
+        ("reorder 100ms at 0.3s", "reorder (once): delayed", 2),
+        ("duplicate 1 at 0.3s", "duplicate (once): no effect", 0),
+    ] {
+        let Some(tested) = Tested::new("stream 100", &[fault]) else { return };
+        let [result] = &tested.results("n1")[..] else { panic!("{fault}: {}", tested.summary) };
+        let seconds =
+            result.strip_prefix("intact after ").and_then(|rest| rest.strip_suffix(" s")).expect(result);
+
+        // The sender was blocked, so the network has not taken all bytes.
+        assert!(seconds.parse::<u32>().unwrap() >= seconds_min, "{fault}: {result}");
+        assert!(tested.logs(&["--type", "note"]).contains("maximum of bytes in transit"), "{fault}");
+        assert!(tested.summary.contains(effect), "{}", tested.summary);
+    }
+}
+
+#[test]
+fn a_kill_resets_a_connection_and_a_power_loss_only_after_the_next_bytes() {
+    for (fault, expected) in [
+        ("kill n0 at 1s for 0.5s", ["ECONNRESET", "EPIPE b''"]),
+        ("power-loss n0 at 1s for 0.5s", ["timeout", "1 ECONNRESET"]),
+    ] {
+        let Some(tested) = Tested::new("crash", &[fault]) else { return };
+        assert_eq!(tested.results("n1"), expected, "{fault}");
+    }
+}
+
+#[test]
+fn connections_end_as_in_tcp() {
+    let Some(tested) = Tested::new("endings", &[]) else { return };
+    assert_eq!(tested.results("n1"), ["b'' ECONNRESET ECONNRESET ECONNREFUSED"]);
+
+    let folded = tested.logs(&[]);
+    assert!(folded.contains("events of sockets: n0 sent") && folded.contains("tcp:reset"), "{folded}");
+    let chunk = r#""connection":1,"from":"127.0.0.1:61000","to":"127.0.0.1:80","bytes":1,"text":"x"}"#;
+    assert!(!folded.contains(chunk) && tested.logs(&["--full"]).contains(chunk), "{folded}");
+}
+
+#[test]
+fn each_call_gets_a_datagram_with_its_sender() {
+    let Some(tested) = Tested::new("datagrams", &[]) else { return };
+    let expected =
+        "(b'one', ('127.0.0.1', 61000)) (b'o', ('127.0.0.1', 61000)) b'two' (b'three', ('127.0.0.1', 61001))";
+    assert_eq!(tested.results("n0"), [expected]);
+    assert_eq!(tested.results("n1"), ["(b'', ('127.0.0.1', 80)) EMSGSIZE"]);
+}
+
+#[test]
+fn faults_apply_to_datagrams_and_a_full_socket_drops_them() {
+    for (count, faults, expected) in [
+        (10, &[][..], "10"),
+        (10, &["partition n0|n1 at 0.2s for 1s"], "0"),
+        (10, &["loss 1 at 0.2s for 1s"], "0"),
+        (10, &["duplicate 1 at 0.2s for 1s"], "20"),
+        (80, &[], "69"),
+    ] {
+        let Some(tested) = Tested::new(&format!("burst {count}"), faults) else { return };
+        assert_eq!(tested.results("n0"), [expected], "{faults:?}");
+        assert_eq!(tested.logs(&["--type", "note"]).contains("a UDP socket is full"), count == 80);
+    }
+}
+
+#[test]
+fn too_many_sockets_make_the_verdict_unknown() {
+    let Some(tested) = Tested::new("many_ports", &[]) else { return };
+    assert!(tested.status == Some(2) && tested.summary.contains("4,536 open sockets"), "{}", tested.summary);
+}
+
+#[test]
+fn a_report_keeps_a_preallocated_file_sparse() {
+    let Some(tested) = Tested::new("preallocate", &[]) else { return };
+    let path = tested.report.join("data/n0/log");
+    let mut expected = [&b"first"[..], &vec![0; 4 << 20], b"last"].concat();
+    expected.resize(8 << 20, 0);
+    assert!(fs::read(&path).unwrap() == expected);
+    assert!(fs::metadata(&path).unwrap().blocks() * 512 < 1 << 20);
+}
