@@ -1,0 +1,58 @@
+"""etcd as a node for the workload lin-kv. With --serializable, a member reads its own state. Other arguments are passed to etcd."""
+
+import json
+import sys
+from base64 import b64decode, b64encode
+from contextlib import closing
+from http.client import HTTPConnection
+
+from adapter import DATA, Body, Handler, error, host, run, start
+
+CLIENT_PORT, PEER_PORT = 23790, 23800
+NO_SUCH_KEY, OTHER_VALUE = 20, 22
+SERIALIZABLE = "--serializable"
+
+
+def set_up(node: str, nodes: list[str]) -> Handler:
+    client_url, peer_url = (f"http://{host(node)}:{port}" for port in (CLIENT_PORT, PEER_PORT))
+    members = ",".join(f"{member}=http://{host(member)}:{PEER_PORT}" for member in nodes)
+    start(
+        *("etcd", "--name", node, "--data-dir", f"{DATA}/etcd", "--initial-cluster", members),
+        *("--listen-client-urls", client_url, "--advertise-client-urls", client_url),
+        *("--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url),
+        *(argument for argument in sys.argv[1:] if argument != SERIALIZABLE),
+    )
+    return lambda request: ask(host(node), request)
+
+
+def ask(address: str, request: Body) -> Body:
+    key = encode(request["key"])
+    if request["type"] == "write":
+        call(address, "put", {"key": key, "value": encode(request["value"])})
+        return {}
+
+    if request["type"] == "cas":
+        compare = {"key": key, "target": "VALUE", "value": encode(request["from"])}
+        put = {"request_put": {"key": key, "value": encode(request["to"])}}
+        result = call(address, "txn", {"compare": [compare], "success": [put]})
+        return {} if result.get("succeeded") else error(OTHER_VALUE, "the key has another value")
+
+    found = call(address, "range", {"key": key, "serializable": SERIALIZABLE in sys.argv}).get("kvs")
+    return {"value": json.loads(b64decode(found[0]["value"]))} if found else error(NO_SUCH_KEY, "no such key")
+
+
+def encode(value: object) -> str:
+    return b64encode(json.dumps(value).encode()).decode()
+
+
+def call(address: str, method: str, body: Body) -> Body:
+    with closing(HTTPConnection(address, CLIENT_PORT, timeout=0.9)) as server:
+        server.request("POST", f"/v3/kv/{method}", json.dumps(body).encode())
+        response = server.getresponse()
+        result: Body = json.load(response)
+    if response.status != 200:
+        raise RuntimeError(result)
+    return result
+
+
+run(set_up)
