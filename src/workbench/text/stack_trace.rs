@@ -49,9 +49,10 @@ pub(crate) fn names_error(line: &str) -> bool {
 /// Returns the name with which a stack trace begins, such as `NotLeader` in `NotLeader: n1`.
 fn trace_name<'a>(line: &'a str, next: Option<&&str>) -> Option<&'a str> {
     let name = line.split(':').next()?;
-    let class = name.rsplit('.').next()?;
-    let is_name = class.starts_with(|c: char| c.is_ascii_uppercase())
-        && name.chars().all(|c| c.is_alphanumeric() || "_.$".contains(c));
+    // A single word can also begin the last line of an error's text, as in `Actual: 2`.
+    let has_words = name.chars().skip(1).any(|c| c.is_ascii_uppercase()) && name.contains(char::is_lowercase);
+    let is_name =
+        (has_words || name == "Trace") && name.chars().all(|c| c.is_alphanumeric() || "_.$".contains(c));
     (is_name && next.is_some_and(|line| is_frame(line))).then_some(name)
 }
 
@@ -212,6 +213,7 @@ mod tests {
             ("java.lang.Error: no\n\tat java.base/A.b(A.java:1)\n\tat Node.read(Node.java:8)", "Node.java:8"),
             ("/a/node.rb:7:in `add': undefined method `+' for nil (NoMethodError)", "node.rb:7"),
             ("thread 'main' panicked at src/log.rs:99:5:", "log.rs:99"),
+            ("Error: mismatch\nExpected: 1\nActual: 2\n    at f (/a/node.js:4:1)", "node.js:4"),
         ] {
             assert_eq!(place_in(stderr).as_deref(), Some(expected), "{stderr}");
         }

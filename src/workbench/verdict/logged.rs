@@ -26,6 +26,9 @@ const TRACE_MAX: usize = 60;
 /// Maximum time between an uncaught error and the exit that it causes.
 const EXIT_DELAY_MAX: Duration = Duration::from_secs(1);
 
+/// Maximum time from an uncaught error to the lines of other threads during the exit. An earlier error was handled.
+const SHUTDOWN_MAX: Duration = Duration::from_millis(200);
+
 /// The starts of the warnings and errors that a node of this crate logs.
 const LOG_PREFIXES: [&str; 2] = ["messenger: warn: ", "messenger: error: "];
 
@@ -173,7 +176,9 @@ fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
         _ => false,
     };
     let is_sure = |error: &Error| error.class == Class::Bug || error.place.is_some();
-    stderr.errors(failure.node).filter(explains).max_by_key(is_sure).map(Group::new)
+    let errors: Vec<_> = stderr.errors(failure.node).filter(explains).collect();
+    let last = errors.last()?.at;
+    errors.into_iter().filter(|error| error.at + SHUTDOWN_MAX >= last).max_by_key(is_sure).map(Group::new)
 }
 
 /// Errors that differ only in their values.
@@ -268,6 +273,7 @@ mod tests {
             ("NotLeader: n1\n    at f (/a.js:1:2)", Some(Class::Bug)),
             ("raft.Node$Stale\n\tat A.b(A.java:1)", Some(Class::Bug)),
             ("NotLeader: n1", None),
+            ("Actual: 2\n    at f (/a.js:1:2)", None),
             ("time=1 level=ERROR msg=no", Some(Class::Other)),
             ("error 0: no response from n1", None),
             ("error 11: not the leader", None),
@@ -331,6 +337,10 @@ mod tests {
             let stderr = Stderr { times: vec![Instant::START; lines.len()], lines };
             assert_eq!(fatal_error(&stderr, &failure).unwrap().first.text, expected);
         }
+
+        let times = vec![Instant::START, Instant::START + Duration::from_millis(500)];
+        let stderr = Stderr { times, lines: vec!["TypeError: handled", "Error: no log"] };
+        assert_eq!(fatal_error(&stderr, &failure).unwrap().first.text, "Error: no log");
     }
 
     #[test]
