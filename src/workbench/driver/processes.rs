@@ -297,7 +297,9 @@ impl<'a> Processes<'a> {
     /// Notes whether nodes have a connection that the faults of the network cannot reach.
     fn check_sockets(&self, world: &mut World) {
         let has_network_faults = world.settings().has_fault(|fault| fault.kind().group == Group::Network);
-        if !has_network_faults || world.waits().has_connected_nodes {
+        // Such nodes would be reported for not replicating at all.
+        let seem_isolated = world.workload().final_phase().is_some() && world.journal().servers.sent == 0;
+        if !(has_network_faults || seem_isolated) || world.waits().has_connected_nodes {
             return;
         }
 

@@ -51,9 +51,13 @@ pub(crate) fn is_socket_type(kind: &str) -> bool {
     matches!(kind, "tcp:open" | "tcp:data" | "tcp:close" | "tcp:reset" | "udp:data")
 }
 
-/// Whether this is the body of a segment or a datagram.
+/// The type of a body, if it is that of a segment or a datagram.
+pub(crate) fn socket_type(body: &str) -> Option<&str> {
+    body.strip_prefix(r#"{"type":""#)?.split('"').next().filter(|kind| is_socket_type(kind))
+}
+
 pub(crate) fn is_socket_body(body: &str) -> bool {
-    body.strip_prefix(r#"{"type":""#).and_then(|rest| rest.split('"').next()).is_some_and(is_socket_type)
+    socket_type(body).is_some()
 }
 
 #[cfg(test)]

@@ -72,4 +72,4 @@ pub(crate) const NO_MESSAGES_NOTE: &str =
 
 /// The note for nodes that connect to each other.
 pub(crate) const SOCKETS_NOTE: &str = "nodes connect to each other by sockets, and faults of the network do not reach these \
-                                       connections: they act only on messages on stdout";
+                                       connections: they act only on messages on stdout, and in virtual time on TCP and UDP";

@@ -479,6 +479,7 @@ fn is_isolated(world: &World) -> bool {
     world.workload().final_phase().is_some()
         && world.settings().nodes > 1
         && world.journal().servers.sent == 0
+        && !world.waits().has_connected_nodes
         && !world.is_recorded()
 }
 
