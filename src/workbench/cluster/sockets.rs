@@ -45,8 +45,8 @@ impl<E> Cluster<E> {
         let limit = self.packets.bytes_max();
         if self.sockets.streams.bytes() + self.sockets.datagram_bytes > limit {
             let reason = format!(
-                "the sockets of the nodes have more than {limit} bytes in transit, the limit of the network; the last are \
-                 from n{sender} to n{receiver}"
+                "sockets have more than {limit} bytes in transit, the limit of the network; n{sender} reached it with a \
+                 message to n{receiver}"
             );
             self.fail(sender, FailureKind::Limit("bytes in transit"), reason, None);
         }

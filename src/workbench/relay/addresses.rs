@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn chosen_ports_come_round_and_skip_used_ones() {
+    fn chosen_ports_wrap_around_and_skip_used_ones() {
         let mut addresses = Addresses::default();
         assert_eq!(addresses.choose_port(|port| port < 65_535), Some(65_535));
         assert_eq!(addresses.choose_port(|port| port == 61_000), Some(61_001));

@@ -27,6 +27,7 @@ use super::time::timers::Timers;
 use super::time::vdso::ClockPage;
 
 /// See the [module](self).
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Node {
     pub(super) number: usize,
     /// The node's first process.

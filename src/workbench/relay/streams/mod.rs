@@ -30,7 +30,7 @@ pub(crate) trait Wire {
     fn is_cut(&self, flow: Flow) -> bool;
     /// Requests a call of [`Streams::advance`].
     fn schedule(&mut self, flow: Flow, at: Instant);
-    /// Notes the first reason why a segment is late.
+    /// Notes why a segment is late, once for each reason.
     fn note_delay(&mut self, flow: Flow, id: u64, delay: Delay);
     fn note_arrival(&mut self, flow: Flow, id: u64);
 }
@@ -76,15 +76,8 @@ struct Transit {
     /// When the segment arrives, or is sent again if it is lost.
     due: Instant,
     is_lost: bool,
-    is_delayed: bool,
-}
-
-impl Transit {
-    fn delay(&mut self, flow: Flow, delay: Delay, wire: &mut impl Wire) {
-        if !std::mem::replace(&mut self.is_delayed, true) {
-            wire.note_delay(flow, self.id, delay);
-        }
-    }
+    /// Whether a partition has held it.
+    is_held: bool,
 }
 
 /// Approximate memory of a segment in bytes.
@@ -111,11 +104,10 @@ impl Streams {
 
         let latency = wire.transmit(flow);
         let due = now + latency.unwrap_or(RETRANSMISSION_DELAY);
-        let mut transit = Transit { id, segment, due, is_lost: latency.is_none(), is_delayed: false };
-        if transit.is_lost {
-            transit.delay(flow, Delay::Loss, wire);
+        if latency.is_none() {
+            wire.note_delay(flow, id, Delay::Loss);
         }
-        queue.in_transit.push_back(transit);
+        queue.in_transit.push_back(Transit { id, segment, due, is_lost: latency.is_none(), is_held: false });
         wire.schedule(flow, due);
     }
 
@@ -175,10 +167,11 @@ struct Refused;
 impl Queue {
     fn hold(&mut self, now: Instant, flow: Flow, wire: &mut impl Wire) {
         // A long partition holds many segments, so this examines only those that are new.
-        let new = self.in_transit.iter().rev().take_while(|transit| !transit.is_delayed).count();
+        let new = self.in_transit.iter().rev().take_while(|transit| !transit.is_held).count();
         let first_new = self.in_transit.len() - new;
         for transit in self.in_transit.range_mut(first_new..).take_while(|transit| transit.due <= now) {
-            transit.delay(flow, Delay::Partition, wire);
+            transit.is_held = true;
+            wire.note_delay(flow, transit.id, Delay::Partition);
         }
     }
 

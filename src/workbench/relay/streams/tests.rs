@@ -95,7 +95,7 @@ fn flow(connection: u64) -> Flow {
 fn bytes_arrive_in_order_and_once_under_any_faults() {
     for seed in 0..200 {
         let (mut test, mut rng) = (Test::new(seed), Rng::with_seed(!seed));
-        let (mut written, mut read) = (Vec::new(), Vec::new());
+        let (mut written, mut read) = (Vec::<u8>::new(), Vec::new());
         for _ in 0..200 {
             match rng.u8(..10) {
                 0 => test.set_cut(rng.bool()),
@@ -147,6 +147,16 @@ fn a_lost_segment_delays_the_later_ones() {
     test.wait(21);
     assert_eq!(test.read(9), [1, 2]);
     assert_eq!(test.wire.delays, [(0, Delay::Loss)]);
+}
+
+#[test]
+fn a_partition_also_holds_a_segment_that_was_lost() {
+    let mut test = Test::new(0);
+    test.wire.loss = 1.0;
+    test.send(flow(0), Segment::Open);
+    test.set_cut(true);
+    test.wait(1_000);
+    assert_eq!(test.wire.delays, [(0, Delay::Loss), (0, Delay::Partition)]);
 }
 
 #[test]

@@ -195,6 +195,14 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     })
 }
 
+/// Whether a program of the machine has a UDP socket with this port.
+pub(in crate::workbench::tracer) fn has_udp_port(port: u16) -> bool {
+    let has_port =
+        |line: &str| line.split_ascii_whitespace().nth(LOCAL_ADDRESS).and_then(parse_port) == Some(port);
+    let read = |table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
+    ["udp", "udp6"].into_iter().any(|table| read(table).lines().any(has_port))
+}
+
 /// The columns of the addresses in the tables of TCP and UDP.
 const LOCAL_ADDRESS: usize = 1;
 const REMOTE_ADDRESS: usize = 2;

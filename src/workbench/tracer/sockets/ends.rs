@@ -1,4 +1,4 @@
-//! The tracer's ends of the connections between nodes.
+//! The tracer's ends of the connections of nodes.
 
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
@@ -33,6 +33,8 @@ pub(in crate::workbench::tracer) struct Ends {
     /// The socket to which nodes connect, and its name.
     listener: Option<(OwnedFd, String)>,
     connections: u64,
+    /// For each node, the number of connections at its latest kill.
+    at_kill: BTreeMap<usize, u64>,
 }
 
 struct End {
@@ -47,6 +49,13 @@ pub(super) enum Outcome {
     Drained,
     /// The flow had no room for all bytes.
     HasMore,
+}
+
+/// Where a connection leads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    SameNode,
+    OtherNode,
 }
 
 impl Ends {
@@ -78,8 +87,11 @@ impl Ends {
         }
     }
 
-    /// Connects to the listener of a node.
+    /// Connects to the listener of a node, unless the connection was made with an earlier process of the node.
     pub(super) fn connect(&mut self, flow: Flow, name: &str) -> Result<Rc<StreamState>, Error> {
+        if self.at_kill.get(&flow.from.node).is_some_and(|&last| flow.connection <= last) {
+            return Err(Error::Errno(libc::ECONNREFUSED));
+        }
         let socket = new_socket().map_err(Error::of_tracer)?;
         SocketAddrUnix::new_abstract_name(name.as_bytes())
             .and_then(|address| net::connect(&socket, &address))
@@ -95,9 +107,14 @@ impl Ends {
     }
 
     /// The flows of a node that have bytes or have ended.
-    pub(super) fn ready(&self, node: usize) -> Vec<Flow> {
-        let ends = || self.by_flow.iter().filter(move |(flow, _)| flow.from.node == node);
+    pub(super) fn ready(&self, node: usize, reach: Reach) -> Vec<Flow> {
+        let is_wanted =
+            |flow: &Flow| flow.from.node == node && (flow.to.node == node) == (reach == Reach::SameNode);
+        let ends = || self.by_flow.iter().filter(|(flow, _)| is_wanted(flow));
         let mut polled: Vec<_> = ends().map(|(_, end)| end.poll_fd()).collect();
+        if polled.is_empty() {
+            return Vec::new();
+        }
         let _ = retry_on_intr(|| poll(&mut polled, Some(&Timespec::default())));
         ends()
             .zip(polled)
@@ -134,30 +151,27 @@ impl Ends {
         (segments, Outcome::Drained)
     }
 
-    /// Writes to the node of an end.
-    pub(super) fn write(&self, flow: Flow, bytes: &[u8]) -> Taken {
-        match self.by_flow.get(&flow).map(|end| net::send(&end.socket, bytes, SendFlags::NOSIGNAL)) {
-            Some(Ok(count)) if count == bytes.len() => Taken::All,
-            Some(Ok(count)) => Taken::Bytes(count),
-            Some(Err(Errno::AGAIN)) => Taken::Bytes(0),
-            _ => Taken::Refused,
+    /// Passes a segment of an open connection to the socket of its receiver.
+    pub(super) fn deliver(&mut self, flow: Flow, segment: &Segment) -> Taken {
+        let Some(end) = self.by_flow.get(&flow.reversed()) else { return Taken::Refused };
+        match segment {
+            Segment::Data(bytes) => return end.write(bytes),
+            Segment::Open => {}
+            Segment::Close => {
+                // This fails only if the node has closed its socket.
+                let _ = net::shutdown(&end.socket, Shutdown::Write);
+            }
+            Segment::Reset => {
+                // With unread bytes, the kernel reports the reset.
+                end.state.is_reset.set(ioctl_fionread(&end.socket) == Ok(0));
+                self.by_flow.remove(&flow.reversed());
+            }
         }
-    }
-
-    /// Gives the node of an end the end of its input.
-    pub(super) fn close(&self, flow: Flow) -> Taken {
-        let result = self.by_flow.get(&flow).map(|end| net::shutdown(&end.socket, Shutdown::Write));
-        if result == Some(Ok(())) { Taken::All } else { Taken::Refused }
-    }
-
-    pub(super) fn reset(&mut self, flow: Flow) -> Taken {
-        let Some(end) = self.by_flow.remove(&flow) else { return Taken::Refused };
-        // With unread bytes, the kernel reports the reset.
-        end.state.is_reset.set(ioctl_fionread(&end.socket) == Ok(0));
         Taken::All
     }
 
     pub(super) fn remove_node(&mut self, node: usize) -> Vec<Flow> {
+        self.at_kill.insert(node, self.connections);
         let flows: Vec<_> = self.by_flow.keys().copied().filter(|flow| flow.from.node == node).collect();
         self.by_flow.retain(|flow, _| flow.from.node != node);
         flows
@@ -176,6 +190,17 @@ impl End {
         let mut polled = [self.poll_fd()];
         let _ = retry_on_intr(|| poll(&mut polled, Some(&Timespec::default())));
         polled[0].revents()
+    }
+
+    fn write(&self, bytes: &[u8]) -> Taken {
+        match net::send(&self.socket, bytes, SendFlags::NOSIGNAL) {
+            Ok(count) if count == bytes.len() => Taken::All,
+            Ok(count) => Taken::Bytes(count),
+            Err(Errno::AGAIN) => Taken::Bytes(0),
+            // After `shutdown` of only its input, the connection of a node stays.
+            Err(Errno::PIPE) if !self.events().contains(PollFlags::HUP) => Taken::All,
+            Err(_) => Taken::Refused,
+        }
     }
 
     /// Reads bytes that the socket has. One call can return fewer, for example after a `sendfile`.

@@ -14,12 +14,12 @@ const BYTES_MAX: usize = 4 << 20;
 
 pub(in crate::workbench::tracer) struct Mailbox {
     /// The real port of the socket.
-    port: u16,
+    pub(in crate::workbench::tracer) port: u16,
     datagrams: VecDeque<Datagram>,
     bytes: usize,
     /// Whether the socket has sent to a program outside the test, which can respond.
     pub(in crate::workbench::tracer) has_left_test: bool,
-    /// Whether the socket is really connected to its peer, because no node had that address.
+    /// Whether the socket is really connected to its peer, which is a program outside the test.
     pub(in crate::workbench::tracer) is_connected_outside: bool,
 }
 

@@ -1,10 +1,11 @@
 //! The TCP and UDP sockets that nodes use on loopback addresses.
 //!
 //! The kernel never sees these addresses. A Unix socket [replaces](stand_in) each TCP socket, because it has no timers
-//! and no buffers that change with real time. It leads to a listener of the same node, or to an [end](ends) that the
-//! tracer holds. A UDP socket stays, on a port that the kernel chooses, and gets its datagrams from a [mailbox].
+//! and no buffers that change with real time. It leads to an [end](ends) that the tracer holds. A UDP socket stays, on a
+//! port that the kernel chooses, and gets its datagrams from a [mailbox].
 
 mod ends;
+mod local;
 mod mailbox;
 pub(super) mod sockaddr;
 pub(super) mod stand_in;
@@ -17,13 +18,17 @@ use std::rc::Rc;
 use std::{io, mem};
 
 pub(super) use self::ends::restore_file_limit;
-use self::ends::{Ends, Outcome};
+use self::ends::{Ends, Outcome, Reach};
+use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
 use self::table::{Kind, Socket, Table};
 use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
+
+/// Maximum memory for the datagrams of one turn.
+const OUTBOX_MAX: usize = 256 << 20;
 
 /// The sockets of all nodes of a test.
 #[derive(Clone, Default)]
@@ -33,9 +38,12 @@ pub(crate) struct Sockets(Rc<RefCell<Shared>>);
 pub(super) struct Shared {
     pub(super) table: Table,
     pub(super) ends: Ends,
+    local: Local,
     pub(super) post: Post,
     /// The openings and datagrams of the running node.
-    pub(super) outbox: Vec<Parcel>,
+    outbox: Vec<Parcel>,
+    /// Memory of these datagrams.
+    outbox_bytes: usize,
     /// The nodes whose ends may have bytes.
     unread: BTreeSet<usize>,
     /// The limit that ends the test.
@@ -93,13 +101,14 @@ impl Sockets {
 
     /// Takes what a node has sent to other nodes. `room` returns how many bytes a flow can take.
     pub(crate) fn collect(&self, node: usize, mut room: impl FnMut(Flow) -> usize) -> Vec<Parcel> {
-        let Shared { ends, outbox, unread, .. } = &mut *self.lock();
+        let Shared { ends, outbox, outbox_bytes, unread, .. } = &mut *self.lock();
         if !unread.remove(&node) {
             return Vec::new();
         }
 
+        *outbox_bytes = 0;
         let mut parcels = mem::take(outbox);
-        for flow in ends.ready(node) {
+        for flow in ends.ready(node, Reach::OtherNode) {
             let (segments, outcome) = ends.read(flow, &mut room);
             parcels.extend(segments.into_iter().map(|segment| Parcel::Segment(flow, segment)));
             if outcome == Outcome::HasMore {
@@ -114,10 +123,14 @@ impl Sockets {
         let shared = &mut *self.lock();
         match segment {
             Segment::Open => shared.open(flow).map_or_else(|error| shared.refuse(error), |()| Taken::All),
-            Segment::Data(bytes) => shared.ends.write(flow.reversed(), bytes),
-            Segment::Close => shared.ends.close(flow.reversed()),
-            Segment::Reset => shared.ends.reset(flow.reversed()),
+            _ => shared.ends.deliver(flow, segment),
         }
+    }
+
+    /// Moves the bytes of the connections within a node. Returns whether a socket has changed.
+    pub(super) fn pump(&self, node: usize) -> bool {
+        let Shared { local, ends, .. } = &mut *self.lock();
+        local.pump(node, ends)
     }
 
     /// Passes a datagram to the socket of its receiver, if there is one.
@@ -132,7 +145,10 @@ impl Sockets {
     pub(crate) fn remove_node(&self, node: usize) -> Vec<Flow> {
         let shared = &mut *self.lock();
         shared.table.remove_node(node);
-        shared.ends.remove_node(node)
+        let mut flows = shared.ends.remove_node(node);
+        shared.local.pump(node, &mut shared.ends);
+        flows.retain(|flow| flow.to.node != node);
+        flows
     }
 
     /// Takes the limit that ends the test, as a clause.
@@ -164,6 +180,30 @@ impl Shared {
         Taken::Refused
     }
 
+    /// Begins a connection whose client has its end.
+    pub(super) fn begin(&mut self, flow: Flow) {
+        if flow.to.node != flow.from.node {
+            self.outbox.push(Parcel::Segment(flow, Segment::Open));
+        } else if let Err(error) = self.open(flow) {
+            self.refuse(error);
+            self.ends.deliver(flow.reversed(), &Segment::Reset);
+        }
+    }
+
+    pub(super) fn send(&mut self, datagram: Datagram) -> Result<(), Error> {
+        if datagram.to.node == datagram.from.node {
+            return self.put(datagram);
+        }
+        self.outbox_bytes += datagram.size();
+        if self.outbox_bytes > OUTBOX_MAX {
+            return Err(Error::Limit(format!(
+                "it sent more than {OUTBOX_MAX} bytes of datagrams without a wait, the maximum"
+            )));
+        }
+        self.outbox.push(Parcel::Datagram(datagram));
+        Ok(())
+    }
+
     /// Connects an end to the listener at which an opening has arrived.
     fn open(&mut self, flow: Flow) -> Result<(), Error> {
         let refused = || Error::Errno(nix::libc::ECONNREFUSED);
@@ -174,7 +214,7 @@ impl Shared {
     }
 
     /// Adds a datagram to the mailbox of its receiver.
-    pub(super) fn put(&mut self, datagram: Datagram) -> Result<(), Error> {
+    fn put(&mut self, datagram: Datagram) -> Result<(), Error> {
         let Some(Socket { kind: Kind::Datagram(mailbox), .. }) = self.table.receiver(&datagram) else {
             return Ok(());
         };

@@ -18,7 +18,7 @@ pub(super) const BUFFER_BYTES: i32 = 212_992;
 pub(super) const BACKLOG: i32 = 4096;
 
 /// The abstract name of the listener with this inode.
-pub(in crate::workbench::tracer) fn name(inode: u64) -> String {
+pub(super) fn name(inode: u64) -> String {
     format!("messenger-{inode}")
 }
 
@@ -101,8 +101,16 @@ impl Thread {
         self.inject(libc::SYS_setsockopt, &[fd, to_arg(libc::SOL_SOCKET), to_arg(name), value, TIME_BYTES])
     }
 
-    pub(in crate::workbench::tracer) fn set_buffer(&mut self, fd: u64) -> io::Result<i64> {
-        self.set_option(fd, libc::SO_SNDBUF, [to_arg(BUFFER_BYTES), 0])
+    /// Gives a Unix socket its buffer, and the timeouts of another socket.
+    pub(in crate::workbench::tracer) fn set_up(&mut self, fd: u64, model: u64) -> io::Result<()> {
+        self.set_option(fd, libc::SO_SNDBUF, [to_arg(BUFFER_BYTES), 0])?;
+        for name in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
+            let timeout = self.option(model, libc::SOL_SOCKET, name)?;
+            if timeout != [0; 2] {
+                self.set_option(fd, name, timeout)?;
+            }
+        }
+        Ok(())
     }
 
     /// Replaces a socket by one that listens on the [`name`] of its inode. Returns that inode.
@@ -116,7 +124,6 @@ impl Thread {
     /// Replaces a socket by one that is connected to a name. Returns its inode.
     pub(in crate::workbench::tracer) fn replace_by_client(&mut self, fd: u64, name: &str) -> io::Result<u64> {
         self.replace(fd, |thread, new, _| {
-            thread.set_buffer(new)?;
             let connected = thread.inject_with_address(libc::SYS_connect, new, &abstract_address(name));
             connected.map_err(|_| io::Error::from_raw_os_error(libc::ECONNREFUSED))
         })
@@ -144,12 +151,7 @@ impl Thread {
         if !old.has(libc::O_NONBLOCK) {
             self.inject(libc::SYS_fcntl, &[new, to_arg(libc::F_SETFL), 0])?;
         }
-        for name in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
-            let timeout = self.option(fd, libc::SOL_SOCKET, name)?;
-            if timeout != [0; 2] {
-                self.set_option(new, name, timeout)?;
-            }
-        }
+        self.set_up(new, fd)?;
 
         let interests = interests_in(self.tid, fd);
         let flags = if old.has(libc::O_CLOEXEC) { libc::O_CLOEXEC } else { 0 };

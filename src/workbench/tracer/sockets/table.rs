@@ -12,6 +12,7 @@ use nix::unistd::Pid;
 
 use super::Error;
 use super::mailbox::Mailbox;
+use super::sockaddr::source;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol,
 };
@@ -195,7 +196,7 @@ impl Table {
     }
 
     /// Notes that the client of a flow has connected to a listener.
-    pub(in crate::workbench::tracer) fn queue(&mut self, listener: u64, flow: Flow, state: Rc<StreamState>) {
+    pub(super) fn queue(&mut self, listener: u64, flow: Flow, state: Rc<StreamState>) {
         if let Some(Socket { kind: Kind::Listener(queue), is_v6, options, .. }) = self.get(listener) {
             let accepted = Socket::new(flow.to, *is_v6, Kind::Stream(state));
             queue.push_back(Socket { peer: Some(flow.from.address), options: options.clone(), ..accepted });
@@ -206,8 +207,11 @@ impl Table {
     pub(super) fn receiver(&mut self, Datagram { from, to, .. }: &Datagram) -> Option<&mut Socket> {
         let takes = |inode: &u64| {
             let socket = self.sockets.by_inode.get(inode).filter(|socket| socket.node == to.node);
-            socket.is_some_and(|socket| socket.peer.is_none_or(|peer| peer == from.address))
-                && self.sockets.contains(*inode)
+            socket.is_some_and(|socket| {
+                socket
+                    .peer
+                    .is_none_or(|peer| peer == from.address && source(socket.local, peer) == to.address)
+            }) && self.sockets.contains(*inode)
         };
         let inode =
             self.addresses.find(Protocol::Udp, to.address).map(|binding| binding.socket).find(takes)?;

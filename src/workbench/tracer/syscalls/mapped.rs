@@ -50,6 +50,13 @@ impl Node {
         self.sockets.lock().table.get(inode).map(f)
     }
 
+    /// Moves the bytes of the connections within this node.
+    pub(in crate::workbench::tracer) fn pump(&mut self) {
+        if self.has_sockets && self.sockets.pump(self.number) {
+            self.note_change();
+        }
+    }
+
     /// Passes the node's processes to the table of sockets.
     pub(in crate::workbench::tracer) fn show_processes(&self) {
         let mut threads: Vec<_> =
@@ -124,7 +131,7 @@ impl Node {
         Ok(())
     }
 
-    fn bind_mailbox(
+    pub(super) fn bind_mailbox(
         &mut self,
         index: usize,
         fd: u64,
@@ -184,6 +191,8 @@ impl Node {
             // A small buffer of a Unix socket has room for far fewer writes than one of TCP.
             (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF | libc::SO_REUSEPORT) => Action::Return(0),
             (Kind::Bound | Kind::Datagram(_), ..) | (_, libc::SOL_SOCKET, _) => Action::Make,
+            // Such an option adds a protocol, such as TLS, which would have to change the bytes.
+            (_, libc::IPPROTO_TCP, libc::TCP_ULP) => Action::error(libc::ENOPROTOOPT),
             _ if socket.options.len() == OPTIONS_MAX => Action::error(libc::ENOPROTOOPT),
             _ => {
                 socket.options.insert((level, name), memory::read_u32(tid, value).cast_signed());
@@ -205,8 +214,10 @@ impl Node {
             Some(_) if is_offload => Action::error(libc::ENOPROTOOPT),
             Some(Some(option)) => {
                 let mut bytes = option.to_ne_bytes().to_vec();
-                if (level, name) == (libc::IPPROTO_TCP, libc::TCP_INFO) {
-                    bytes.resize(size_of::<libc::tcp_info>(), 0);
+                match (level, name) {
+                    (libc::IPPROTO_TCP, libc::TCP_INFO) => bytes.resize(size_of::<libc::tcp_info>(), 0),
+                    (libc::IPPROTO_IP, libc::IP_OPTIONS) => bytes.clear(),
+                    _ => {}
                 }
                 bytes.truncate(uint(memory::read_u32(tid, length).into()) as usize);
                 sockaddr::write_result(tid, value, length, &bytes);

@@ -103,12 +103,11 @@ impl Message {
     }
 }
 
-/// Whether a call that receives leaves its data in the socket, or reads its queue of errors.
-pub(super) const fn leaves_data(call: &Call) -> bool {
-    let flags = match (call.number(), call.args()) {
+/// The flags of a call that receives.
+pub(super) const fn receive_flags(call: &Call) -> i32 {
+    match (call.number(), call.args()) {
         (libc::SYS_recvmsg, [_, _, flags, ..])
-        | (libc::SYS_recvfrom | libc::SYS_recvmmsg, [_, _, _, flags, ..]) => flags,
+        | (libc::SYS_recvfrom | libc::SYS_recvmmsg, [_, _, _, flags, ..]) => int(flags),
         _ => 0,
-    };
-    int(flags) & (libc::MSG_PEEK | libc::MSG_ERRQUEUE) != 0
+    }
 }

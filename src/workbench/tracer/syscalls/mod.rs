@@ -119,10 +119,14 @@ impl Node {
     /// Handles the call at whose entry a thread is stopped.
     pub(super) fn dispatch(&mut self, index: usize) -> std::io::Result<()> {
         let call = self.threads[index].call();
+        let syscall = table::find(&call);
+        if syscall.is_poll {
+            self.pump();
+        }
         let action = self
             .begin_disk_call(index, &call)
             .or_else(|| self.begin_socket_transfer(index, &call))
-            .unwrap_or_else(|| (table::find(&call).enter)(self, index, &call));
+            .unwrap_or_else(|| (syscall.enter)(self, index, &call));
         self.perform(index, action)
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use nix::libc;
 
-use super::message::Direction;
+use super::message::{Direction, receive_flags};
 use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, to_arg};
@@ -16,7 +16,7 @@ use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::Kind;
 use crate::workbench::tracer::threads::thread::{NEVER, NO_SOCKET_TIMEOUT};
 
-const DNS_PORT: u16 = 53;
+pub(super) const DNS_PORT: u16 = 53;
 
 impl Node {
     /// Allows only connections to this machine, because other machines do not run in virtual time.
@@ -47,13 +47,20 @@ impl Node {
         if is_replaced == Some(true) {
             return Some(Action::error(libc::EISCONN));
         }
+        let real = Real::examine(self.threads[index].tid, int(fd))?;
         let Some(to) = to else {
-            self.with_socket(index, call, |socket| socket.peer = None);
-            return None;
+            let local =
+                self.with_socket(index, call, |socket| socket.peer.take().map(|_| socket.local))??;
+            // An address begins with its family, which has 16 bits.
+            let family = memory::read_u32(self.threads[index].tid, call.args()[1]) as u16;
+            let result =
+                (i32::from(family) == libc::AF_UNSPEC).then(|| self.disconnect(index, call, local, real))?;
+            return Some(self.conclude(result));
         };
 
-        let real =
-            Real::examine(self.threads[index].tid, int(fd)).filter(|real| real.is_v6 || to.is_ipv4())?;
+        if to.is_ipv6() && !real.is_v6 {
+            return None;
+        }
         match real.protocol {
             Protocol::Udp => Some(self.connect_datagrams(index, call, real, to)),
             // The kernel has begun this connection.
@@ -71,12 +78,19 @@ impl Node {
             Kind::Stream(state) => Some(Rc::clone(state)),
             _ => None,
         });
+        if matches!(stream, Some(Some(_))) {
+            self.pump();
+        }
         // The other calls always stop at their exit.
         let is_read = matches!(call.number(), libc::SYS_read | libc::SYS_readv);
         let may_have_address =
             matches!(call.number(), libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_sendmmsg);
         match (stream, direction) {
             (Some(Some(state)), Direction::Send) => self.send_on_stream(index, call, &state),
+            // A Unix socket would return its data.
+            (Some(Some(_)), Direction::Receive) if receive_flags(call) & libc::MSG_ERRQUEUE != 0 => {
+                Some(Action::error(libc::EAGAIN))
+            }
             (Some(Some(state)), Direction::Receive) => {
                 (is_read && state.is_reset.get()).then(|| Action::block(call))
             }

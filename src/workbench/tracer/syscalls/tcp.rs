@@ -1,19 +1,18 @@
 //! Calls on the TCP [sockets of the test](crate::workbench::tracer::sockets).
 
 use std::net::SocketAddr;
-use std::rc::Rc;
 
 use nix::libc;
 
 use super::message::Message;
 use crate::workbench::relay::addresses::{Binding, Protocol};
-use crate::workbench::relay::{Endpoint, Flow, Parcel, Segment};
+use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{is_nonblocking, socket_inode};
-use crate::workbench::tracer::sockets::stand_in::{self, Real};
+use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket, StreamState};
 use crate::workbench::tracer::sockets::{Error, sockaddr};
 
@@ -60,23 +59,17 @@ impl Node {
     fn open_stream(&mut self, index: usize, fd: u64, real: Real, to: Endpoint) -> Result<(), Error> {
         let sockets = self.sockets.clone();
         let mut shared = sockets.lock();
-        let listener = shared.table.listener(to).ok_or(Error::Errno(libc::ECONNREFUSED))?;
+        shared.table.listener(to).ok_or(Error::Errno(libc::ECONNREFUSED))?;
         let local =
             shared.table.get(real.inode).map_or(sockaddr::unspecified(real.is_v6), |bound| bound.local);
         let address = shared.table.with_port(sockaddr::source(local, to.address))?;
         let from = Endpoint { node: self.number, address };
 
         let thread = &mut self.threads[index];
-        let (inode, state) = if to.node == from.node {
-            let inode = thread.replace_by_client(fd, &stand_in::name(listener))?;
-            shared.table.queue(listener, Flow { connection: 0, from, to }, Rc::default());
-            (inode, Rc::default())
-        } else {
-            let inode = thread.replace_by_client(fd, &shared.ends.name()?)?;
-            let flow = Flow { connection: shared.ends.next_connection(), from, to };
-            shared.outbox.push(Parcel::Segment(flow, Segment::Open));
-            (inode, shared.ends.accept(flow, thread.process)?)
-        };
+        let inode = thread.replace_by_client(fd, &shared.ends.name()?)?;
+        let flow = Flow { connection: shared.ends.next_connection(), from, to };
+        let state = shared.ends.accept(flow, thread.process)?;
+        shared.begin(flow);
         shared.table.release(real.inode);
         drop(shared);
 
@@ -102,7 +95,7 @@ impl Node {
     }
 
     pub(super) fn finish_accept(&mut self, index: usize, call: &Call, result: i64) -> Action {
-        let [_fd, addr, length, ..] = call.args();
+        let [listener, addr, length, ..] = call.args();
         let tid = self.threads[index].tid;
         let next = |listener: &mut Socket| match &mut listener.kind {
             Kind::Listener(queue) => queue.pop_front(),
@@ -115,7 +108,7 @@ impl Node {
             if let Some(peer) = socket.peer.filter(|_| addr != 0) {
                 sockaddr::write_result(tid, addr, length, &sockaddr::encode(peer, socket.is_v6));
             }
-            let _ = self.threads[index].set_buffer(fd);
+            let _ = self.threads[index].set_up(fd, listener);
             self.add_socket(index, fd, inode, socket);
         }
         Action::Return(result)

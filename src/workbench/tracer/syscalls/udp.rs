@@ -1,15 +1,17 @@
 //! Calls on the UDP [sockets of the test](crate::workbench::tracer::sockets).
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::message::{Message, leaves_data};
+use super::message::{Message, receive_flags};
+use super::socket::DNS_PORT;
 use crate::workbench::relay::addresses::Protocol;
-use crate::workbench::relay::{Datagram, Endpoint, Parcel};
+use crate::workbench::relay::{Datagram, Endpoint};
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
+use crate::workbench::tracer::files::connections::has_udp_port;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::sockets::stand_in::Real;
@@ -19,11 +21,13 @@ use crate::workbench::tracer::sockets::{Error, Shared, sockaddr};
 /// Maximum bytes of a datagram in IPv4.
 const DATAGRAM_MAX: u64 = 65_507;
 
+const BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
+
 /// Maximum messages of one `sendmmsg` in Linux.
 const MESSAGES_MAX: u32 = 1024;
 
 impl Node {
-    /// Sets the peer of a socket. If no node has that address, the kernel connects the socket to it.
+    /// Sets the peer of a socket.
     pub(super) fn connect_datagrams(
         &mut self,
         index: usize,
@@ -44,7 +48,9 @@ impl Node {
     }
 
     fn set_peer(&mut self, index: usize, call: &Call, peer: SocketAddr) -> Result<(), Error> {
-        let is_outside = self.sockets.lock().table.owner(Protocol::Udp, peer).is_none();
+        // An address that no program has can become that of a node. A resolver needs the kernel's refusal, or it waits.
+        let is_outside = self.sockets.lock().table.owner(Protocol::Udp, peer).is_none()
+            && (peer.port() == DNS_PORT || has_udp_port(peer.port()));
         let real_peer = if is_outside { peer } else { self.sockets.lock().post.address(peer.ip())? };
         let is_v6 = self.with_socket(index, call, |socket| socket.is_v6) == Some(true);
         let address = sockaddr::encode(real_peer, is_v6);
@@ -58,6 +64,25 @@ impl Node {
             }
         });
         Ok(())
+    }
+
+    /// Makes a `connect` that removes the peer of a socket. The kernel also removes the real port, because it has chosen it.
+    pub(super) fn disconnect(
+        &mut self,
+        index: usize,
+        call: &Call,
+        local: SocketAddr,
+        real: Real,
+    ) -> Result<i64, Error> {
+        let [fd, addr, length, ..] = call.args();
+        self.threads[index].inject(libc::SYS_connect, &[fd, addr, length])?;
+        let port = self.bind_mailbox(index, fd, real, local)?.port;
+        self.with_socket(index, call, |socket| {
+            if let Kind::Datagram(mailbox) = &mut socket.kind {
+                (mailbox.port, mailbox.is_connected_outside) = (port, false);
+            }
+        });
+        Ok(0)
     }
 
     /// Connects a socket anew if a node has bound the address of its peer by now. Returns whether it has made a call.
@@ -114,7 +139,9 @@ impl Node {
                 sockaddr::destination(sockaddr::read(self.threads[index].tid, addr, message.name.length)?)?
             }
         };
-        Some(Endpoint { node: self.sockets.lock().table.owner(Protocol::Udp, address)?, address })
+        let node =
+            self.sockets.lock().table.owner(Protocol::Udp, address).filter(|_| address.ip() != BROADCAST)?;
+        Some(Endpoint { node, address })
     }
 
     /// Returns the number of bytes.
@@ -134,12 +161,8 @@ impl Node {
             return Err(Error::Errno(libc::EAFNOSUPPORT));
         }
 
-        if to.node == from.node {
-            self.show_processes();
-            self.sockets.lock().put(Datagram { from, to, bytes })?;
-        } else {
-            self.sockets.lock().outbox.push(Parcel::Datagram(Datagram { from, to, bytes }));
-        }
+        self.show_processes();
+        self.sockets.lock().send(Datagram { from, to, bytes })?;
         if let Some(addr) = message.length_at {
             memory::write(tid, addr, &length.to_ne_bytes());
         }
@@ -150,10 +173,11 @@ impl Node {
     pub(super) fn finish_datagram_read(&self, index: usize, call: &Call, inode: u64, result: i64) {
         let tid = self.threads[index].tid;
         let count = if call.number() == libc::SYS_recvmmsg { result } else { i64::from(result >= 0) };
+        let leaves_data = receive_flags(call) & (libc::MSG_PEEK | libc::MSG_ERRQUEUE) != 0;
         let shared = &mut *self.sockets.lock();
         for number in 0..count {
             let message = Message::read(tid, call, number.cast_unsigned());
-            match show_sender(shared, inode, tid, &message, leaves_data(call)) {
+            match show_sender(shared, inode, tid, &message, leaves_data) {
                 Ok(false) => continue,
                 Ok(true) => {}
                 Err(error) => drop(shared.errno(error)),

@@ -96,6 +96,7 @@ impl Node {
     /// Makes the first thread ready whose blocked call may succeed. Returns whether there is one.
     pub(super) fn wake_unblocked(&mut self) -> bool {
         self.drain();
+        self.pump();
         for index in 0..self.threads.len() {
             if let Some(resume) = self.check_again(index) {
                 self.make_ready(index, resume);
