@@ -384,3 +384,25 @@ fn the_list_of_runs_has_links_to_reports() {
     );
     assert_has(&html, &["href=\"echo/20261122T142536.123/index.html\"", "2026-11-22 14:25:36", ">valid<"]);
 }
+
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[test]
+fn the_events_of_sockets_are_listed_on_request() {
+    const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
+
+    let (Some(browser), Some(python)) = (browser(), crate::support::interpreter()) else { return };
+    let store = folder("sockets-page");
+    let mut test = messenger(&["test", "--store", store.to_str().unwrap()]);
+    test.args("-w echo --node-count 2 --time-limit 1 --rate 2 --sim --seed 1 --bin".split(' '));
+    test.args([python, "--", NODE, "endings"]);
+    assert_eq!(run_text(test, b"").0, Some(0));
+
+    Page { browser, folder: store.join("latest") }.check(
+        r#"const sockets = () => rows().map(rowText).filter((text) => text.includes("tcp:"));
+        check(rows().length > 0 && sockets().length === 0, sockets());
+        has($("events-note").textContent, 'choose the kind "sockets"');
+        set("events-kind", "sockets");
+        check(sockets().length === rows().length, rows().map(rowText));
+        has(sockets().join(), '"bytes":1,"text":"x"');"#,
+    );
+}

@@ -8,6 +8,7 @@ use crate::support::{folder, interpreter, messenger, run_text};
 use crate::workbench::{outcome, test};
 
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
+const SET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/socket_set.py");
 
 /// A test of a scenario of the node.
 struct Tested {
@@ -101,6 +102,23 @@ fn a_kill_resets_a_connection_and_a_power_loss_only_after_the_next_bytes() {
 }
 
 #[test]
+fn a_connection_does_not_reach_a_later_process() {
+    let faults = ["partition n0|n1 at 0s for 3s", "kill n0 at 1s for 1s"];
+    let Some(tested) = Tested::new("held_opening", &faults) else { return };
+    assert_eq!(tested.results("n0"), [""; 0]);
+    assert_eq!(tested.results("n1"), ["ECONNRESET"]);
+}
+
+#[test]
+fn in_real_time_nodes_with_a_connection_are_not_reported_as_isolated() {
+    let Some(python) = interpreter() else { return };
+    let options = "-w g-set --seed 1 --node-count 2 --time-limit 3 --bin";
+    let args: Vec<_> = options.split(' ').chain([python, "--", SET, "forgetful-tcp"]).collect();
+    let (_, summary) = outcome(&test(&folder("socket-set-real"), &args));
+    assert!(summary.contains("lost value") && !summary.contains("no node sent"), "{summary}");
+}
+
+#[test]
 fn connections_end_as_in_tcp() {
     let Some(tested) = Tested::new("endings", &[]) else { return };
     assert_eq!(tested.results("n1"), ["b'' ECONNRESET ECONNRESET ECONNREFUSED"]);
@@ -109,6 +127,36 @@ fn connections_end_as_in_tcp() {
     assert!(folded.contains("events of sockets: n0 sent") && folded.contains("tcp:reset"), "{folded}");
     let chunk = r#""connection":1,"from":"127.0.0.1:61000","to":"127.0.0.1:80","bytes":1,"text":"x"}"#;
     assert!(!folded.contains(chunk) && tested.logs(&["--full"]).contains(chunk), "{folded}");
+}
+
+#[test]
+fn a_connection_within_a_node_is_like_tcp_and_has_no_events() {
+    let Some(tested) = Tested::new("within_a_node", &["partition n0|n1 at 0s"]) else { return };
+    assert_eq!(tested.results("n0"), ["1048576", "b'y' EAGAIN", "True 1"]);
+    assert!(!tested.logs(&["--full"]).contains("tcp:"));
+}
+
+#[test]
+fn a_socket_gets_the_datagrams_of_a_peer_that_binds_later() {
+    let Some(tested) = Tested::new("late_peer", &[]) else { return };
+    assert_eq!(tested.results("n0"), ["b'one'", "b'two'"]);
+}
+
+#[test]
+fn a_fault_is_blamed_only_if_the_value_did_not_arrive() {
+    let Some(python) = interpreter() else { return };
+    for (mode, is_blamed) in [("udp", true), ("forgetful-tcp", false), ("forgetful-stdout", false)] {
+        let mut args: Vec<_> =
+            "-w g-set --sim --seed 1 --node-count 2 --time-limit 3 --latency 10".split(' ').collect();
+        let fault = if mode == "forgetful-stdout" { "loss 0.7 at 0s for 2s" } else { "loss 1 at 0s for 2s" };
+        args.extend(["--fault", fault, "--bin", python, "--", SET, mode]);
+        let (status, summary) = outcome(&test(&folder("socket-set"), &args));
+        assert_eq!(
+            (status, summary.contains("faults stopped all")),
+            (Some(1), is_blamed),
+            "{mode}: {summary}"
+        );
+    }
 }
 
 #[test]
@@ -136,7 +184,14 @@ fn faults_apply_to_datagrams_and_a_full_socket_drops_them() {
 }
 
 #[test]
-fn too_many_sockets_make_the_verdict_unknown() {
+fn too_many_sockets_or_datagrams_make_the_verdict_unknown() {
+    let Some(tested) = Tested::new("burst 4500", &[]) else { return };
+    assert!(
+        tested.status == Some(2) && tested.summary.contains("of datagrams without a wait"),
+        "{}",
+        tested.summary
+    );
+
     let Some(tested) = Tested::new("many_ports", &[]) else { return };
     assert!(tested.status == Some(2) && tested.summary.contains("4,536 open sockets"), "{}", tested.summary);
 }

@@ -197,10 +197,10 @@ fn the_summary_has_the_effect_of_each_kind_of_fault() {
 }
 
 #[test]
-fn a_note_says_that_partitions_do_not_reach_sockets() {
+fn a_note_says_if_partitions_do_not_reach_sockets() {
     let Some(python) = interpreter() else { return };
     for time in [&["--sim"][..], &[]] {
-        for (option, is_noted) in [("other", true), ("itself", false)] {
+        for (option, is_noted) in [("other", time.is_empty()), ("itself", false)] {
             let options =
                 ["-w", "echo", "--node-count", "2", "--time-limit", "3", "--fault", "partition n0|n1 at 2s"];
             let args = [&options, time, &["--bin", python, "--", NODE, "connected", option]].concat();

@@ -3,11 +3,13 @@
 A scenario writes its results to stderr, in lines that begin with `result`.
 """
 
+import ctypes
 import errno
 import hashlib
 import json
 import os
 import random
+import resource
 import select
 import socket
 import struct
@@ -110,6 +112,13 @@ def crash(number):
     result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))
 
 
+def held_opening(number):
+    """A partition holds the opening until n0 has restarted."""
+    peer = connection(number)
+    peer.sendall(b"x")
+    result(outcome(lambda: peer.recv(1)))
+
+
 def endings(number):
     """n0 closes a connection in order, one with unread bytes, and one with SO_LINGER. Then it closes its listener."""
     if number == 0:
@@ -128,6 +137,46 @@ def endings(number):
 
     time.sleep(0.1)
     result(*(outcome(ask) for _ in range(4)))
+
+
+def within_a_node(number):
+    """Each step follows the earlier one without a wait."""
+    server = socket.create_server(address(number))
+    client = socket.create_connection(address(number))
+    peer = server.accept()[0]
+    client.setblocking(False)
+    written = sum(client.send(b"123456789") for _ in range(3000))
+    client.setblocking(True)
+    client.sendall(bytes(1 << 20))
+    result(len(peer.recv(written + (1 << 20), socket.MSG_WAITALL)) - written)
+
+    peer.shutdown(socket.SHUT_RD)
+    client.send(b"x")
+    peer.send(b"y")
+    result(client.recv(1, socket.MSG_DONTWAIT), outcome(lambda: client.recv(1, socket.MSG_ERRQUEUE)))
+
+    peer.close()
+    events = select.poll()
+    events.register(client, select.POLLIN)
+    result(events.poll(0) == [(client.fileno(), select.POLLIN)], client.send(b"x"))
+
+
+def late_peer(number):
+    """n0 connects and waits before n1 has its address. Then it removes its peer."""
+    link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    time.sleep(number / 5)
+    link.bind(address(number))
+    if number == 1:
+        for text in (b"one", b"two"):
+            link.sendto(text, address(0))
+            time.sleep(0.2)
+        return
+
+    link.connect(address(1))
+    link.settimeout(1)
+    result(outcome(lambda: link.recv(9)))
+    ctypes.CDLL(None).connect(link.fileno(), bytes(16), 16)
+    result(outcome(lambda: link.recv(9)))
 
 
 def datagrams(number):
@@ -167,8 +216,6 @@ def burst(number, count):
 
 
 def many_ports(number):
-    import resource
-
     resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
     kept = [socket.socket() for _ in range(2300)]
     for one in kept:

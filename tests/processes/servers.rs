@@ -1,0 +1,77 @@
+//! Redis and etcd behind the adapters of `docs/servers.md`.
+
+use std::fs;
+use std::path::Path;
+
+use crate::support::{folder, installed, interpreter, messenger, run_text};
+
+const ADAPTERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/servers");
+
+/// Runs three nodes. Returns the exit status and the output, or `None` if a program is missing.
+fn run(
+    server: &str,
+    options: &str,
+    faults: &[&str],
+    adapter: &[&str],
+    store: &Path,
+) -> Option<(i32, String)> {
+    installed(&[server])?;
+    let mut command = messenger(&options.split(' ').collect::<Vec<_>>());
+    command.args(faults.iter().flat_map(|fault| ["--fault", fault]));
+    command.args(["--sim", "--node-count", "3", "--store", store.to_str().unwrap()]);
+    command.args(["--bin", interpreter()?, "--", "-B"]).args(adapter);
+    command.current_dir(ADAPTERS).env("PYTHONPATH", ADAPTERS);
+    let (status, stdout, stderr) = run_text(command, b"");
+    Some((status.unwrap(), stdout + &stderr))
+}
+
+#[test]
+fn redis_with_sentinel_loses_writes_only_in_a_partition() {
+    let options = "test -w g-set --time-limit 18 --rate 10 --seed 1";
+    let test = |faults| run("redis-server", options, faults, &["redis_node.py"], &folder("sentinel"));
+    let Some((status, output)) = test(&[]) else { return };
+    assert_eq!(status, 0, "{output}");
+
+    let (status, output) = test(&["partition n0|n1,n2 at 12s for 5s"]).unwrap();
+    assert!(status == 1 && output.contains("lost value"), "{output}");
+    assert!(output.contains("faults stopped all that n0 sent to n"), "{output}");
+}
+
+#[test]
+fn the_adapter_on_the_page_runs() {
+    let page = include_str!("../../docs/servers.md");
+    let store = folder("page-adapter");
+    let adapter = store.join("node.py");
+    fs::write(&adapter, page.split("```python\n").nth(1).unwrap().split("```").next().unwrap()).unwrap();
+
+    let options = "test -w g-set --time-limit 3 --rate 10 --seed 1";
+    let Some((status, output)) = run("redis-server", options, &[], &[adapter.to_str().unwrap()], &store)
+    else {
+        return;
+    };
+    assert_eq!(status, 0, "{output}");
+}
+
+#[test]
+fn only_the_serializable_reads_of_etcd_are_stale() {
+    let options = "test -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
+    let test =
+        |adapter| run("etcd", options, &["partition n0|n1,n2 at 3s for 4s"], adapter, &folder("etcd-reads"));
+    let Some((status, output)) = test(&["etcd_node.py"]) else { return };
+    assert_eq!(status, 0, "{output}");
+
+    let (status, output) = test(&["etcd_node.py", "--serializable"]).unwrap();
+    assert!(status == 1 && output.contains("not linearizable"), "{output}");
+}
+
+#[test]
+fn etcd_repeats_its_seeds_side_by_side() {
+    let options = "explore -w lin-kv --time-limit 6 --rate 10 --seeds 2 --jobs 2 --check-determinism";
+    let faults =
+        ["partition n0|n1,n2 at 2s for 1s", "kill n1 at 3s for 0.5s", "power-loss n2 at 4s for 0.5s"];
+    let Some((status, output)) = run("etcd", options, &faults, &["etcd_node.py"], &folder("etcd-seeds"))
+    else {
+        return;
+    };
+    assert_eq!(status, 0, "{output}");
+}
