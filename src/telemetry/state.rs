@@ -19,7 +19,7 @@ use crate::json::to_json::ToJson;
 /// # let (term, log) = (3, vec![1, 1, 3]);
 /// messenger::state!(role = "leader", term, entries = log.len());
 /// ```
-#[macro_export]
+#[macro_export(local_inner_macros)]
 macro_rules! state {
     (@value $key:ident) => {
         $key
@@ -29,7 +29,7 @@ macro_rules! state {
     };
     ($($key:ident $(= $value:expr)?),+ $(,)?) => {
         if let ::std::option::Option::Some(mut line) = $crate::telemetry::state::Line::begin() {
-            $(line.field(::std::stringify!($key), &$crate::state!(@value $key $(= $value)?));)+
+            $(line.field(::std::stringify!($key), &state!(@value $key $(= $value)?));)+
             line.write();
         }
     };

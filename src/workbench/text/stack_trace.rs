@@ -51,8 +51,10 @@ fn trace_name<'a>(line: &'a str, next: Option<&&str>) -> Option<&'a str> {
     let name = line.split(':').next()?;
     // A single word can also begin the last line of an error's text, as in `Actual: 2`.
     let has_words = name.chars().skip(1).any(|c| c.is_ascii_uppercase()) && name.contains(char::is_lowercase);
-    let is_name =
-        (has_words || name == "Trace") && name.chars().all(|c| c.is_alphanumeric() || "_.$".contains(c));
+    let is_class = name.contains('.') || name.starts_with(char::is_uppercase);
+    let is_name = is_class
+        && (has_words || name == "Trace")
+        && name.chars().all(|c| c.is_alphanumeric() || "_.$".contains(c));
     (is_name && next.is_some_and(|line| is_frame(line))).then_some(name)
 }
 

@@ -168,7 +168,8 @@ fn text(Excerpt { line, after, .. }: Excerpt<'_>) -> String {
 
 /// Returns the last exception that explains why a node has exited or has not responded to `init`.
 ///
-/// Other threads can log more while a node exits, so a line such as `Error: shutting down` counts only if there is no other.
+/// Other threads can log more while a node exits, so a sure error wins over a line such as `Error: shutting down` within
+/// [`SHUTDOWN_MAX`].
 fn fatal_error(stderr: &Stderr<'_>, failure: &Failure) -> Option<Group> {
     let explains = |error: &Error| match failure.kind {
         FailureKind::Crash => error.is_exception && error.at + EXIT_DELAY_MAX >= failure.at,
