@@ -247,8 +247,17 @@ fn only_the_shells_need_unix() {
     let needs_unix = |text: &str| {
         ["mio::", "rustix::", "signal_hook", "os::unix", "os::fd"].iter().any(|word| text.contains(word))
     };
-    let driver =
-        ["environment", "processes", "program", "running", "start_error", "stderr", "storage", "traced"];
+    let driver = [
+        "environment",
+        "processes",
+        "program",
+        "running",
+        "sparse",
+        "start_error",
+        "stderr",
+        "storage",
+        "traced",
+    ];
     let driver = driver.map(|file| format!("workbench::driver::{file}"));
     let bench = ["process", "usage"].map(|file| format!("workbench::bench::{file}"));
     let shells =

@@ -132,8 +132,14 @@ fn connections_end_as_in_tcp() {
 #[test]
 fn a_connection_within_a_node_is_like_tcp_and_has_no_events() {
     let Some(tested) = Tested::new("within_a_node", &["partition n0|n1 at 0s"]) else { return };
-    assert_eq!(tested.results("n0"), ["1048576", "b'y' EAGAIN", "True 1"]);
+    assert_eq!(tested.results("n0"), ["1048576", "3 b'abc'", "b'y' EAGAIN", "True 1"]);
     assert!(!tested.logs(&["--full"]).contains("tcp:"));
+}
+
+#[test]
+fn a_half_close_is_no_reset() {
+    let Some(tested) = Tested::new("lingering_half_close", &[]) else { return };
+    assert_eq!(tested.results("n0"), ["600000"]);
 }
 
 #[test]

@@ -159,7 +159,7 @@ impl Runner<'_> {
             print_note(&hint);
         }
         #[cfg(target_os = "linux")]
-        crate::workbench::report::sparse::make_sparse(&data);
+        crate::workbench::driver::sparse::make_sparse(&data);
         ending
     }
 

@@ -13,6 +13,7 @@ mod inbox;
 mod output;
 mod packets;
 mod response;
+mod socket_traffic;
 mod sockets;
 mod transit;
 
@@ -27,7 +28,7 @@ use self::fault_events::FaultEvents;
 use self::frame::NodeNames;
 use self::packets::Packets;
 pub(crate) use self::response::{Response, ToClient};
-use self::sockets::SocketTraffic;
+use self::socket_traffic::SocketTraffic;
 use crate::json::parser::Parser;
 use crate::time::{Duration, Instant};
 use crate::timer::TimerKey;

@@ -4,7 +4,6 @@
     allow(dead_code, reason = "only the tracer sees the sockets of nodes")
 )]
 
-use std::collections::BTreeSet;
 use std::mem;
 
 use super::Cluster;
@@ -15,17 +14,6 @@ use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::relay::streams::{Delay, Streams, Taken, Wire};
 use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
-
-/// What the sockets of nodes have sent, and no socket has taken.
-#[derive(Debug, Default)]
-pub(super) struct SocketTraffic {
-    streams: Streams,
-    /// Memory of the datagrams in transit.
-    datagram_bytes: usize,
-    arrived: Vec<Datagram>,
-    /// The links for which a note says that their sender blocks.
-    blocked_links: BTreeSet<[usize; 2]>,
-}
 
 const fn link(flow: Flow) -> [Address; 2] {
     [Address::Node(flow.from.node), Address::Node(flow.to.node)]

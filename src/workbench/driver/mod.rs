@@ -28,6 +28,8 @@ pub mod simulation;
 mod slow_start;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod sockets;
+#[cfg(all(target_os = "linux", feature = "cli"))]
+pub(crate) mod sparse;
 #[cfg(unix)]
 pub(crate) mod start_error;
 #[cfg(unix)]

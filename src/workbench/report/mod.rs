@@ -15,8 +15,6 @@ mod page;
 mod pictures;
 mod recordings;
 pub mod runs;
-#[cfg(all(target_os = "linux", feature = "cli"))]
-pub(crate) mod sparse;
 pub(crate) mod states;
 mod timeline;
 

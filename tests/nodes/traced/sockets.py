@@ -5,6 +5,7 @@ A scenario writes its results to stderr, in lines that begin with `result`.
 
 import ctypes
 import errno
+import fcntl
 import hashlib
 import json
 import os
@@ -14,6 +15,7 @@ import select
 import socket
 import struct
 import sys
+import termios
 import threading
 import time
 
@@ -150,6 +152,9 @@ def within_a_node(number):
     client.sendall(bytes(1 << 20))
     result(len(peer.recv(written + (1 << 20), socket.MSG_WAITALL)) - written)
 
+    os.write(client.fileno(), b"abc")
+    result(struct.unpack("i", fcntl.ioctl(peer, termios.FIONREAD, bytes(4)))[0], peer.recv(3))
+
     peer.shutdown(socket.SHUT_RD)
     client.send(b"x")
     peer.send(b"y")
@@ -159,6 +164,22 @@ def within_a_node(number):
     events = select.poll()
     events.register(client, select.POLLIN)
     result(events.poll(0) == [(client.fileno(), select.POLLIN)], client.send(b"x"))
+
+
+def lingering_half_close(number):
+    """SO_LINGER concerns only `close`."""
+    peer = connection(number)
+    if number == 0:
+        peer.shutdown(socket.SHUT_WR)
+        time.sleep(1)
+        result(outcome(lambda: len(peer.makefile("rb").read())))
+        return
+
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    peer.recv(1)
+    peer.sendall(bytes(600_000))
+    peer.shutdown(socket.SHUT_WR)
+    time.sleep(9)
 
 
 def late_peer(number):
@@ -175,7 +196,8 @@ def late_peer(number):
     link.connect(address(1))
     link.settimeout(1)
     result(outcome(lambda: link.recv(9)))
-    ctypes.CDLL(None).connect(link.fileno(), bytes(16), 16)
+    for _ in range(2):
+        ctypes.CDLL(None).connect(link.fileno(), bytes(16), 16)
     result(outcome(lambda: link.recv(9)))
 
 

@@ -3,7 +3,7 @@
 //! A peer outside the test runs in real time. Virtual time does not wait for it, so its responses are late.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::{fmt, fs};
 
 use nix::libc;
@@ -195,12 +195,15 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     })
 }
 
-/// Whether a program of the machine has a UDP socket with this port.
-pub(in crate::workbench::tracer) fn has_udp_port(port: u16) -> bool {
-    let has_port =
-        |line: &str| line.split_ascii_whitespace().nth(LOCAL_ADDRESS).and_then(parse_port) == Some(port);
+/// Whether a program of the machine has a UDP socket that covers an address.
+pub(in crate::workbench::tracer) fn has_udp_socket(address: SocketAddr) -> bool {
+    let covers = |local: &str| {
+        parse_port(local) == Some(address.port())
+            && parse_ip(local).is_some_and(|ip| ip == address.ip() || ip.is_unspecified())
+    };
     let read = |table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
-    ["udp", "udp6"].into_iter().any(|table| read(table).lines().any(has_port))
+    let tables = ["udp", "udp6"].map(read).concat();
+    tables.lines().filter_map(|line| line.split_ascii_whitespace().nth(LOCAL_ADDRESS)).any(covers)
 }
 
 /// The columns of the addresses in the tables of TCP and UDP.
@@ -254,6 +257,15 @@ fn parse_port(address: &str) -> Option<u16> {
     u16::from_str_radix(address.rsplit_once(':')?.1, 16).ok()
 }
 
+/// Returns 127.0.0.1 for `0100007F:1F90`. Each group of 8 digits is a number in the byte order of the machine.
+fn parse_ip(address: &str) -> Option<IpAddr> {
+    let digits = address.split_once(':')?.0;
+    let word = |start| Some(u32::from_str_radix(digits.get(start..start + 8)?, 16).ok()?.to_ne_bytes());
+    let bytes = (0..digits.len()).step_by(8).map(word).collect::<Option<Vec<_>>>()?.concat();
+    let v4 = <[u8; 4]>::try_from(&bytes[..]).map(IpAddr::from);
+    Some(v4.or_else(|_| <[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from)).ok()?.to_canonical())
+}
+
 fn last_component(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }
@@ -277,6 +289,14 @@ mod tests {
             connections.locate(&own(names));
         }
         assert!(connections.outside().map(|connection| connection.inode).eq([1]));
+    }
+
+    #[test]
+    fn a_udp_socket_of_the_machine_covers_only_its_address() {
+        let socket = std::net::UdpSocket::bind("127.0.0.9:0").unwrap();
+        let address = socket.local_addr().unwrap();
+        assert!(has_udp_socket(address));
+        assert!(!has_udp_socket(([127, 0, 0, 8], address.port()).into()));
     }
 
     #[test]

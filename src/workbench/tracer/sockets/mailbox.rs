@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
-use super::Error;
+use super::error::Error;
 use crate::workbench::relay::Datagram;
 
 /// Maximum memory for the datagrams of a socket. It drops further ones, as in Linux.

@@ -5,6 +5,7 @@
 //! port that the kernel chooses, and gets its datagrams from a [mailbox].
 
 mod ends;
+mod error;
 mod local;
 mod mailbox;
 pub(super) mod sockaddr;
@@ -13,12 +14,13 @@ pub(super) mod table;
 
 use std::cell::{RefCell, RefMut};
 use std::collections::BTreeSet;
+use std::mem;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::{io, mem};
 
 pub(super) use self::ends::restore_file_limit;
 use self::ends::{Ends, Outcome, Reach};
+pub(super) use self::error::Error;
 use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
@@ -51,28 +53,6 @@ pub(super) struct Shared {
     /// Whether a socket has dropped a datagram, and whether a note says so.
     has_overflow: bool,
     has_noted_overflow: bool,
-}
-
-/// Why a call on a socket fails.
-pub(super) enum Error {
-    /// The number of an error that Linux would return, too.
-    Errno(i32),
-    /// A limit of the test, as a clause.
-    Limit(String),
-}
-
-impl Error {
-    /// For a call that the tracer has made for itself.
-    fn of_tracer(error: impl Into<io::Error>) -> Self {
-        Self::Limit(format!("messenger cannot relay another socket: {}", error.into()))
-    }
-}
-
-/// For a call that the tracer has made in a node.
-impl From<io::Error> for Error {
-    fn from(error: io::Error) -> Self {
-        Self::Errno(error.raw_os_error().unwrap_or(nix::libc::EIO))
-    }
 }
 
 impl Sockets {

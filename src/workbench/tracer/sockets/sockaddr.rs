@@ -8,6 +8,8 @@ use nix::unistd::Pid;
 use crate::workbench::tracer::arch::uint;
 use crate::workbench::tracer::ptrace::memory;
 
+pub(in crate::workbench::tracer) const DNS_PORT: u16 = 53;
+
 /// Bytes of a `sockaddr_in` and a `sockaddr_in6`.
 const V4_BYTES: usize = 16;
 const V6_BYTES: usize = 28;

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::Error;
+use super::error::Error;
 use super::mailbox::Mailbox;
 use super::sockaddr::source;
 use crate::workbench::relay::addresses::{
@@ -48,6 +48,8 @@ pub(in crate::workbench::tracer) enum Kind {
 /// What a Unix socket cannot pass between a node and the tracer.
 #[derive(Default)]
 pub(in crate::workbench::tracer) struct StreamState {
+    /// Whether the connection stays within its node.
+    pub(in crate::workbench::tracer) is_local: bool,
     /// Whether a reset has arrived, and no call has reported it.
     pub(in crate::workbench::tracer) is_reset: Cell<bool>,
     /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.

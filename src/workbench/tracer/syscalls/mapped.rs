@@ -126,7 +126,11 @@ impl Node {
             Protocol::Udp => Kind::Datagram(self.bind_mailbox(index, fd, real, address)?),
         };
         let mut socket = Socket::new(Endpoint { node: self.number, address }, is_v6, kind);
-        socket.options.insert((libc::IPPROTO_IPV6, libc::IPV6_V6ONLY), options.is_v6_only.into());
+        socket.options.extend([
+            ((libc::SOL_SOCKET, libc::SO_REUSEADDR), options.reuses_address.into()),
+            ((libc::SOL_SOCKET, libc::SO_REUSEPORT), options.reuses_port.into()),
+            ((libc::IPPROTO_IPV6, libc::IPV6_V6ONLY), options.is_v6_only.into()),
+        ]);
         self.add_socket(index, fd, inode, socket);
         Ok(())
     }
@@ -209,6 +213,7 @@ impl Node {
     pub(super) fn getsockopt(&mut self, index: usize, call: &Call) -> Action {
         let [_fd, level, name, value, length, ..] = call.args();
         let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
+        self.pump();
         let is_offload = level == libc::IPPROTO_UDP && OFFLOADS.contains(&name);
         match self.with_socket(index, call, |socket| made_up_option(socket, level, name)) {
             Some(_) if is_offload => Action::error(libc::ENOPROTOOPT),
@@ -235,6 +240,11 @@ fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
     const LISTEN: i32 = 10;
 
     Some(match (&socket.kind, level, name) {
+        (
+            Kind::Listener(_) | Kind::Datagram(_),
+            libc::SOL_SOCKET,
+            libc::SO_REUSEADDR | libc::SO_REUSEPORT,
+        ) => *socket.options.get(&(level, name))?,
         (Kind::Bound | Kind::Datagram(_), ..) => return None,
         (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) if state.is_reset.take() => libc::ECONNRESET,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_v6 => libc::AF_INET6,

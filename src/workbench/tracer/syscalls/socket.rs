@@ -16,8 +16,6 @@ use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::Kind;
 use crate::workbench::tracer::threads::thread::{NEVER, NO_SOCKET_TIMEOUT};
 
-pub(super) const DNS_PORT: u16 = 53;
-
 impl Node {
     /// Allows only connections to this machine, because other machines do not run in virtual time.
     pub(super) fn connect(&mut self, index: usize, call: &Call) -> Action {
@@ -31,7 +29,7 @@ impl Node {
         let Some(address) = address else { return attempt };
         if sockaddr::destination(address).is_some() {
             if self.threads[index].progress.is_repeated { attempt } else { self.disable_delay(index, socket) }
-        } else if address.port() == DNS_PORT {
+        } else if address.port() == sockaddr::DNS_PORT {
             // Some programs look up their host name at the start, but work without a response.
             Action::error(libc::ENETUNREACH)
         } else {
@@ -49,8 +47,10 @@ impl Node {
         }
         let real = Real::examine(self.threads[index].tid, int(fd))?;
         let Some(to) = to else {
-            let local =
-                self.with_socket(index, call, |socket| socket.peer.take().map(|_| socket.local))??;
+            let local = self.with_socket(index, call, |socket| {
+                socket.peer = None;
+                matches!(socket.kind, Kind::Datagram(_)).then_some(socket.local)
+            })??;
             // An address begins with its family, which has 16 bits.
             let family = memory::read_u32(self.threads[index].tid, call.args()[1]) as u16;
             let result =
@@ -102,7 +102,10 @@ impl Node {
     }
 
     /// Returns the result of a call, as a socket of the internet has it.
-    pub(super) fn finish_socket_transfer(&self, index: usize, call: &Call, result: i64) -> i64 {
+    pub(super) fn finish_socket_transfer(&mut self, index: usize, call: &Call, result: i64) -> i64 {
+        if Direction::of(call) == Some(Direction::Send) && result > 0 {
+            self.pump();
+        }
         let is_receive = result >= 0 && Direction::of(call) == Some(Direction::Receive);
         let Some(inode) = is_receive.then(|| self.mapped(index, call)).flatten() else { return result };
         if let Some(Kind::Stream(state)) = self.sockets.lock().table.get(inode).map(|socket| &socket.kind) {

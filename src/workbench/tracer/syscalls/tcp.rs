@@ -127,7 +127,12 @@ impl Node {
         }
         // TCP ignores an address, and a Unix socket refuses it.
         let has_address = call.number() == libc::SYS_sendto && addr != 0;
-        has_address.then(|| self.transfer(index, &call.with_args(&[fd, buffer, length, flags, 0, 0])))
+        if has_address {
+            return Some(self.transfer(index, &call.with_args(&[fd, buffer, length, flags, 0, 0])));
+        }
+        // The peer needs the bytes at the exit of the call, where the other calls always stop.
+        let is_write = matches!(call.number(), libc::SYS_write | libc::SYS_writev);
+        (is_write && state.is_local).then(|| self.transfer(index, call))
     }
 
     /// Returns the result of a call that has read from a connection, as TCP has it.

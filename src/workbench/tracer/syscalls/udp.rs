@@ -6,12 +6,12 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use super::message::{Message, receive_flags};
-use super::socket::DNS_PORT;
+
 use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::relay::{Datagram, Endpoint};
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
-use crate::workbench::tracer::files::connections::has_udp_port;
+use crate::workbench::tracer::files::connections::has_udp_socket;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::sockets::stand_in::Real;
@@ -50,7 +50,7 @@ impl Node {
     fn set_peer(&mut self, index: usize, call: &Call, peer: SocketAddr) -> Result<(), Error> {
         // An address that no program has can become that of a node. A resolver needs the kernel's refusal, or it waits.
         let is_outside = self.sockets.lock().table.owner(Protocol::Udp, peer).is_none()
-            && (peer.port() == DNS_PORT || has_udp_port(peer.port()));
+            && (peer.port() == sockaddr::DNS_PORT || has_udp_socket(peer));
         let real_peer = if is_outside { peer } else { self.sockets.lock().post.address(peer.ip())? };
         let is_v6 = self.with_socket(index, call, |socket| socket.is_v6) == Some(true);
         let address = sockaddr::encode(real_peer, is_v6);

@@ -1,0 +1,25 @@
+//! The errors of calls on sockets of the test.
+
+use std::io;
+
+/// Why a call on a socket fails.
+pub(in crate::workbench::tracer) enum Error {
+    /// The number of an error that Linux would return, too.
+    Errno(i32),
+    /// A limit of the test, as a clause.
+    Limit(String),
+}
+
+impl Error {
+    /// For a call that the tracer has made for itself.
+    pub(super) fn of_tracer(error: impl Into<io::Error>) -> Self {
+        Self::Limit(format!("messenger cannot relay another socket: {}", error.into()))
+    }
+}
+
+/// For a call that the tracer has made in a node.
+impl From<io::Error> for Error {
+    fn from(error: io::Error) -> Self {
+        Self::Errno(error.raw_os_error().unwrap_or(nix::libc::EIO))
+    }
+}
