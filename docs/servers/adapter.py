@@ -1,4 +1,4 @@
-"""What each adapter needs: it starts a server, and passes the requests of a workload to a function."""
+"""Starts a server, and passes the requests of a workload to a function."""
 
 import json
 import os

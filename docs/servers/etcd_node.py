@@ -22,10 +22,10 @@ def set_up(node: str, nodes: list[str]) -> Handler:
         *("--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url),
         *(argument for argument in sys.argv[1:] if argument != SERIALIZABLE),
     )
-    return lambda request: ask(host(node), request)
+    return lambda request: translate(host(node), request)
 
 
-def ask(address: str, request: Body) -> Body:
+def translate(address: str, request: Body) -> Body:
     key = encode(request["key"])
     if request["type"] == "write":
         call(address, "put", {"key": key, "value": encode(request["value"])})

@@ -1,5 +1,6 @@
 """Redis with Sentinel as a node for the workload g-set. Arguments are passed to Redis."""
 
+import os
 import socket
 import sys
 from pathlib import Path
@@ -27,11 +28,12 @@ def set_up(node: str, nodes: list[str]) -> Handler:
             f"sentinel monitor main {primary} {PORT} {len(nodes) // 2 + 1}\n"
             "sentinel down-after-milliseconds main 1000\nsentinel failover-timeout main 3000\n"
         )
+        os.sync()
     start("redis-server", str(config), "--sentinel")
-    return lambda request: ask(own, request)
+    return lambda request: translate(own, request)
 
 
-def ask(address: str, request: Body) -> Body:
+def translate(address: str, request: Body) -> Body:
     command = f"SADD set {request['element']}" if request["type"] == "add" else "SMEMBERS set"
     with socket.create_connection((address, PORT), timeout=4) as server, server.makefile() as lines:
         server.sendall(f"{command}\r\n".encode())
