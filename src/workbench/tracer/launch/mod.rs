@@ -5,6 +5,7 @@
 
 mod exec;
 mod hardware_random;
+pub(super) mod spawns;
 mod stack;
 pub(super) mod stub;
 
@@ -44,13 +45,17 @@ pub(super) const FILTER_BYTES_MAX: u64 = 8192;
 
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
 pub(super) fn launch(command: &Command, filter: &[[u8; 8]]) -> io::Result<(Child, Pid)> {
-    let mut child = stub_for(command)?.spawn()?;
+    let mut stub = stub_for(command)?;
+    let spawning = spawns::begin();
+    let mut child = stub.spawn()?;
     let tid = Pid::from_raw(child.id().cast_signed());
     if let Err(error) = set_up(tid, filter) {
         let _ = child.kill();
         let _ = child.wait();
         return Err(error);
     }
+
+    drop(spawning);
 
     if let Some(stdin) = &mut child.stdin {
         stdin.write_all(b"\n")?;

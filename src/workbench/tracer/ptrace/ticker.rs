@@ -13,8 +13,9 @@ use nix::sys::ptrace;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 
+use super::procfs::state_letter;
 use super::stop::{Stop, wait};
-use crate::workbench::tracer::launch::stub;
+use crate::workbench::tracer::launch::{spawns, stub};
 
 /// Processes ignore this signal by default.
 const TICK: Signal = Signal::SIGWINCH;
@@ -38,9 +39,16 @@ impl Ticker {
     pub(in crate::workbench::tracer) fn start() -> io::Result<Self> {
         // The process inherits the signal mask of this thread, and a blocked signal would not stop it.
         SigSet::from(TICK).thread_unblock()?;
+        let spawning = spawns::begin();
         // The stub waits for a byte that is never written.
         let child = stub::command()?.arg0("messenger").arg("ticker").stdin(Stdio::piped()).spawn()?;
         let tid = Pid::from_raw(child.id().cast_signed());
+        // `spawn` returns before the kernel has closed the copies of descriptors.
+        while spawning.is_some() && matches!(state_letter(tid), b'R' | b'D') {
+            thread::yield_now();
+        }
+        drop(spawning);
+
         // Create the ticker first, so that an error drops it and kills the process.
         let mut ticker = Self { child, tid, is_fast: Arc::default(), thread: None };
         ptrace::seize(tid, ptrace::Options::PTRACE_O_EXITKILL)?;

@@ -25,6 +25,7 @@ use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
 use self::table::{Kind, Socket, Table};
+use super::launch::spawns;
 use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
@@ -86,6 +87,7 @@ impl Sockets {
             return Vec::new();
         }
 
+        let _guard = spawns::exclude();
         *outbox_bytes = 0;
         let mut parcels = mem::take(outbox);
         for flow in ends.ready(node, Reach::OtherNode) {
@@ -100,6 +102,7 @@ impl Sockets {
 
     /// Passes a segment to the socket of its receiver.
     pub(crate) fn deliver(&self, flow: Flow, segment: &Segment) -> Taken {
+        let _guard = spawns::exclude();
         let shared = &mut *self.lock();
         match segment {
             Segment::Open => shared.open(flow).map_or_else(|error| shared.refuse(error), |()| Taken::All),
@@ -109,6 +112,7 @@ impl Sockets {
 
     /// Moves the bytes of the connections within a node. Returns whether a socket has changed.
     pub(super) fn pump(&self, node: usize) -> bool {
+        let _guard = spawns::exclude();
         let Shared { local, ends, .. } = &mut *self.lock();
         local.pump(node, ends)
     }
@@ -123,6 +127,7 @@ impl Sockets {
 
     /// Forgets the sockets of a killed node. Returns the flows that it had not closed.
     pub(crate) fn remove_node(&self, node: usize) -> Vec<Flow> {
+        let _guard = self.are_used().then(spawns::exclude);
         let shared = &mut *self.lock();
         shared.table.remove_node(node);
         let mut flows = shared.ends.remove_node(node);
