@@ -2,9 +2,11 @@
 
 import json
 import sys
+import time
 from base64 import b64decode, b64encode
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection
+from pathlib import Path
 
 from adapter import DATA, Body, Handler, error, host, run, start
 
@@ -14,6 +16,7 @@ SERIALIZABLE = "--serializable"
 
 
 def set_up(node: str, nodes: list[str]) -> Handler:
+    is_first_start = not Path(DATA, "etcd").exists()
     client_url, peer_url = (f"http://{host(node)}:{port}" for port in (CLIENT_PORT, PEER_PORT))
     members = ",".join(f"{member}=http://{host(member)}:{PEER_PORT}" for member in nodes)
     start(
@@ -22,7 +25,19 @@ def set_up(node: str, nodes: list[str]) -> Handler:
         *("--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url),
         *(argument for argument in sys.argv[1:] if argument != SERIALIZABLE),
     )
+    # After a restart, the other members can be down for longer than `init` may take.
+    if is_first_start:
+        wait_for_leader(host(node))
     return lambda request: translate(host(node), request)
+
+
+def wait_for_leader(address: str) -> None:
+    deadline = time.monotonic() + 8
+    while time.monotonic() < deadline:
+        with suppress(OSError, RuntimeError):
+            call(address, "range", {"key": encode("any")})
+            return
+        time.sleep(0.2)
 
 
 def translate(address: str, request: Body) -> Body:
