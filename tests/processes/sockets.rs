@@ -137,9 +137,12 @@ fn a_connection_within_a_node_is_like_tcp_and_has_no_events() {
 }
 
 #[test]
-fn a_half_close_is_no_reset() {
+fn a_half_close_is_no_reset_and_hides_none() {
     let Some(tested) = Tested::new("lingering_half_close", &[]) else { return };
     assert_eq!(tested.results("n0"), ["600000"]);
+
+    let tested = Tested::new("abort_after_half_close", &[]).unwrap();
+    assert_eq!(tested.results("n0"), ["ECONNRESET"]);
 }
 
 #[test]

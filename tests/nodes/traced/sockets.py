@@ -182,6 +182,18 @@ def lingering_half_close(number):
     time.sleep(9)
 
 
+def abort_after_half_close(number):
+    peer = connection(number)
+    if number == 0:
+        peer.shutdown(socket.SHUT_WR)
+        result(outcome(lambda: peer.makefile("rb").read()))
+        return
+
+    peer.recv(1)
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    peer.close()
+
+
 def late_peer(number):
     """n0 connects and waits before n1 has its address. Then it removes its peer."""
     link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)

@@ -42,8 +42,6 @@ struct End {
     state: Rc<StreamState>,
     /// Whether the node writes no more.
     has_closed: bool,
-    /// Whether the peer can still write. If not, `POLLHUP` also follows a `shutdown` of the node.
-    has_input: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,8 +103,7 @@ impl Ends {
         set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
         let state =
             Rc::new(StreamState { is_local: flow.to.node == flow.from.node, ..StreamState::default() });
-        self.by_flow
-            .insert(flow, End { socket, state: Rc::clone(&state), has_closed: false, has_input: true });
+        self.by_flow.insert(flow, End { socket, state: Rc::clone(&state), has_closed: false });
         Ok(state)
     }
 
@@ -143,7 +140,9 @@ impl Ends {
         let events = end.events();
         let is_gone = events.contains(PollFlags::HUP);
         // As in TCP, a socket that is closed with unread bytes causes an error.
-        if events.contains(PollFlags::ERR) || (is_gone && end.has_input && end.state.aborts.get()) {
+        if events.contains(PollFlags::ERR)
+            || (is_gone && end.state.aborts.get() && !end.state.is_shut_down.get())
+        {
             segments.push(Segment::Reset);
         } else if events.contains(PollFlags::RDHUP) {
             end.has_closed = true;
@@ -157,12 +156,11 @@ impl Ends {
 
     /// Passes a segment of an open connection to the socket of its receiver.
     pub(super) fn deliver(&mut self, flow: Flow, segment: &Segment) -> Taken {
-        let Some(end) = self.by_flow.get_mut(&flow.reversed()) else { return Taken::Refused };
+        let Some(end) = self.by_flow.get(&flow.reversed()) else { return Taken::Refused };
         match segment {
             Segment::Data(bytes) => return end.write(bytes),
             Segment::Open => {}
             Segment::Close => {
-                end.has_input = false;
                 // This fails only if the node has closed its socket.
                 let _ = net::shutdown(&end.socket, Shutdown::Write);
             }

@@ -171,6 +171,7 @@ impl Shared {
             self.outbox.push(Parcel::Segment(flow, Segment::Open));
         } else if let Err(error) = self.open(flow) {
             self.refuse(error);
+            let _guard = spawns::exclude();
             self.ends.deliver(flow.reversed(), &Segment::Reset);
         }
     }

@@ -54,6 +54,8 @@ pub(in crate::workbench::tracer) struct StreamState {
     pub(in crate::workbench::tracer) is_reset: Cell<bool>,
     /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.
     pub(in crate::workbench::tracer) aborts: Cell<bool>,
+    /// Whether the node has ended its output by `shutdown`, which looks like a `close` once the input has ended, too.
+    pub(in crate::workbench::tracer) is_shut_down: Cell<bool>,
 }
 
 impl Socket {

@@ -193,7 +193,11 @@ impl Node {
                 Action::Make
             }
             // A small buffer of a Unix socket has room for far fewer writes than one of TCP.
-            (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF | libc::SO_REUSEPORT) => Action::Return(0),
+            (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF) => Action::Return(0),
+            (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
+                socket.options.insert((level, name), (memory::read_u32(tid, value) != 0).into());
+                Action::Return(0)
+            }
             (Kind::Bound | Kind::Datagram(_), ..) | (_, libc::SOL_SOCKET, _) => Action::Make,
             // Such an option adds a protocol, such as TLS, which would have to change the bytes.
             (_, libc::IPPROTO_TCP, libc::TCP_ULP) => Action::error(libc::ENOPROTOOPT),
@@ -240,11 +244,9 @@ fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
     const LISTEN: i32 = 10;
 
     Some(match (&socket.kind, level, name) {
-        (
-            Kind::Listener(_) | Kind::Datagram(_),
-            libc::SOL_SOCKET,
-            libc::SO_REUSEADDR | libc::SO_REUSEPORT,
-        ) => *socket.options.get(&(level, name))?,
+        (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
+            *socket.options.get(&(level, name))?
+        }
         (Kind::Bound | Kind::Datagram(_), ..) => return None,
         (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) if state.is_reset.take() => libc::ECONNRESET,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_v6 => libc::AF_INET6,

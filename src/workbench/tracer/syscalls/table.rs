@@ -74,6 +74,7 @@ const STREAMS: &[Syscall] = &[
     always(libc::SYS_listen, Node::listen),
     always(libc::SYS_accept, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),
     always(libc::SYS_accept4, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),
+    always(libc::SYS_shutdown, Node::shutdown).only_if(Node::is_mapped).never_stalls(),
     always(libc::SYS_getsockname, Node::socket_name).only_if(Node::is_mapped).never_stalls(),
     // bash makes this call for its stdin.
     when(libc::SYS_getpeername, Condition::AnyAbove(&[(0, 0)]), Node::socket_name)

@@ -114,6 +114,16 @@ impl Node {
         Action::Return(result)
     }
 
+    pub(super) fn shutdown(&mut self, index: usize, call: &Call) -> Action {
+        let [_fd, how, ..] = call.args();
+        self.with_socket(index, call, |socket| {
+            if let (Kind::Stream(state), libc::SHUT_WR | libc::SHUT_RDWR) = (&socket.kind, int(how)) {
+                state.is_shut_down.set(true);
+            }
+        });
+        Action::Make
+    }
+
     /// Handles the entry of a call that writes to a connection.
     pub(super) fn send_on_stream(
         &mut self,
@@ -122,8 +132,11 @@ impl Node {
         state: &StreamState,
     ) -> Option<Action> {
         let [fd, buffer, length, flags, addr, _] = call.args();
-        if self.threads[index].progress.transferred == 0 && state.is_reset.take() {
-            return Some(Action::error(libc::ECONNRESET));
+        match self.threads[index].progress.transferred {
+            0 if state.is_reset.take() => return Some(Action::error(libc::ECONNRESET)),
+            // The rest would cause `SIGPIPE`. The next call reports the reset.
+            done @ 1.. if state.is_reset.get() => return Some(Action::Return(done.cast_signed())),
+            _ => {}
         }
         // TCP ignores an address, and a Unix socket refuses it.
         let has_address = call.number() == libc::SYS_sendto && addr != 0;
