@@ -102,6 +102,13 @@ fn a_kill_resets_a_connection_and_a_power_loss_only_after_the_next_bytes() {
 }
 
 #[test]
+fn a_reset_ends_a_blocked_write_without_a_signal() {
+    let faults = ["partition n1->n0 at 0.3s for 2s", "kill n0 at 1s for 1s"];
+    let Some(tested) = Tested::new("blocked_writer", &faults) else { return };
+    assert_eq!(tested.results("n1"), ["True ECONNRESET b''"]);
+}
+
+#[test]
 fn a_connection_does_not_reach_a_later_process() {
     let faults = ["partition n0|n1 at 0s for 3s", "kill n0 at 1s for 1s"];
     let Some(tested) = Tested::new("held_opening", &faults) else { return };

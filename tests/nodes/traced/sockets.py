@@ -12,6 +12,7 @@ import os
 import random
 import resource
 import select
+import signal
 import socket
 import struct
 import sys
@@ -112,6 +113,18 @@ def crash(number):
     peer.settimeout(2)
     result(outcome(lambda: peer.recv(1)))
     result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))
+
+
+def blocked_writer(number):
+    """A reset arrives while n1 waits for room. SIGPIPE would end the node."""
+    peer = connection(number)
+    if number == 0:
+        time.sleep(9)
+        return
+
+    ctypes.CDLL(None).signal(int(signal.SIGPIPE), None)
+    time.sleep(0.5)
+    result(0 < peer.send(bytes(10_000_000)) < 10_000_000, outcome(lambda: peer.send(b"x")), peer.recv(1))
 
 
 def held_opening(number):

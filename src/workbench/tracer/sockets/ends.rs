@@ -165,8 +165,9 @@ impl Ends {
                 let _ = net::shutdown(&end.socket, Shutdown::Write);
             }
             Segment::Reset => {
-                // With unread bytes, the kernel reports the reset.
-                end.state.is_reset.set(ioctl_fionread(&end.socket) == Ok(0));
+                // With unread bytes, the kernel would report the reset a second time.
+                end.read(ioctl_fionread(&end.socket).unwrap_or(0) as usize);
+                end.state.is_reset.set(true);
                 self.by_flow.remove(&flow.reversed());
             }
         }

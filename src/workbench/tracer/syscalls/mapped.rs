@@ -201,7 +201,7 @@ impl Node {
             (Kind::Bound | Kind::Datagram(_), ..) | (_, libc::SOL_SOCKET, _) => Action::Make,
             // Such an option adds a protocol, such as TLS, which would have to change the bytes.
             (_, libc::IPPROTO_TCP, libc::TCP_ULP) => Action::error(libc::ENOPROTOOPT),
-            _ if socket.options.len() == OPTIONS_MAX => Action::error(libc::ENOPROTOOPT),
+            _ if socket.options.len() >= OPTIONS_MAX => Action::error(libc::ENOPROTOOPT),
             _ => {
                 socket.options.insert((level, name), memory::read_u32(tid, value).cast_signed());
                 Action::Return(0)
