@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
+use std::process::Command;
 
 use crate::support::{folder, interpreter, messenger, run_text};
 use crate::workbench::{outcome, test};
@@ -150,6 +151,15 @@ fn a_half_close_is_no_reset_and_hides_none() {
 
     let tested = Tested::new("abort_after_half_close", &[]).unwrap();
     assert_eq!(tested.results("n0"), ["ECONNRESET"]);
+
+    let tested = Tested::new("abort_after_own_half_close", &[]).unwrap();
+    assert_eq!(tested.results("n0"), ["b'' EPIPE"]);
+}
+
+#[test]
+fn options_apply_after_bind_and_after_connect() {
+    let Some(tested) = Tested::new("later_options", &[]) else { return };
+    assert_eq!(tested.results("n0"), ["EADDRINUSE", "None EINVAL", "EADDRINUSE", "None EINVAL", "1 True"]);
 }
 
 #[test]
@@ -210,6 +220,26 @@ fn too_many_sockets_or_datagrams_make_the_verdict_unknown() {
 
     let Some(tested) = Tested::new("many_ports", &[]) else { return };
     assert!(tested.status == Some(2) && tested.summary.contains("4,536 open sockets"), "{}", tested.summary);
+}
+
+#[test]
+fn too_many_bytes_in_transit_make_the_verdict_unknown() {
+    let Some(tested) = Tested::new("bursts", &["slow 5s at 0.2s for 2s"]) else { return };
+    assert!(tested.status == Some(2) && tested.summary.contains("bytes in transit"), "{}", tested.summary);
+}
+
+#[test]
+fn too_few_descriptors_make_the_verdict_unknown() {
+    let Some(python) = interpreter() else { return };
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -n 256 && exec \"$@\"", "sh", env!("CARGO_BIN_EXE_messenger")]);
+    command
+        .args("test -w echo --sim --seed 1 --time-limit 1 --store".split(' '))
+        .arg(folder("few-descriptors"));
+    command.args(["--bin", python, "--", NODE, "many_connections"]);
+
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert!(status == Some(2) && stdout.contains("raise the limit with `ulimit -n`"), "{stdout}{stderr}");
 }
 
 #[test]

@@ -97,6 +97,16 @@ impl Addresses {
         }
     }
 
+    pub(crate) fn options_mut(
+        &mut self,
+        socket: u64,
+        protocol: Protocol,
+        port: u16,
+    ) -> Option<&mut BindOptions> {
+        let bindings = self.by_port.get_mut(&(protocol, port))?;
+        bindings.iter_mut().find(|binding| binding.socket == socket).map(|binding| &mut binding.options)
+    }
+
     /// Returns the bindings that cover an address: exact ones before those of all addresses, and then the latest first.
     pub(crate) fn find(&self, protocol: Protocol, address: SocketAddr) -> impl Iterator<Item = &Binding> {
         let bindings = self.by_port.get(&(protocol, address.port())).into_iter().flatten().rev();

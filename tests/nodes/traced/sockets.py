@@ -207,6 +207,44 @@ def abort_after_half_close(number):
     peer.close()
 
 
+def abort_after_own_half_close(number):
+    """The reset follows the end of the bytes, so a read does not report it."""
+    peer = connection(number)
+    if number == 0:
+        time.sleep(0.5)
+        result(outcome(lambda: peer.recv(1)), outcome(lambda: peer.send(b"x")))
+        return
+
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    peer.shutdown(socket.SHUT_WR)
+    time.sleep(0.1)
+    peer.close()
+
+
+def later_options(number):
+    """A socket gets its options after `bind`."""
+
+    def bound(kind, option, port, value=1):
+        one = socket.socket(socket.AF_INET, kind)
+        one.setsockopt(socket.SOL_SOCKET, option, value)
+        one.bind((address(number)[0], port))
+        return one
+
+    for kind, option in ((socket.SOCK_STREAM, socket.SO_REUSEADDR), (socket.SOCK_DGRAM, socket.SO_REUSEPORT)):
+        first = bound(kind, option, 81, value=0)
+        result(outcome(lambda: bound(kind, option, 81).close()))
+        first.setsockopt(socket.SOL_SOCKET, option, 1)
+        result(outcome(lambda: bound(kind, option, 81).close()), outcome(lambda: first.setsockopt(socket.SOL_SOCKET, option, b"x")))
+
+    with socket.create_server(address(number)), bound(socket.SOCK_STREAM, socket.SO_REUSEADDR, 82) as client:
+        time.sleep(0.1)
+        client.connect(address(1 - number))
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+        client.setblocking(False)
+        result(client.getsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR), client.send(bytes(200_000)) < 200_000)
+        time.sleep(9)
+
+
 def late_peer(number):
     """n0 connects and waits before n1 has its address. Then it removes its peer."""
     link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -267,6 +305,23 @@ def many_ports(number):
     kept = [socket.socket() for _ in range(2300)]
     for one in kept:
         one.bind(("127.0.0.1", 0))
+    time.sleep(9)
+
+
+def many_connections(number):
+    with socket.create_server(address(number)):
+        for _ in range(200):
+            socket.create_connection(address(number)).detach()
+
+
+def bursts(number):
+    """Each burst is below the limit of a turn."""
+    link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    link.bind(address(number))
+    for _ in range(2 * number):
+        time.sleep(0.5)
+        for _ in range(2500):
+            link.sendto(bytes(60_000), address(0))
     time.sleep(9)
 
 

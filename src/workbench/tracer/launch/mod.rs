@@ -46,7 +46,7 @@ pub(super) const FILTER_BYTES_MAX: u64 = 8192;
 /// Starts the program of a command, with pipes. Returns when the program has been loaded, before it runs.
 pub(super) fn launch(command: &Command, filter: &[[u8; 8]]) -> io::Result<(Child, Pid)> {
     let mut stub = stub_for(command)?;
-    let spawning = spawns::begin();
+    let spawning = spawns::SPAWNS.begin();
     let mut child = stub.spawn()?;
     let tid = Pid::from_raw(child.id().cast_signed());
     if let Err(error) = set_up(tid, filter) {

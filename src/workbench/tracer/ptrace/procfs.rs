@@ -8,6 +8,8 @@ use std::path::PathBuf;
 use nix::libc;
 use nix::unistd::Pid;
 
+use crate::workbench::tracer::arch::EPOLL_DATA_OFFSET;
+
 /// A thread's state: `R` runs, `S` and `D` wait in the kernel, `t` is stopped by the tracer, `Z` has exited.
 ///
 /// A thread that is gone from `/proc` has the state `X`.
@@ -63,6 +65,19 @@ pub(in crate::workbench::tracer) struct Interest {
 }
 
 impl Interest {
+    pub(in crate::workbench::tracer) fn read_all(tid: Pid, epoll: i32) -> Vec<Self> {
+        Self::parse_all(&fs::read_to_string(format!("/proc/{tid}/fdinfo/{epoll}")).unwrap_or_default())
+            .collect()
+    }
+
+    /// Returns the bytes of a `struct epoll_event`.
+    pub(in crate::workbench::tracer) fn epoll_event(&self) -> Vec<u8> {
+        let mut bytes = self.events.to_ne_bytes().to_vec();
+        bytes.resize(EPOLL_DATA_OFFSET as usize, 0);
+        bytes.extend(self.data.to_ne_bytes());
+        bytes
+    }
+
     /// Parses the file of an epoll instance in `fdinfo`.
     pub(in crate::workbench::tracer) fn parse_all(info: &str) -> impl Iterator<Item = Self> {
         info.lines().filter_map(|line| {

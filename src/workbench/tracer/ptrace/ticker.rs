@@ -39,12 +39,12 @@ impl Ticker {
     pub(in crate::workbench::tracer) fn start() -> io::Result<Self> {
         // The process inherits the signal mask of this thread, and a blocked signal would not stop it.
         SigSet::from(TICK).thread_unblock()?;
-        let spawning = spawns::begin();
+        let spawning = spawns::SPAWNS.begin();
         // The stub waits for a byte that is never written.
         let child = stub::command()?.arg0("messenger").arg("ticker").stdin(Stdio::piped()).spawn()?;
         let tid = Pid::from_raw(child.id().cast_signed());
         // `spawn` returns before the kernel has closed the copies of descriptors.
-        while spawning.is_some() && matches!(state_letter(tid), b'R' | b'D') {
+        while matches!(state_letter(tid), b'R' | b'D') {
             thread::yield_now();
         }
         drop(spawning);

@@ -17,7 +17,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
 use super::error::Error;
 use super::stand_in::{self, BACKLOG, BUFFER_BYTES};
-use super::table::StreamState;
+use super::stream_state::StreamState;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Flow, Segment};
 
@@ -101,8 +101,7 @@ impl Ends {
 
     fn insert(&mut self, flow: Flow, socket: OwnedFd) -> Result<Rc<StreamState>, Error> {
         set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
-        let state =
-            Rc::new(StreamState { is_local: flow.to.node == flow.from.node, ..StreamState::default() });
+        let state = Rc::new(StreamState::new(flow.to.node == flow.from.node));
         self.by_flow.insert(flow, End { socket, state: Rc::clone(&state), has_closed: false });
         Ok(state)
     }
@@ -140,9 +139,7 @@ impl Ends {
         let events = end.events();
         let is_gone = events.contains(PollFlags::HUP);
         // As in TCP, a socket that is closed with unread bytes causes an error.
-        if events.contains(PollFlags::ERR)
-            || (is_gone && end.state.aborts.get() && !end.state.is_shut_down.get())
-        {
+        if events.contains(PollFlags::ERR) || (is_gone && end.state.is_abort()) {
             segments.push(Segment::Reset);
         } else if events.contains(PollFlags::RDHUP) {
             end.has_closed = true;
@@ -161,13 +158,14 @@ impl Ends {
             Segment::Data(bytes) => return end.write(bytes),
             Segment::Open => {}
             Segment::Close => {
+                end.state.note_peer_close();
                 // This fails only if the node has closed its socket.
                 let _ = net::shutdown(&end.socket, Shutdown::Write);
             }
             Segment::Reset => {
                 // With unread bytes, the kernel would report the reset a second time.
                 end.read(ioctl_fionread(&end.socket).unwrap_or(0) as usize);
-                end.state.is_reset.set(true);
+                end.state.note_reset();
                 self.by_flow.remove(&flow.reversed());
             }
         }

@@ -13,7 +13,13 @@ pub(in crate::workbench::tracer) enum Error {
 impl Error {
     /// For a call that the tracer has made for itself.
     pub(super) fn of_tracer(error: impl Into<io::Error>) -> Self {
-        Self::Limit(format!("messenger cannot relay another socket: {}", error.into()))
+        let error = error.into();
+        let hint = if error.raw_os_error() == Some(nix::libc::EMFILE) {
+            "; raise the limit with `ulimit -n`"
+        } else {
+            ""
+        };
+        Self::Limit(format!("messenger cannot relay another socket: {error}{hint}"))
     }
 }
 

@@ -10,6 +10,7 @@ mod local;
 mod mailbox;
 pub(super) mod sockaddr;
 pub(super) mod stand_in;
+mod stream_state;
 pub(super) mod table;
 
 use std::cell::{RefCell, RefMut};
@@ -24,8 +25,9 @@ pub(super) use self::error::Error;
 use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
+pub(super) use self::stream_state::StreamState;
 use self::table::{Kind, Socket, Table};
-use super::launch::spawns;
+use super::launch::spawns::SPAWNS;
 use crate::workbench::relay::addresses::Protocol;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
@@ -87,7 +89,7 @@ impl Sockets {
             return Vec::new();
         }
 
-        let _guard = spawns::exclude();
+        let _guard = SPAWNS.exclude();
         *outbox_bytes = 0;
         let mut parcels = mem::take(outbox);
         for flow in ends.ready(node, Reach::OtherNode) {
@@ -102,7 +104,7 @@ impl Sockets {
 
     /// Passes a segment to the socket of its receiver.
     pub(crate) fn deliver(&self, flow: Flow, segment: &Segment) -> Taken {
-        let _guard = spawns::exclude();
+        let _guard = SPAWNS.exclude();
         let shared = &mut *self.lock();
         match segment {
             Segment::Open => shared.open(flow).map_or_else(|error| shared.refuse(error), |()| Taken::All),
@@ -112,7 +114,7 @@ impl Sockets {
 
     /// Moves the bytes of the connections within a node. Returns whether a socket has changed.
     pub(super) fn pump(&self, node: usize) -> bool {
-        let _guard = spawns::exclude();
+        let _guard = SPAWNS.exclude();
         let Shared { local, ends, .. } = &mut *self.lock();
         local.pump(node, ends)
     }
@@ -127,7 +129,7 @@ impl Sockets {
 
     /// Forgets the sockets of a killed node. Returns the flows that it had not closed.
     pub(crate) fn remove_node(&self, node: usize) -> Vec<Flow> {
-        let _guard = self.are_used().then(spawns::exclude);
+        let _guard = self.are_used().then(|| SPAWNS.exclude());
         let shared = &mut *self.lock();
         shared.table.remove_node(node);
         let mut flows = shared.ends.remove_node(node);
@@ -171,7 +173,7 @@ impl Shared {
             self.outbox.push(Parcel::Segment(flow, Segment::Open));
         } else if let Err(error) = self.open(flow) {
             self.refuse(error);
-            let _guard = spawns::exclude();
+            let _guard = SPAWNS.exclude();
             self.ends.deliver(flow.reversed(), &Segment::Reset);
         }
     }

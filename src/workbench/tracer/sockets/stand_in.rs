@@ -6,13 +6,16 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use crate::workbench::relay::addresses::{BindOptions, Protocol};
-use crate::workbench::tracer::arch::{EPOLL_DATA_OFFSET, int, to_arg};
+use crate::workbench::tracer::arch::{int, to_arg};
 use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
 use crate::workbench::tracer::ptrace::procfs::{Interest, OpenFile, descriptors, file_name, socket_inode};
 use crate::workbench::tracer::threads::thread::Thread;
 
 /// The size of the send buffer of each Unix socket. Linux allows it by default, so it is the same on each machine.
 pub(super) const BUFFER_BYTES: i32 = 212_992;
+
+/// The smallest size that a node can choose. Each write takes about 1 KiB of it, which is far more than in TCP.
+const BUFFER_BYTES_MIN: i32 = 32 << 10;
 
 /// Maximum connections that a listener has not accepted. TCP would let further ones wait, so a node's own limit is ignored.
 pub(super) const BACKLOG: i32 = 4096;
@@ -101,9 +104,13 @@ impl Thread {
         self.inject(libc::SYS_setsockopt, &[fd, to_arg(libc::SOL_SOCKET), to_arg(name), value, TIME_BYTES])
     }
 
+    pub(in crate::workbench::tracer) fn set_send_buffer(&mut self, fd: u64, bytes: i32) -> io::Result<i64> {
+        self.set_option(fd, libc::SO_SNDBUF, [to_arg(bytes.clamp(BUFFER_BYTES_MIN, BUFFER_BYTES)), 0])
+    }
+
     /// Gives a Unix socket its buffer, and the timeouts of another socket.
     pub(in crate::workbench::tracer) fn set_up(&mut self, fd: u64, model: u64) -> io::Result<()> {
-        self.set_option(fd, libc::SO_SNDBUF, [to_arg(BUFFER_BYTES), 0])?;
+        self.set_send_buffer(fd, BUFFER_BYTES)?;
         for name in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
             let timeout = self.option(model, libc::SOL_SOCKET, name)?;
             if timeout != [0; 2] {
@@ -156,10 +163,9 @@ impl Thread {
         let interests = interests_in(self.tid, fd);
         let flags = if old.has(libc::O_CLOEXEC) { libc::O_CLOEXEC } else { 0 };
         self.inject(libc::SYS_dup3, &[new, fd, to_arg(flags)])?;
-        for (epoll, Interest { events, data, .. }) in interests {
+        for (epoll, interest) in interests {
             let event = self.call().scratch();
-            memory::write(self.tid, event, &events.to_ne_bytes());
-            memory::write_words(self.tid, event + EPOLL_DATA_OFFSET, [data]);
+            memory::write(self.tid, event, &interest.epoll_event());
             self.inject(libc::SYS_epoll_ctl, &[to_arg(epoll), to_arg(libc::EPOLL_CTL_ADD), fd, event]).ok();
         }
         Ok(())
@@ -171,8 +177,10 @@ fn interests_in(tid: Pid, fd: u64) -> Vec<(i32, Interest)> {
     let epolls =
         descriptors(tid).filter(|&epoll| file_name(tid, epoll).as_os_str() == "anon_inode:[eventpoll]");
     let interest = |epoll| {
-        let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{epoll}")).ok()?;
-        Some((epoll, Interest::parse_all(&info).find(|interest| int(interest.fd) == int(fd))?))
+        Some((
+            epoll,
+            Interest::read_all(tid, epoll).into_iter().find(|interest| int(interest.fd) == int(fd))?,
+        ))
     };
     epolls.filter_map(interest).collect()
 }

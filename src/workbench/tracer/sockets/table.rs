@@ -2,7 +2,6 @@
 //!
 //! `close` stops no thread. Where it matters, `/proc` shows whether a socket is still open.
 
-use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -13,6 +12,7 @@ use nix::unistd::Pid;
 use super::error::Error;
 use super::mailbox::Mailbox;
 use super::sockaddr::source;
+use super::stream_state::StreamState;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol,
 };
@@ -45,19 +45,6 @@ pub(in crate::workbench::tracer) enum Kind {
     Datagram(Mailbox),
 }
 
-/// What a Unix socket cannot pass between a node and the tracer.
-#[derive(Default)]
-pub(in crate::workbench::tracer) struct StreamState {
-    /// Whether the connection stays within its node.
-    pub(in crate::workbench::tracer) is_local: bool,
-    /// Whether a reset has arrived, and no call has reported it.
-    pub(in crate::workbench::tracer) is_reset: Cell<bool>,
-    /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.
-    pub(in crate::workbench::tracer) aborts: Cell<bool>,
-    /// Whether the node has ended its output by `shutdown`, which looks like a `close` once the input has ended, too.
-    pub(in crate::workbench::tracer) is_shut_down: Cell<bool>,
-}
-
 impl Socket {
     pub(in crate::workbench::tracer) const fn new(own: Endpoint, is_v6: bool, kind: Kind) -> Self {
         Self {
@@ -69,6 +56,10 @@ impl Socket {
             options: BTreeMap::new(),
             seen_at: None,
         }
+    }
+
+    pub(in crate::workbench::tracer) fn stream(&self) -> Option<Rc<StreamState>> {
+        if let Kind::Stream(state) = &self.kind { Some(Rc::clone(state)) } else { None }
     }
 }
 
@@ -128,6 +119,19 @@ impl Table {
             self.addresses.find(Protocol::Tcp, address).find(|binding| binding.socket == inode).copied();
         let own = own.ok_or(Error::Errno(libc::EADDRINUSE))?;
         self.bind(own).map(|()| own)
+    }
+
+    /// Sets `SO_REUSEADDR` or `SO_REUSEPORT`, also for the address that the socket has.
+    pub(in crate::workbench::tracer) fn set_reuse(&mut self, inode: u64, name: i32, is_on: bool) {
+        let Some(socket) = self.sockets.by_inode.get_mut(&inode) else { return };
+        socket.options.insert((libc::SOL_SOCKET, name), is_on.into());
+
+        let protocol = if matches!(socket.kind, Kind::Datagram(_)) { Protocol::Udp } else { Protocol::Tcp };
+        match self.addresses.options_mut(inode, protocol, socket.local.port()) {
+            Some(options) if name == libc::SO_REUSEADDR => options.reuses_address = is_on,
+            Some(options) => options.reuses_port = is_on,
+            None => {}
+        }
     }
 
     pub(super) fn remove_node(&mut self, node: usize) {

@@ -179,23 +179,33 @@ impl Node {
         }
     }
 
-    /// Keeps the options that a Unix socket does not have. They change nothing.
+    /// Keeps the options that a Unix socket does not have. Most of them change nothing.
     pub(super) fn setsockopt(&mut self, index: usize, call: &Call) -> Action {
-        let [_fd, level, name, value, ..] = call.args();
+        let [fd, level, name, value, length, _] = call.args();
         let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
-        let action = self.with_socket(index, call, |socket| match (&socket.kind, level, name) {
+        let Some(inode) = self.mapped(index, call) else { return Action::Make };
+        if level == libc::SOL_SOCKET && int(length) < size_of::<i32>() as i32 {
+            return Action::Make;
+        }
+
+        let number = memory::read_u32(tid, value).cast_signed();
+        let table = &mut self.sockets.lock().table;
+        let socket = table.get(inode).expect("it is mapped");
+        match (&socket.kind, level, name) {
             (Kind::Datagram(_), libc::IPPROTO_UDP, _) if OFFLOADS.contains(&name) => {
                 Action::error(libc::ENOPROTOOPT)
             }
             (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_LINGER) => {
-                let [is_on, seconds] = [value, value + 4].map(|addr| memory::read_u32(tid, addr));
-                state.aborts.set(is_on != 0 && seconds == 0);
+                let seconds = memory::read_u32(tid, value + size_of::<i32>() as u64);
+                state.aborts.set(number != 0 && seconds == 0);
                 Action::Make
             }
-            // A small buffer of a Unix socket has room for far fewer writes than one of TCP.
-            (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF) => Action::Return(0),
+            (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF) => {
+                let _ = self.threads[index].set_send_buffer(fd, number);
+                Action::Return(0)
+            }
             (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
-                socket.options.insert((level, name), (memory::read_u32(tid, value) != 0).into());
+                table.set_reuse(inode, name, number != 0);
                 Action::Return(0)
             }
             (Kind::Bound | Kind::Datagram(_), ..) | (_, libc::SOL_SOCKET, _) => Action::Make,
@@ -203,11 +213,10 @@ impl Node {
             (_, libc::IPPROTO_TCP, libc::TCP_ULP) => Action::error(libc::ENOPROTOOPT),
             _ if socket.options.len() >= OPTIONS_MAX => Action::error(libc::ENOPROTOOPT),
             _ => {
-                socket.options.insert((level, name), memory::read_u32(tid, value).cast_signed());
+                socket.options.insert((level, name), number);
                 Action::Return(0)
             }
-        });
-        action.unwrap_or(Action::Make)
+        }
     }
 
     pub(super) fn gets_made_up_option(&mut self, index: usize, call: &Call) -> bool {
@@ -248,7 +257,7 @@ fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
             *socket.options.get(&(level, name))?
         }
         (Kind::Bound | Kind::Datagram(_), ..) => return None,
-        (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) if state.is_reset.take() => libc::ECONNRESET,
+        (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) if state.take_reset() => libc::ECONNRESET,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_v6 => libc::AF_INET6,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) => libc::AF_INET,
         (_, libc::SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_TCP,

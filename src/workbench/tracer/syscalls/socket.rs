@@ -1,7 +1,6 @@
 //! Decides whether a call concerns a socket of the test, and keeps real time out of the calls on other sockets.
 
 use std::net::SocketAddr;
-use std::rc::Rc;
 
 use nix::libc;
 
@@ -74,30 +73,29 @@ impl Node {
     /// Handles the entry of a call that sends or receives. Returns `None` if the call needs no change.
     pub(super) fn begin_socket_transfer(&mut self, index: usize, call: &Call) -> Option<Action> {
         let direction = Direction::of(call)?;
-        let stream = self.with_socket(index, call, |socket| match &socket.kind {
-            Kind::Stream(state) => Some(Rc::clone(state)),
-            _ => None,
-        });
-        if matches!(stream, Some(Some(_))) {
-            self.pump();
-        }
         // The other calls always stop at their exit.
         let is_read = matches!(call.number(), libc::SYS_read | libc::SYS_readv);
         let may_have_address =
             matches!(call.number(), libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_sendmmsg);
-        match (stream, direction) {
-            (Some(Some(state)), Direction::Send) => self.send_on_stream(index, call, &state),
+        let Some(stream) = self.with_socket(index, call, |socket| socket.stream()) else {
+            return may_have_address.then(|| self.send_datagrams(index, call)).flatten();
+        };
+        let Some(state) = stream else {
+            return match direction {
+                _ if self.follow_peer(index, call) => Some(Action::Rewind),
+                Direction::Send => self.send_datagrams(index, call),
+                Direction::Receive => is_read.then(|| Action::block(call)),
+            };
+        };
+
+        self.pump();
+        match direction {
+            Direction::Send => self.send_on_stream(index, call, &state),
             // A Unix socket would return its data.
-            (Some(Some(_)), Direction::Receive) if receive_flags(call) & libc::MSG_ERRQUEUE != 0 => {
+            Direction::Receive if receive_flags(call) & libc::MSG_ERRQUEUE != 0 => {
                 Some(Action::error(libc::EAGAIN))
             }
-            (Some(Some(state)), Direction::Receive) => {
-                (is_read && state.is_reset.get()).then(|| Action::block(call))
-            }
-            (Some(None), _) if self.follow_peer(index, call) => Some(Action::Rewind),
-            (Some(None), Direction::Send) => self.send_datagrams(index, call),
-            (Some(None), Direction::Receive) => is_read.then(|| Action::block(call)),
-            (None, _) => may_have_address.then(|| self.send_datagrams(index, call)).flatten(),
+            Direction::Receive => (is_read && state.is_reset()).then(|| Action::block(call)),
         }
     }
 

@@ -13,8 +13,8 @@ use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{is_nonblocking, socket_inode};
 use crate::workbench::tracer::sockets::stand_in::Real;
-use crate::workbench::tracer::sockets::table::{Kind, Socket, StreamState};
-use crate::workbench::tracer::sockets::{Error, sockaddr};
+use crate::workbench::tracer::sockets::table::{Kind, Socket};
+use crate::workbench::tracer::sockets::{Error, StreamState, sockaddr};
 
 impl Node {
     /// Returns `None` for a socket that is not mapped.
@@ -70,11 +70,11 @@ impl Node {
         let flow = Flow { connection: shared.ends.next_connection(), from, to };
         let state = shared.ends.accept(flow, thread.process)?;
         shared.begin(flow);
-        shared.table.release(real.inode);
+        let options = shared.table.release(real.inode).map(|bound| bound.options).unwrap_or_default();
         drop(shared);
 
         let socket = Socket::new(from, real.is_v6, Kind::Stream(state));
-        self.add_socket(index, fd, inode, Socket { peer: Some(to.address), ..socket });
+        self.add_socket(index, fd, inode, Socket { peer: Some(to.address), options, ..socket });
         Ok(())
     }
 
@@ -117,8 +117,8 @@ impl Node {
     pub(super) fn shutdown(&mut self, index: usize, call: &Call) -> Action {
         let [_fd, how, ..] = call.args();
         self.with_socket(index, call, |socket| {
-            if let (Kind::Stream(state), libc::SHUT_WR | libc::SHUT_RDWR) = (&socket.kind, int(how)) {
-                state.is_shut_down.set(true);
+            if let Kind::Stream(state) = &socket.kind {
+                state.note_shutdown(int(how));
             }
         });
         Action::Make
@@ -133,9 +133,9 @@ impl Node {
     ) -> Option<Action> {
         let [fd, buffer, length, flags, addr, _] = call.args();
         match self.threads[index].progress.transferred {
-            0 if state.is_reset.take() => return Some(Action::error(libc::ECONNRESET)),
+            0 if state.take_reset() => return Some(Action::error(libc::ECONNRESET)),
             // The rest would cause `SIGPIPE`. The next call reports the reset.
-            done @ 1.. if state.is_reset.get() => return Some(Action::Return(done.cast_signed())),
+            done @ 1.. if state.is_reset() => return Some(Action::Return(done.cast_signed())),
             _ => {}
         }
         // TCP ignores an address, and a Unix socket refuses it.
@@ -160,6 +160,6 @@ impl Node {
         if let Some(name) = Message::read(tid, call, 0).name_length_at {
             memory::write(tid, name, &[0; size_of::<libc::socklen_t>()]);
         }
-        if result == 0 && state.is_reset.take() { failure(libc::ECONNRESET) } else { result }
+        if result == 0 && state.take_reset() { failure(libc::ECONNRESET) } else { result }
     }
 }

@@ -1,7 +1,5 @@
 //! What a held thread waits for, in the words of a report.
 
-use std::fs;
-
 use nix::libc;
 use nix::unistd::Pid;
 
@@ -12,7 +10,7 @@ use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::files::connections::Connection;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::file_name;
+use crate::workbench::tracer::ptrace::procfs::{Interest, file_name};
 use crate::workbench::tracer::syscalls::syscall::Awaited;
 use crate::workbench::tracer::syscalls::table;
 
@@ -237,15 +235,8 @@ fn selected(tid: Pid, call: &Call) -> Vec<i32> {
 
 /// The descriptors of an epoll instance that can report input or room for output.
 fn registered(tid: Pid, epoll: i32) -> Vec<i32> {
-    let descriptor = |line: &str| {
-        let ["tfd:", fd, "events:", events, ..] = line.split_ascii_whitespace().collect::<Vec<_>>()[..]
-        else {
-            return None;
-        };
-        let events = u32::from_str_radix(events, 16).ok()?.cast_signed();
-        fd.parse().ok().filter(|_| events & (libc::EPOLLIN | libc::EPOLLOUT) != 0)
-    };
-
-    let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{epoll}")).unwrap_or_default();
-    info.lines().filter_map(descriptor).take(DESCRIPTORS_MAX as usize).collect()
+    let is_active =
+        |interest: &Interest| interest.events.cast_signed() & (libc::EPOLLIN | libc::EPOLLOUT) != 0;
+    let active = Interest::read_all(tid, epoll).into_iter().filter(is_active);
+    active.map(|interest| int(interest.fd)).take(DESCRIPTORS_MAX as usize).collect()
 }

@@ -9,7 +9,7 @@ use nix::libc;
 use rustix::fs::{Mode, OFlags, fstat};
 
 use super::{Counter, Epoll, Open, OpenFiles, Pipe, SocketPair, Stored};
-use crate::workbench::tracer::arch::{EPOLL_DATA_OFFSET, to_arg};
+use crate::workbench::tracer::arch::to_arg;
 use crate::workbench::tracer::copy::caller::Caller;
 use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::files::pipes::Pipes;
@@ -128,8 +128,7 @@ impl Epoll {
     fn register(&self, caller: &Caller) -> io::Result<()> {
         let (epoll, event) = (self.open.fd(), caller.scratch);
         for interest in &self.interests {
-            caller.put(&interest.events.to_ne_bytes());
-            memory::write_words(caller.tid, event + EPOLL_DATA_OFFSET, [interest.data]);
+            caller.put(&interest.epoll_event());
             caller.call(libc::SYS_epoll_ctl, &[epoll, to_arg(libc::EPOLL_CTL_ADD), interest.fd, event])?;
         }
 
