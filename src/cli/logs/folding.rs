@@ -1,5 +1,6 @@
 //! Folds consecutive events of sockets into one line, because servers send far more than their clients.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::workbench::events::record::{Kind, Record};
@@ -10,13 +11,14 @@ use crate::workbench::text::format::counted;
 const RUN_MIN: usize = 3;
 
 /// Replaces each run of such events by a note. Drops and resets stay.
-pub(super) fn fold(records: &[&Record]) -> Vec<Record> {
+pub(super) fn fold<'a>(records: &[&'a Record]) -> Vec<Cow<'a, Record>> {
     let mut folded = Vec::new();
     for run in records.chunk_by(|one, next| is_foldable(one) && is_foldable(next)) {
         if run.len() < RUN_MIN {
-            folded.extend(run.iter().copied().cloned());
+            folded.extend(run.iter().copied().map(Cow::Borrowed));
         } else {
-            folded.push(Record { time_us: run[0].time_us, text: Some(describe(run)), ..Record::default() });
+            let note = Record { time_us: run[0].time_us, text: Some(describe(run)), ..Record::default() };
+            folded.push(Cow::Owned(note));
         }
     }
     folded

@@ -92,7 +92,7 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
         return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
     }
     let folded = (!args.full && !args.filter.selects_content()).then(|| folding::fold(&records));
-    let records = folded.as_ref().map_or(records, |folded| folded.iter().collect());
+    let records = folded.as_ref().map_or(records, |folded| folded.iter().map(AsRef::as_ref).collect());
     print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
 }
 

@@ -17,10 +17,12 @@ const PARCELS_MAX: usize = 16;
 pub(super) fn why(evidence: Evidence<'_>, missed: &Missed) -> Option<Why> {
     let read = evidence.operation(missed.read)?;
     let write = evidence.operation(missed.write).filter(|write| write.answer().is_some())?;
-    // A node that misses its own write, or that replicates through stdout, has another cause.
+    if write.interval.completed > read.interval.invoked || write.node == read.node {
+        return None;
+    }
+    // A node that replicates through stdout has another cause.
     let mut later = evidence.between_servers(write.interval.invoked, read.interval.completed);
-    let uses_stdout = later.any(|entry| entry.src.node() == Some(write.node) && !is_socket_body(&entry.body));
-    if write.interval.completed > read.interval.invoked || write.node == read.node || uses_stdout {
+    if later.any(|entry| entry.src.node() == Some(write.node) && !is_socket_body(&entry.body)) {
         return None;
     }
     let (reason, message) =

@@ -106,11 +106,10 @@ const filterEvents = () => {
   const word = searched(), node = field("events-node").value, kinds = KIND_FILTERS[field("events-kind").value];
   // Servers send far more than their clients, so their sockets are listed only on request.
   const isFolded = !kinds && !word && !onlyRelated, wantsSockets = kinds === KIND_FILTERS.sockets;
-  let hasFolded = false;
   /** @param {number} event */
-  const folds = (event) => event !== selected.event && events.kinds[event] !== DROP && isOfSocket(event) && (hasFolded = true);
+  const folds = (event) => isFolded && event !== selected.event && events.kinds[event] !== DROP && isOfSocket(event);
   listedEvents = eventsBetween(0, Infinity, (event) =>
-    !(isFolded && folds(event))
+    !folds(event)
     && (!wantsSockets || isOfSocket(event))
     && (!onlyRelated || onlyRelated.has(event))
     && (!kinds || kinds.includes(events.kinds[event]))
@@ -118,7 +117,8 @@ const filterEvents = () => {
     && (!word || searchText(event).includes(word)));
 
   const part = listedEvents.length < events.count ? thousands(listedEvents.length) + " of " : "";
-  $("events-note").textContent = part + counted(events.count, "event") + (hasFolded ? '; for the others, choose the kind "sockets"' : "");
+  const hint = isFolded && !node && part ? '; for the others, choose the kind "sockets"' : "";
+  $("events-note").textContent = part + counted(events.count, "event") + hint;
   sizeEventList();
   eventList.scrollTop = 0;
   scrollToEvent(selected.event ?? 0);
