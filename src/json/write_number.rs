@@ -55,6 +55,26 @@ pub(crate) fn write_signed(number: i64, out: &mut Vec<u8>) {
     }
 }
 
+/// Appends a string such as `"n12"`. The letter must need no escape.
+#[cfg(feature = "workbench")]
+#[inline]
+pub(crate) fn write_name(letter: u8, number: u64, out: &mut Vec<u8>) {
+    let Some(&Short { digits: [first, second, third, length], .. }) = short(number) else {
+        return write_long_name(letter, number, out);
+    };
+    let start = u64::from_le_bytes([b'"', letter, first, second, third, 0, 0, 0]);
+    let text = start | u64::from(b'"') << (8 * (2 + length));
+    append_first(out, &text.to_le_bytes(), usize::from(length) + 3);
+}
+
+#[cfg(feature = "workbench")]
+#[inline(never)]
+fn write_long_name(letter: u8, number: u64, out: &mut Vec<u8>) {
+    out.extend_from_slice(&[b'"', letter]);
+    write_long(number, out);
+    out.push(b'"');
+}
+
 #[inline(always)]
 fn short(number: u64) -> Option<&'static Short> {
     SHORT.get(usize::try_from(number).ok()?)
@@ -181,6 +201,17 @@ mod tests {
         let mut out = Vec::with_capacity(12);
         write(number, &mut out);
         String::from_utf8(out).unwrap()
+    }
+
+    #[cfg(feature = "workbench")]
+    #[test]
+    fn a_name_has_its_letter_and_its_number() {
+        for number in (0..=1000).chain([u64::MAX]) {
+            assert_eq!(
+                written(|number, out| write_name(b'c', number, out), number),
+                format!("\"c{number}\"")
+            );
+        }
     }
 
     #[test]

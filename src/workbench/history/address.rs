@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::json::write::WriteJson;
+use crate::json::write_number::write_name;
 
 /// A sender or receiver of messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,14 +56,11 @@ fn parse_number(digits: &[u8]) -> Option<usize> {
 
 impl WriteJson for Address {
     fn write_json(&self, out: &mut Vec<u8>) {
-        let (start, number) = match self {
-            Self::Node(number) => (b"\"n", number),
-            Self::Client(number) => (b"\"c", number),
-            Self::Service(service) => return service.name().write_json(out),
-        };
-        out.extend_from_slice(start);
-        number.write_json(out);
-        out.push(b'"');
+        match *self {
+            Self::Node(number) => write_name(b'n', number as u64, out),
+            Self::Client(number) => write_name(b'c', number as u64, out),
+            Self::Service(service) => service.name().write_json(out),
+        }
     }
 }
 
