@@ -107,3 +107,48 @@ fn a_report_without_states_says_how_to_write_them() {
     let output = run(&folder, "logs --at 0", 0);
     assert!(output.starts_with("n0 (no state)\n") && output.contains("state! role=leader"), "{output}");
 }
+
+/// A node for `txn-list-append` that acknowledges each append, and stores none from its fifth transaction on. First it writes a
+/// key of `lww-kv` and reads it: once, or with an argument until the key exists.
+const FORGETFUL_NODE: &str = r#"#!
+import json, sys
+def send(dest, body): print(json.dumps({"src": "n0", "dest": dest, "body": body}), flush=True)
+def call(**body):
+    send("lww-kv", {**body, "msg_id": 1})
+    return json.loads(sys.stdin.readline())["body"]["type"]
+lists = {}
+for count, line in enumerate(sys.stdin):
+    request = json.loads(line)
+    txn = request["body"].get("txn", [])
+    if txn:
+        call(type="write", key=f"k{count}", value=[count])
+        while call(type="read", key=f"k{count}") == "error" and sys.argv[1:]: pass
+    for step in txn:
+        if step[0] == "r": step[2] = list(lists.get(step[1], []))
+        else: lists.setdefault(step[1], []).extend([step[2]] * (count < 5))
+    print(f"state! count={count}", file=sys.stderr, flush=True)
+    send(request["src"], {"type": request["body"]["type"] + "_ok", "in_reply_to": request["body"]["msg_id"], "txn": txn})
+"#;
+
+fn test_forgetful_node(name: &str, options: &str) -> Option<String> {
+    let folder = folder(name);
+    python(&folder.join("node.py"), FORGETFUL_NODE)?;
+    let command = "test -w txn-list-append --sim --node-count 1 --concurrency 1 --bin ./node.py";
+    Some(run(&folder, &format!("{command} {options}"), 1))
+}
+
+#[test]
+fn the_state_of_a_cycle_is_at_its_last_transaction() {
+    let Some(summary) = test_forgetful_node("cycle", "--seed 1 --max-txn-length 1") else { return };
+    assert!(summary.contains("see operation 207 at n0 (42.572 s), 208 at n0"), "{summary}");
+    assert!(summary.contains("at the end of operation 208:"), "{summary}");
+}
+
+#[test]
+fn a_read_of_no_value_is_blamed_only_without_a_retry() {
+    let Some(summary) = test_forgetful_node("stale", "--seed 9 --time-limit 10") else { return };
+    assert!(summary.contains("from lww-kv at 2.256 s and got the old state, no value"), "{summary}");
+
+    let summary = test_forgetful_node("retried", "--seed 5 --time-limit 10 -- retry").unwrap();
+    assert!(!summary.contains("possibly a stale read"), "{summary}");
+}

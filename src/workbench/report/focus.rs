@@ -31,7 +31,25 @@ impl Focus {
             let cause = results.logged.cause.as_ref()?;
             return Some(Self { operation: None, node: Some(cause.node), at: cause.at });
         };
+        Self::of_operation(world, index)
+    }
 
+    /// Moves to the operation that completes an anomaly of several operations. The earlier ones can be right.
+    pub(super) fn at_end_of_anomaly(self, world: &World, results: &Results) -> Self {
+        let history = world.history();
+        let witnesses = results.finding.first_witnesses(history);
+        if !self.operation.is_some_and(|index| witnesses.contains(&index)) {
+            return self;
+        }
+
+        let successful = witnesses
+            .into_iter()
+            .filter(|&index| history.get(index).is_some_and(|witness| witness.answer().is_some()));
+        let last = successful.max_by_key(|&index| history[index].interval.completed);
+        last.and_then(|index| Self::of_operation(world, index)).unwrap_or(self)
+    }
+
+    fn of_operation(world: &World, index: usize) -> Option<Self> {
         let invocation = world.history().get(index)?;
         let node = Some(invocation.node).filter(|node| *node != UNKNOWN_NODE);
         Some(Self { operation: Some(index), node, at: invocation.interval.invoked })

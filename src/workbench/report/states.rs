@@ -35,6 +35,7 @@ impl States {
         }
 
         let focus = Focus::of(world, results).filter(|_| report.cut_short.is_none());
+        let focus = focus.map(|focus| focus.at_end_of_anomaly(world, results));
         let mut states = BTreeMap::<usize, State>::new();
         let mut at_focus = None;
         let mut first_nodes = BTreeMap::new();

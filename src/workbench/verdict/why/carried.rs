@@ -6,10 +6,18 @@ use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::relay::body::is_socket_body;
 
+/// The meaning of an array such as `[3, 4]` in the messages of a workload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum NumberPair {
+    KeyAndValue,
+    /// The keys are strings, so only `["3", 4]` begins with a key.
+    OffsetAndMessage,
+}
+
 impl Mark {
     /// The path of the field that has this value, such as `messages` or `log.op`. `msg_id` and `in_reply_to` are
     /// ignored.
-    pub(super) fn field(&self, body: &str) -> Option<String> {
+    pub(super) fn field(&self, body: &str, pair: NumberPair) -> Option<String> {
         if !body.contains(&*self.value) || self.key.as_ref().is_some_and(|key| !body.contains(&**key)) {
             return None;
         }
@@ -17,17 +25,19 @@ impl Mark {
         // The numbers in such a body are not those of the node.
         let body = serde_json::from_str(body).ok().filter(|_| !is_socket_body(body))?;
         match &self.key {
-            Some(key) => path_to_pair(&body, key, &self.value),
+            Some(key) => path_to_pair(&body, key, &self.value, pair),
             None => path_to_value(&body, &self.value),
         }
     }
 
     /// Whether a `write` or a `cas` stores this value. The key of the service can be a name for the key, such as `log-3`.
-    pub(super) fn is_stored_by(&self, request: &Entry) -> bool {
+    pub(super) fn is_stored_by(&self, request: &Entry, pair: NumberPair) -> bool {
         let Ok(body) = serde_json::from_str::<Value>(&request.body) else { return false };
         let stored = &body[if body["type"] == "cas" { "to" } else { "value" }];
         match &self.key {
-            Some(key) if !is_name_for(&body["key"], key) => path_to_pair(stored, key, &self.value).is_some(),
+            Some(key) if !is_name_for(&body["key"], key) => {
+                path_to_pair(stored, key, &self.value, pair).is_some()
+            }
             _ => path_to_value(stored, &self.value).is_some(),
         }
     }
@@ -78,17 +88,20 @@ fn path_to_value(json: &Value, value: &str) -> Option<String> {
 
 /// Returns the path to a value that belongs to a key, as in `{"key": 3, "value": 4}`, `{"3": [4]}`, `[3, 4]` or
 /// `["cas", 3, 1, 4]`. A key and a value at unrelated places are no proof: small numbers occur in many fields.
-fn path_to_pair(json: &Value, key: &str, value: &str) -> Option<String> {
+fn path_to_pair(json: &Value, key: &str, value: &str, pair: NumberPair) -> Option<String> {
     match json {
         Value::Array(items) => {
             let is_pair = items.iter().enumerate().any(|(index, item)| {
                 let mut following = items[index + 1..].iter().take(2);
-                is_scalar(item, key) && following.any(|item| path_to_value(item, value).is_some())
+                let may_be_key = item.is_string() || pair == NumberPair::KeyAndValue;
+                may_be_key
+                    && is_scalar(item, key)
+                    && following.any(|item| path_to_value(item, value).is_some())
             });
             if is_pair {
                 return Some(String::new());
             }
-            items.iter().find_map(|item| path_to_pair(item, key, value))
+            items.iter().find_map(|item| path_to_pair(item, key, value, pair))
         }
         Value::Object(members) => members.iter().find_map(|(name, member)| {
             if name == key {
@@ -100,7 +113,7 @@ fn path_to_pair(json: &Value, key: &str, value: &str) -> Option<String> {
                 // A struct with the fields of all operations has the value 0 in each unused field.
                 paths.min_by_key(|path| (path != "value", path == "from"))
             } else {
-                Some(join_path(name, &path_to_pair(member, key, value)?))
+                Some(join_path(name, &path_to_pair(member, key, value, pair)?))
             }
         }),
         _ => None,
@@ -141,10 +154,10 @@ mod tests {
             (r#"{"v":"7"}"#, "v"),
             (r#"{"v":{"7":true}}"#, "v"),
         ] {
-            assert_eq!(seven.field(body).as_deref(), Some(field), "{body}");
+            assert_eq!(seven.field(body, NumberPair::KeyAndValue).as_deref(), Some(field), "{body}");
         }
         for body in [r#"{"v":77}"#, r#"{"msg_id":7,"in_reply_to":7}"#, r#"{"v":7.5}"#, "7 is not JSON"] {
-            assert_eq!(seven.field(body), None, "{body}");
+            assert_eq!(seven.field(body, NumberPair::KeyAndValue), None, "{body}");
         }
     }
 
@@ -160,7 +173,7 @@ mod tests {
             (r#"{"txn":[["r",1,null],["append",3,4]]}"#, "txn"),
             (r#"{"log":[{"term":9,"op":{"type":"cas","key":3,"from":1,"to":4}}]}"#, "log.op.to"),
         ] {
-            assert_eq!(mark.field(body).as_deref(), Some(field), "{body}");
+            assert_eq!(mark.field(body, NumberPair::KeyAndValue).as_deref(), Some(field), "{body}");
         }
         for body in [
             r#"{"term":3,"value":4}"#,
@@ -169,7 +182,15 @@ mod tests {
             r#"{"pairs":[[3,5],[6,4]]}"#,
             r#"{"txn":[["append",3,5],["append",6,4]]}"#,
         ] {
-            assert_eq!(mark.field(body), None, "{body}");
+            assert_eq!(mark.field(body, NumberPair::KeyAndValue), None, "{body}");
         }
+    }
+
+    #[test]
+    fn an_offset_is_not_taken_for_a_key() {
+        let field = |body| Mark::of(&3, &4).field(body, NumberPair::OffsetAndMessage);
+        assert_eq!(field(r#"{"msgs":[[2,9],[3,4]]}"#), None);
+        assert_eq!(field(r#"{"msgs":{"5":[[3,4]]}}"#), None);
+        assert_eq!(field(r#"{"log":[["3",0,4]]}"#).as_deref(), Some("log"));
     }
 }

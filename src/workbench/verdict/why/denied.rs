@@ -14,10 +14,13 @@ const FAILED_MAX: usize = 200;
 /// The operation `read` has seen the write, which `mark` shows in a message.
 pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize) -> Option<Why> {
     let stores_value = |request: &Entry| {
-        let is_in_body = || mark.field(&request.body).is_some_and(|path| !path.starts_with("from"));
+        let is_in_body = || {
+            mark.field(&request.body, evidence.number_pair()).is_some_and(|path| !path.starts_with("from"))
+        };
         // A later compare-and-set of a collection has the value on both sides.
         let is_new = || field(request, "from").is_none_or(|from| !has_value(&from.to_string(), &mark.value));
-        header(request).kind != "read" && (is_in_body() || (mark.is_stored_by(request) && is_new()))
+        header(request).kind != "read"
+            && (is_in_body() || (mark.is_stored_by(request, evidence.number_pair()) && is_new()))
     };
     refused_too_early(evidence, write, read, stores_value)
 }

@@ -82,14 +82,14 @@ fn find(
         *is_change
             && (interval.invoked..=interval.completed).contains(&request.sent)
             && is_collection(request)
-            && mark.is_stored_by(request)
+            && mark.is_stored_by(request, evidence.number_pair())
     })?;
     let stored = &exchanges[position];
     let has_key =
         |other: &&Exchange<'_>| other.request.dest == stored.request.dest && other.key == stored.key;
 
     let changes = exchanges[position..].iter().filter(has_key).filter(|exchange| exchange.is_change);
-    let lacks_element = |change: &&Exchange<'_>| !mark.is_stored_by(change.request);
+    let lacks_element = |change: &&Exchange<'_>| !mark.is_stored_by(change.request, evidence.number_pair());
     let erasing = changes.clone().take(CHANGES_MAX).find(lacks_element)?;
     // The element must be gone for good.
     changes.rev().take(1).find(lacks_element)?;

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::carried::has_value;
+use super::carried::{NumberPair, has_value};
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, BodyHeader, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
+use crate::workbench::workload::Workload as _;
+use crate::workbench::workload::kafka::Kafka;
 use crate::workbench::world::World;
 
 /// A completed test whose journal has every message.
@@ -131,6 +133,14 @@ impl<'a> Evidence<'a> {
         self.world.borrowed_names().count > 0
     }
 
+    pub(super) fn number_pair(&self) -> NumberPair {
+        if self.world.workload().name() == Kafka.name() {
+            NumberPair::OffsetAndMessage
+        } else {
+            NumberPair::KeyAndValue
+        }
+    }
+
     /// Returns the messages that nodes sent and that contain a written value.
     pub(super) fn carrying<'b>(
         &self,
@@ -138,9 +148,10 @@ impl<'a> Evidence<'a> {
         since: Instant,
         until: Instant,
     ) -> impl Iterator<Item = &'a Entry> + use<'a, 'b> {
+        let pair = self.number_pair();
         self.between_servers(since, until)
             .filter(|entry| entry.src.node().is_some())
-            .filter(|entry| mark.field(&entry.body).is_some())
+            .filter(move |entry| mark.field(&entry.body, pair).is_some())
     }
 
     /// Whether a service sent a node a message with a value. The response to a read has no key, so the key is ignored.

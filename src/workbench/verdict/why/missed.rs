@@ -245,7 +245,8 @@ impl<'a> Reader<'a> {
     /// Whether a message has the value only by chance: all messages of its type have it, also one from before the write.
     fn is_value_constant(&self, message: &Entry) -> bool {
         let kind = header(message).kind;
-        let has_value = |entry: &Entry| self.missed.mark.field(&entry.body).is_some();
+        let has_value =
+            |entry: &Entry| self.missed.mark.field(&entry.body, self.evidence.number_pair()).is_some();
         let all = self.evidence.between_servers(Instant::START, Instant::END);
         let mut same_type = all.filter(|entry| header(entry).kind == kind);
         same_type.next().is_some_and(|first| first.sent < self.written && has_value(first))
@@ -283,7 +284,7 @@ impl<'a> Reader<'a> {
     /// States who sent the value to the node, and in which field.
     fn describe_sending(&self, entry: &Entry) -> String {
         let sent = format!("{} sent {} to n{}", entry.src, self.name(), self.node);
-        match self.missed.mark.field(&entry.body) {
+        match self.missed.mark.field(&entry.body, self.evidence.number_pair()) {
             Some(field) if !field.is_empty() => format!("{sent} in the field `{field}`"),
             _ => sent,
         }

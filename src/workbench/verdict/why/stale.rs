@@ -72,7 +72,8 @@ impl<'a> StaleRead<'a> {
         let (returned, newest) = match (&self.returned, self.difference()) {
             (Some(value), Some(_)) => (format!("the old value {value}"), self.newest.to_string()),
             (None, Some(_)) => ("the old state, no value".to_owned(), self.newest.to_string()),
-            (_, None) => ("an old value".to_owned(), "a newer value".to_owned()),
+            (None, None) => ("the old state, no value".to_owned(), "a newer value".to_owned()),
+            (Some(_), None) => ("an old value".to_owned(), "a newer value".to_owned()),
         };
         format!(
             "{} read key {} from {service} at {} and got {returned}, although {service} had stored {newest}, which {} sent at {}",
@@ -109,10 +110,23 @@ pub(super) fn during(evidence: Evidence<'_>, operation: usize) -> Option<Why> {
             Some((request, response.filter(|response| has_arrived(response, until))?))
         })
     });
-    let stale = calls
+    let calls: Vec<_> = calls
         .filter(|(request, _)| matches!(request.dest, Address::Service(Service::SeqKv | Service::LwwKv)))
         .take(KEYS_MAX)
-        .find_map(|(request, response)| StaleRead::find(evidence, request, response))?;
+        .collect();
+    // A node that gets no value and reads the key again does not use the first result.
+    let is_retried = |stale: &StaleRead<'_>| {
+        let is_retry = |later: &Entry| {
+            (later.src, later.dest) == (stale.request.src, stale.request.dest)
+                && later.id > stale.response.id
+                && header(later).kind == "read"
+                && field(later, "key").as_ref() == Some(&stale.key)
+        };
+        stale.returned.is_none() && calls.iter().any(|(later, _)| is_retry(later))
+    };
+    let mut stale_reads =
+        calls.iter().filter_map(|(request, response)| StaleRead::find(evidence, request, response));
+    let stale = stale_reads.find(|stale| !is_retried(stale))?;
 
     let sentence = format!("possibly a stale read: {}", stale.describe(evidence));
     Some(Why::new(sentence, &[stale.write, stale.request, stale.response], &[operation]))

@@ -80,7 +80,7 @@ fn duplicated_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(u
         for entry in evidence.between_servers(add.interval.invoked, add.interval.completed) {
             if entry.src.node() == Some(add.node)
                 && arrivals(entry, responded) == 2
-                && mark.field(&entry.body).is_some()
+                && mark.field(&entry.body, evidence.number_pair()).is_some()
             {
                 by_receiver.entry(entry.dest).or_default().insert(entry.id, (entry, delta));
             }
