@@ -1,7 +1,5 @@
 //! Charts over the time of a test. Lengths are in pixels.
 
-use std::fmt::Write as _;
-
 use super::format::brief;
 use super::svg::{Anchor, Element, FAINT, INK, LINE, Svg};
 use crate::json::text::beginning;
@@ -138,8 +136,10 @@ impl Chart {
     fn shape(&mut self, name: &'static str, points: impl Iterator<Item = (Instant, f64)>) -> Element<'_> {
         let mut pixels = String::new();
         for (at, value) in points {
-            write!(pixels, "{:.1},{:.1} ", self.x(at), self.y(value))
-                .expect("writing to a string cannot fail");
+            push_tenths(&mut pixels, self.x(at));
+            pixels.push(',');
+            push_tenths(&mut pixels, self.y(value));
+            pixels.push(' ');
         }
         self.svg.element(name).with("points", pixels)
     }
@@ -151,6 +151,19 @@ impl Chart {
     fn y(&self, value: f64) -> f64 {
         float(TOP) + float(HEIGHT) * (1.0 - self.scale.height(value).clamp(0.0, 1.0))
     }
+}
+
+/// Appends a length with one decimal. A shape has thousands of them, and `{:.1}` is slow.
+#[allow(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "a length within the chart is small and not negative"
+)]
+fn push_tenths(text: &mut String, length: f64) {
+    let tenths = (length * 10.0).round() as u32;
+    text.push_str(itoa::Buffer::new().format(tenths / 10));
+    text.push('.');
+    text.push(char::from(b'0' + (tenths % 10) as u8));
 }
 
 /// The scale of an axis.
@@ -195,4 +208,18 @@ pub(crate) const fn float(count: usize) -> f64 {
 #[allow(clippy::cast_precision_loss, reason = "times of a test are far below 2^53 microseconds")]
 pub(crate) const fn micros(at: Instant) -> f64 {
     at.as_micros() as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_length_has_one_decimal() {
+        for length in [0.0, 0.04, 9.96, 70.0, 123.46, 999.99] {
+            let mut text = String::new();
+            push_tenths(&mut text, length);
+            assert_eq!(text, format!("{length:.1}"));
+        }
+    }
 }
