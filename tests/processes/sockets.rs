@@ -107,6 +107,10 @@ fn a_reset_ends_a_blocked_write_without_a_signal() {
     let faults = ["partition n1->n0 at 0.3s for 2s", "kill n0 at 1s for 1s"];
     let Some(tested) = Tested::new("blocked_writer", &faults) else { return };
     assert_eq!(tested.results("n1"), ["True ECONNRESET b''"]);
+
+    let mut results = Tested::new("blocked_writer_with_reader", &faults).unwrap().results("n1");
+    results.sort();
+    assert_eq!(results, ["ECONNRESET", "True"]);
 }
 
 #[test]
@@ -129,7 +133,7 @@ fn in_real_time_nodes_with_a_connection_are_not_reported_as_isolated() {
 #[test]
 fn connections_end_as_in_tcp() {
     let Some(tested) = Tested::new("endings", &[]) else { return };
-    assert_eq!(tested.results("n1"), ["b'' ECONNRESET ECONNRESET ECONNREFUSED"]);
+    assert_eq!(tested.results("n1"), ["b'' ECONNRESET ECONNRESET b'' ECONNREFUSED"]);
 
     let folded = tested.logs(&[]);
     assert!(folded.contains("events of sockets: n0 sent") && folded.contains("tcp:reset"), "{folded}");
@@ -152,8 +156,10 @@ fn a_half_close_is_no_reset_and_hides_none() {
     let tested = Tested::new("abort_after_half_close", &[]).unwrap();
     assert_eq!(tested.results("n0"), ["ECONNRESET"]);
 
-    let tested = Tested::new("abort_after_own_half_close", &[]).unwrap();
-    assert_eq!(tested.results("n0"), ["b'' EPIPE"]);
+    for seconds in ["0", "0.1"] {
+        let tested = Tested::new(&format!("abort_after_own_half_close {seconds}"), &[]).unwrap();
+        assert_eq!(tested.results("n0"), ["b'' EPIPE", "EPIPE"], "{seconds}");
+    }
 }
 
 #[test]
@@ -239,7 +245,7 @@ fn too_few_descriptors_make_the_verdict_unknown() {
     command.args(["--bin", python, "--", NODE, "many_connections"]);
 
     let (status, stdout, stderr) = run_text(command, b"");
-    assert!(status == Some(2) && stdout.contains("raise the limit with `ulimit -n`"), "{stdout}{stderr}");
+    assert!(status == Some(2) && stdout.contains("the hard limit, `ulimit -Hn`"), "{stdout}{stderr}");
 }
 
 #[test]

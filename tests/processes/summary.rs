@@ -165,6 +165,31 @@ fn a_stale_read_of_a_service_is_named_before_the_list_of_anomalies() {
 }
 
 #[test]
+fn a_message_with_a_key_as_a_number_is_not_said_to_be_missing() {
+    let handle = r#"
+logs = {}
+def handle(message, body):
+    if body["type"] == "copy":
+        logs.setdefault(str(body["entry"][0]), set()).add(body["entry"][1])
+    elif body["type"] == "send":
+        logs.setdefault(body["key"], set()).add(body["msg"])
+        for node in sorted({"n0", "n1", "n2"} - {me}):
+            send(node, type="copy", entry=[body["key"] if node == "n0" else int(body["key"]), body["msg"]])
+        reply(message, offset=body["msg"])
+    elif body["type"] == "poll":
+        found = lambda key, start: [[value, value] for value in sorted(logs.get(key, [])) if value >= start]
+        reply(message, msgs={key: found(key, start) for key, start in body["offsets"].items()})
+    else: reply(message, **({"offsets": {}} if "keys" in body else {}))
+"#;
+    let Some(project) = Project::new("number-keys", handle) else { return };
+    let output = project.test_node(
+        "-w kafka --node-count 3 --time-limit 4 --rate 30 --fault partition,n1|n2,at,1s,for,2s",
+        1,
+    );
+    assert!(output.contains("-skip") && !output.contains("no message with key"), "{output}");
+}
+
+#[test]
 fn a_write_without_compare_and_set_is_named() {
     let handle = COUNTER.replace("STORE", r#"{"type": "write", "value": new}"#);
     let Some(project) = Project::new("lost-update", &handle) else { return };

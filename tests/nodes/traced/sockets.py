@@ -127,6 +127,18 @@ def blocked_writer(number):
     result(0 < peer.send(bytes(10_000_000)) < 10_000_000, outcome(lambda: peer.send(b"x")), peer.recv(1))
 
 
+def blocked_writer_with_reader(number):
+    """Another thread gets the error of the reset."""
+    peer = connection(number)
+    if number == 0:
+        time.sleep(9)
+        return
+
+    ctypes.CDLL(None).signal(int(signal.SIGPIPE), None)
+    threading.Timer(0.5, lambda: result(0 < peer.send(bytes(10_000_000)) < 10_000_000)).start()
+    result(outcome(lambda: peer.recv(1)))
+
+
 def held_opening(number):
     """A partition holds the opening until n0 has restarted."""
     peer = connection(number)
@@ -135,14 +147,16 @@ def held_opening(number):
 
 
 def endings(number):
-    """n0 closes a connection in order, one with unread bytes, and one with SO_LINGER. Then it closes its listener."""
+    """n0 closes a connection in order, one with unread bytes, and two with SO_LINGER, the last too short. Then it closes its listener."""
     if number == 0:
         with socket.create_server(address(0)) as server:
-            for ending in ("read", "unread", "linger"):
+            for ending in ("read", "unread", "linger", "short linger"):
                 with server.accept()[0] as peer:
                     peer.recv(1, socket.MSG_PEEK if ending == "unread" else 0)
                     if ending == "linger":
                         peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    if ending == "short linger":
+                        ctypes.CDLL(None).setsockopt(peer.fileno(), socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0), 4)
         return
 
     def ask():
@@ -151,7 +165,7 @@ def endings(number):
             return peer.recv(1)
 
     time.sleep(0.1)
-    result(*(outcome(ask) for _ in range(4)))
+    result(*(outcome(ask) for _ in range(5)))
 
 
 def within_a_node(number):
@@ -207,17 +221,19 @@ def abort_after_half_close(number):
     peer.close()
 
 
-def abort_after_own_half_close(number):
+def abort_after_own_half_close(number, seconds):
     """The reset follows the end of the bytes, so a read does not report it."""
     peer = connection(number)
     if number == 0:
         time.sleep(0.5)
-        result(outcome(lambda: peer.recv(1)), outcome(lambda: peer.send(b"x")))
+        result(outcome(lambda: peer.recv(1)), errno.errorcode.get(peer.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)))
+        result(outcome(lambda: peer.send(b"x")))
         return
 
     peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     peer.shutdown(socket.SHUT_WR)
-    time.sleep(0.1)
+    if float(seconds):
+        time.sleep(float(seconds))
     peer.close()
 
 

@@ -139,11 +139,13 @@ impl Ends {
         let events = end.events();
         let is_gone = events.contains(PollFlags::HUP);
         // As in TCP, a socket that is closed with unread bytes causes an error.
-        if events.contains(PollFlags::ERR) || (is_gone && end.state.is_abort()) {
-            segments.push(Segment::Reset);
-        } else if events.contains(PollFlags::RDHUP) {
+        let is_reset = events.contains(PollFlags::ERR) || (is_gone && end.state.is_abort());
+        if events.contains(PollFlags::RDHUP) && (!is_reset || end.state.has_shut_output()) {
             end.has_closed = true;
             segments.push(Segment::Close);
+        }
+        if is_reset {
+            segments.push(Segment::Reset);
         }
         if is_gone {
             self.by_flow.remove(&flow);

@@ -15,7 +15,7 @@ impl Error {
     pub(super) fn of_tracer(error: impl Into<io::Error>) -> Self {
         let error = error.into();
         let hint = if error.raw_os_error() == Some(nix::libc::EMFILE) {
-            "; raise the limit with `ulimit -n`"
+            "; root can raise the hard limit, `ulimit -Hn`"
         } else {
             ""
         };

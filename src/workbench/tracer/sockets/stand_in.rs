@@ -12,10 +12,10 @@ use crate::workbench::tracer::ptrace::procfs::{Interest, OpenFile, descriptors, 
 use crate::workbench::tracer::threads::thread::Thread;
 
 /// The size of the send buffer of each Unix socket. Linux allows it by default, so it is the same on each machine.
-pub(super) const BUFFER_BYTES: i32 = 212_992;
+pub(super) const BUFFER_BYTES: u32 = 212_992;
 
-/// The smallest size that a node can choose. Each write takes about 1 KiB of it, which is far more than in TCP.
-const BUFFER_BYTES_MIN: i32 = 32 << 10;
+/// The size for a node that asks for less than this. Each write takes about 1 KiB of it, which is far more than in TCP.
+const SMALL_BUFFER_BYTES: u32 = 32 << 10;
 
 /// Maximum connections that a listener has not accepted. TCP would let further ones wait, so a node's own limit is ignored.
 pub(super) const BACKLOG: i32 = 4096;
@@ -104,8 +104,9 @@ impl Thread {
         self.inject(libc::SYS_setsockopt, &[fd, to_arg(libc::SOL_SOCKET), to_arg(name), value, TIME_BYTES])
     }
 
-    pub(in crate::workbench::tracer) fn set_send_buffer(&mut self, fd: u64, bytes: i32) -> io::Result<i64> {
-        self.set_option(fd, libc::SO_SNDBUF, [to_arg(bytes.clamp(BUFFER_BYTES_MIN, BUFFER_BYTES)), 0])
+    pub(in crate::workbench::tracer) fn set_send_buffer(&mut self, fd: u64, wanted: u32) -> io::Result<i64> {
+        let bytes = if wanted < SMALL_BUFFER_BYTES { SMALL_BUFFER_BYTES } else { BUFFER_BYTES };
+        self.set_option(fd, libc::SO_SNDBUF, [bytes.into(), 0])
     }
 
     /// Gives a Unix socket its buffer, and the timeouts of another socket.

@@ -11,8 +11,9 @@ pub(in crate::workbench::tracer) struct StreamState {
     pub(in crate::workbench::tracer) is_local: bool,
     /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.
     pub(in crate::workbench::tracer) aborts: Cell<bool>,
-    /// Whether a reset has arrived, and no call has reported it.
     is_reset: Cell<bool>,
+    /// Whether a call has returned the error of the reset.
+    is_reported: Cell<bool>,
     has_peer_closed: Cell<bool>,
     has_shut_input: Cell<bool>,
     has_shut_output: Cell<bool>,
@@ -47,13 +48,22 @@ impl StreamState {
         self.aborts.get() && !(self.has_shut_output.get() && has_input_ended)
     }
 
-    /// Whether a reset has arrived, and no call has reported it.
+    pub(super) fn has_shut_output(&self) -> bool {
+        self.has_shut_output.get()
+    }
+
     pub(in crate::workbench::tracer) fn is_reset(&self) -> bool {
         self.is_reset.get()
     }
 
-    /// Returns `true` for the one call that fails with `ECONNRESET`. After the peer's close, Linux has only `EPIPE`.
+    /// Returns the error of a reset once, as `SO_ERROR` does.
+    pub(in crate::workbench::tracer) fn take_error(&self) -> Option<i32> {
+        let errno = if self.has_peer_closed.get() { libc::EPIPE } else { libc::ECONNRESET };
+        (self.is_reset.get() && !self.is_reported.replace(true)).then_some(errno)
+    }
+
+    /// Returns `true` for the one read or write that fails with `ECONNRESET`. After the peer's close, none does.
     pub(in crate::workbench::tracer) fn take_reset(&self) -> bool {
-        self.is_reset.take() && !self.has_peer_closed.get()
+        !self.has_peer_closed.get() && self.take_error().is_some()
     }
 }

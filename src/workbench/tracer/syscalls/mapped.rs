@@ -184,7 +184,10 @@ impl Node {
         let [fd, level, name, value, length, _] = call.args();
         let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
         let Some(inode) = self.mapped(index, call) else { return Action::Make };
-        if level == libc::SOL_SOCKET && int(length) < size_of::<i32>() as i32 {
+        // The kernel has the error for a value that is too short.
+        let length_min = if name == libc::SO_LINGER { size_of::<libc::linger>() } else { size_of::<i32>() };
+        if level == libc::SOL_SOCKET && !usize::try_from(int(length)).is_ok_and(|length| length >= length_min)
+        {
             return Action::Make;
         }
 
@@ -201,7 +204,7 @@ impl Node {
                 Action::Make
             }
             (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF) => {
-                let _ = self.threads[index].set_send_buffer(fd, number);
+                let _ = self.threads[index].set_send_buffer(fd, number.cast_unsigned());
                 Action::Return(0)
             }
             (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
@@ -257,7 +260,7 @@ fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
             *socket.options.get(&(level, name))?
         }
         (Kind::Bound | Kind::Datagram(_), ..) => return None,
-        (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) if state.take_reset() => libc::ECONNRESET,
+        (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) => state.take_error()?,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_v6 => libc::AF_INET6,
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) => libc::AF_INET,
         (_, libc::SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_TCP,

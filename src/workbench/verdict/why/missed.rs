@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::carried::{has_key, has_value};
+use super::carried::{NumberPair, has_key, has_value};
 use super::evidence::{Call, Evidence, arrival, has_arrived, header};
 use super::reason::Why;
 use super::stale::StaleRead;
@@ -219,7 +219,9 @@ impl<'a> Reader<'a> {
         }
 
         // The remaining causes state that the node did not get the value.
-        if evidence.is_sent_by_service(&self.missed.mark, node, self.written, self.responded) {
+        if evidence.is_sent_by_service(&self.missed.mark, node, self.written, self.responded)
+            || self.may_be_in_pair()
+        {
             return None;
         }
         let Some(&last) = incoming.last() else { return self.never_sent(&carrying) };
@@ -240,6 +242,16 @@ impl<'a> Reader<'a> {
             evidence.describe_delivery(last)
         );
         Some(Cause { text, message: Some(last) })
+    }
+
+    /// Whether a message to the node has the key and the value as numbers that can also be an offset and a message.
+    fn may_be_in_pair(&self) -> bool {
+        let (mark, pair) = (&self.missed.mark, self.evidence.number_pair());
+        let is_unclear =
+            |body| mark.field(body, NumberPair::KeyAndValue).is_some() && mark.field(body, pair).is_none();
+        let mut messages = self.evidence.between_servers(self.written, self.responded);
+        pair == NumberPair::OffsetAndMessage
+            && messages.any(|entry| self.is_receiver(entry) && is_unclear(&entry.body))
     }
 
     /// Whether a message has the value only by chance: all messages of its type have it, also one from before the write.
