@@ -166,6 +166,21 @@ fn a_process_has_all_invocations_or_none() {
 }
 
 #[test]
+fn a_register_needs_neither_processes_nor_keys() {
+    let lines = [
+        "{:type :invoke :f :write :value 1}",
+        "{:type :invoke :f :write :value 2}",
+        "{:type :invoke :f :cas :value [2 3]}",
+        "{:type :ok :f :write :value 2}",
+        "{:type :ok :f :cas :value [2 3]}",
+    ];
+    assert_eq!(
+        operations(&LinKv, &lines),
+        ["write [0,1] -> Info", "write [0,2] -> 2", "cas [0,[2,3]] -> [2,3]"]
+    );
+}
+
+#[test]
 fn without_processes_a_completion_belongs_to_the_only_matching_invocation() {
     let completed_by = |completion| {
         let first = "{:type :invoke :f :read :value [1 nil]}";
