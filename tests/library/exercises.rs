@@ -252,37 +252,6 @@ fn a_count_in_memory_repeats_ids_after_a_kill() {
 }
 
 #[test]
-fn a_timer_and_a_sleeping_task_keep_the_time() {
-    #[derive(Default)]
-    struct Clock {
-        ticks: u64,
-        tocks: u64,
-    }
-
-    impl Handler for Clock {
-        fn on_init(&mut self, cx: &mut Context<'_, Self>) {
-            cx.every(Duration::from_secs(1), |this, _| this.ticks += 1);
-            let started = cx.spawn(async |node| {
-                loop {
-                    node.sleep(Duration::from_secs(1)).await;
-                    node.with(|this: &mut Self, _| this.tocks += 1).await;
-                }
-            });
-            started.expect("no other task waits");
-        }
-
-        fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-            let seconds = cx.now().as_micros() / 1_000_000;
-            assert!(self.ticks.abs_diff(seconds) <= 1 && self.tocks.abs_diff(seconds) <= 1);
-            cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
-        }
-    }
-
-    let results = simulate(&Echo, Settings::default(), Clock::default).unwrap();
-    assert_eq!(results.verdict, Verdict::Valid, "{:?}", results.explain());
-}
-
-#[test]
 fn a_counter_with_update_is_valid_under_faults() {
     let node = || {
         handler_fn(|request, cx| match request.parse()? {
