@@ -373,17 +373,15 @@ impl<'a> Pairing<'a> {
             return false;
         }
 
-        let key = self.entries[index].key;
-        let is_result = completion == Completion::Ok
-            && shape::result(self.workload, request, key, value.clone(), &mut self.names)
-                .is_ok_and(|(_, result)| can_have_result(&request.value, &result));
-        // The result of a write is not converted, so it can lack the key that its request was given.
-        is_result
-            || shape::operation(self.workload, f, value.clone(), &mut self.names).is_ok_and(
-                |(own_key, operation)| {
-                    operation == *request && (own_key == key || completion != Completion::Ok)
-                },
-            )
+        if completion == Completion::Ok {
+            let key = self.entries[index].key;
+            shape::result(self.workload, request, key, value.clone(), &mut self.names)
+                .is_ok_and(|(_, result)| can_have_result(&request.value, &result))
+                || shape::repeats_without_key(self.workload, request, value, &mut self.names)
+        } else {
+            shape::operation(self.workload, f, value.clone(), &mut self.names)
+                .is_ok_and(|(_, operation)| operation == *request)
+        }
     }
 
     /// Returns the histories. The operations are in the order of their invocations.

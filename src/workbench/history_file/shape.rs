@@ -147,6 +147,18 @@ pub(super) fn result(
     Err(InvalidEvent::new(expected, value))
 }
 
+/// Whether a value is that of a request to a register, without its key.
+pub(super) fn repeats_without_key(
+    workload: &dyn Workload,
+    request: &Operation,
+    value: &Data,
+    names: &mut Names,
+) -> bool {
+    let (Form::Registers, Some(key)) = (Form::of(workload), request.value.item(0)) else { return false };
+    let keyed = Data::list([key.into_owned(), value.clone()]);
+    operation(workload, request.f, keyed, names).is_ok_and(|(_, repeated)| repeated == *request)
+}
+
 /// The forms of values that a workload accepts in files.
 enum Form {
     /// Registers with keys. A file can have one register without a key.

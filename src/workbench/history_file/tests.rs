@@ -178,6 +178,10 @@ fn a_register_needs_neither_processes_nor_keys() {
         operations(&LinKv, &lines),
         ["write [0,1] -> Info", "write [0,2] -> 2", "cas [0,[2,3]] -> [2,3]"]
     );
+
+    let keyed =
+        ["{:type :invoke :f :write :value [0 2]}", "{:type :invoke :f :write :value [1 2]}", lines[3]];
+    assert!(operations(&LinKv, &keyed)[0].contains("2 open operations"));
 }
 
 #[test]
