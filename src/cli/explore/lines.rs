@@ -106,14 +106,17 @@ pub(super) fn slow(slow: &SlowSeeds) -> Option<String> {
 /// Returns the line that states the verdict of a search in which no seed failed.
 pub(super) fn no_failure(findings: &Findings) -> String {
     let (seeds, unknown) = (findings.seeds, findings.unknown.count());
+    let short = |start| match findings.unknown.harmless() {
+        0 => String::new(),
+        count => format!("{start} {count} had no wrong result, but too few successes"),
+    };
     if findings.verdict() == Verdict::Valid {
-        let short = match findings.unknown.harmless() {
-            0 => String::new(),
-            count => format!(", and {count} had no wrong result, but too few successes"),
-        };
-        format!("no seed failed: {} of {seeds} are valid{short}", seeds - unknown)
+        format!("no seed failed: {} of {seeds} are valid{}", seeds - unknown, short(", and"))
     } else {
-        format!("no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown")
+        format!(
+            "no seed failed, but the result is UNKNOWN: {unknown} of {seeds} seeds are unknown{}",
+            short("; of these,")
+        )
     }
 }
 
@@ -155,5 +158,18 @@ mod tests {
             "  unknown: 2 seeds for other reasons",
         ];
         assert_eq!(unknown(&findings().unknown), expected);
+    }
+
+    #[test]
+    fn an_unknown_result_counts_the_seeds_that_were_too_short() {
+        let unknown = json!({"unknown": 2, "harmless_unknown": 1, "unknown_reasons": []});
+        let mut findings = Findings::default();
+        findings.seeds = 2;
+        findings.unknown = serde_json::from_value(unknown).unwrap();
+        assert!(
+            no_failure(&findings).ends_with(
+                "2 of 2 seeds are unknown; of these, 1 had no wrong result, but too few successes"
+            )
+        );
     }
 }
