@@ -156,9 +156,9 @@ fn a_half_close_is_no_reset_and_hides_none() {
     let tested = Tested::new("abort_after_half_close", &[]).unwrap();
     assert_eq!(tested.results("n0"), ["ECONNRESET"]);
 
-    for seconds in ["0", "0.1"] {
+    for (seconds, expected) in [("0", "b'' EPIPE None"), ("0.1", "b'' EPIPE EPIPE")] {
         let tested = Tested::new(&format!("abort_after_own_half_close {seconds}"), &[]).unwrap();
-        assert_eq!(tested.results("n0"), ["b'' EPIPE", "EPIPE"], "{seconds}");
+        assert_eq!(tested.results("n0"), [expected], "{seconds}");
     }
 }
 

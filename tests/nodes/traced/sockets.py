@@ -222,12 +222,12 @@ def abort_after_half_close(number):
 
 
 def abort_after_own_half_close(number, seconds):
-    """The reset follows the end of the bytes, so a read does not report it."""
+    """The reset follows the end of the bytes, so a read does not report it. A failed write clears `SO_ERROR`."""
     peer = connection(number)
     if number == 0:
         time.sleep(0.5)
-        result(outcome(lambda: peer.recv(1)), errno.errorcode.get(peer.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)))
-        result(outcome(lambda: peer.send(b"x")))
+        calls = [lambda: errno.errorcode.get(peer.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)), lambda: peer.send(b"x")]
+        result(outcome(lambda: peer.recv(1)), *map(outcome, calls if float(seconds) else reversed(calls)))
         return
 
     peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

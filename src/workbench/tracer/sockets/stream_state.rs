@@ -40,6 +40,8 @@ impl StreamState {
 
     pub(super) fn note_reset(&self) {
         self.is_reset.set(true);
+        // A connection that has ended in both directions has no error.
+        self.is_reported.set(self.has_shut_output.get() && self.has_peer_closed.get());
     }
 
     /// Whether a hang-up of the node's socket is a reset. A socket also hangs up without `close`, when both directions end.
@@ -62,8 +64,8 @@ impl StreamState {
         (self.is_reset.get() && !self.is_reported.replace(true)).then_some(errno)
     }
 
-    /// Returns `true` for the one read or write that fails with `ECONNRESET`. After the peer's close, none does.
-    pub(in crate::workbench::tracer) fn take_reset(&self) -> bool {
+    /// Returns `true` for the one read that fails with `ECONNRESET`. After the peer's close, a read leaves the error.
+    pub(in crate::workbench::tracer) fn fails_read(&self) -> bool {
         !self.has_peer_closed.get() && self.take_error().is_some()
     }
 }

@@ -133,7 +133,10 @@ impl Node {
     ) -> Option<Action> {
         let [fd, buffer, length, flags, addr, _] = call.args();
         match self.threads[index].progress.transferred {
-            0 if state.take_reset() => return Some(Action::error(libc::ECONNRESET)),
+            // The kernel has `EPIPE`, with its signal.
+            0 if state.take_error() == Some(libc::ECONNRESET) => {
+                return Some(Action::error(libc::ECONNRESET));
+            }
             // The rest would cause `SIGPIPE`. The next call reports the reset.
             done @ 1.. if state.is_reset() => return Some(Action::Return(done.cast_signed())),
             _ => {}
@@ -160,6 +163,6 @@ impl Node {
         if let Some(name) = Message::read(tid, call, 0).name_length_at {
             memory::write(tid, name, &[0; size_of::<libc::socklen_t>()]);
         }
-        if result == 0 && state.take_reset() { failure(libc::ECONNRESET) } else { result }
+        if result == 0 && state.fails_read() { failure(libc::ECONNRESET) } else { result }
     }
 }
