@@ -373,15 +373,16 @@ impl<'a> Pairing<'a> {
             return false;
         }
 
-        if completion == Completion::Ok {
-            let key = self.entries[index].key;
-            shape::result(self.workload, request, key, value.clone(), &mut self.names)
-                .is_ok_and(|(_, result)| can_have_result(&request.value, &result))
-                || shape::repeats_without_key(self.workload, request, value, &mut self.names)
-        } else {
-            shape::operation(self.workload, f, value.clone(), &mut self.names)
-                .is_ok_and(|(_, operation)| operation == *request)
-        }
+        let (workload, names) = (self.workload, &mut self.names);
+        let (key, is_ok) = (self.entries[index].key, completion == Completion::Ok);
+        let is_result = is_ok
+            && shape::result(workload, request, key, value.clone(), names)
+                .is_ok_and(|(_, result)| can_have_result(&request.value, &result));
+        // The result of a write is not converted, so it can also be the request in the form of the file.
+        is_result
+            || shape::operation(workload, f, value.clone(), names)
+                .is_ok_and(|(own_key, operation)| operation == *request && (own_key == key || !is_ok))
+            || shape::repeats_without_key(workload, request, value, names)
     }
 
     /// Returns the histories. The operations are in the order of their invocations.

@@ -179,9 +179,26 @@ fn a_register_needs_neither_processes_nor_keys() {
         ["write [0,1] -> Info", "write [0,2] -> 2", "cas [0,[2,3]] -> [2,3]"]
     );
 
-    let keyed =
-        ["{:type :invoke :f :write :value [0 2]}", "{:type :invoke :f :write :value [1 2]}", lines[3]];
-    assert!(operations(&LinKv, &keyed)[0].contains("2 open operations"));
+    for completion in [lines[3], "{:type :fail :f :write :value 2}"] {
+        let keyed =
+            ["{:type :invoke :f :write :value [0 2]}", "{:type :invoke :f :write :value [1 2]}", completion];
+        assert!(operations(&LinKv, &keyed)[0].contains("2 open operations"), "{completion}");
+    }
+}
+
+#[test]
+fn without_processes_a_completion_can_have_names_and_nil() {
+    for (workload, operation) in [
+        (&LinKv as &dyn Workload, r#":f :write :value ["a" 1]"#),
+        (&LinKv, r#":f :write :value [1 "a"]"#),
+        (&LinKv, ":f :write :value [1 nil]"),
+        (&LinKv, ":f :cas :value [1 [nil 2]]"),
+        (&GSet, r#":f :add :value "x""#),
+    ] {
+        let lines = |process| ["invoke", "ok"].map(|kind| format!("{{:type :{kind} {process} {operation}}}"));
+        let read = |process| operations(workload, &lines(process).each_ref().map(String::as_str));
+        assert_eq!(read(""), read(":process 0"), "{operation}");
+    }
 }
 
 #[test]
