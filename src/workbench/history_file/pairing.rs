@@ -378,11 +378,13 @@ impl<'a> Pairing<'a> {
         let is_result = is_ok
             && shape::result(workload, request, key, value.clone(), names)
                 .is_ok_and(|(_, result)| can_have_result(&request.value, &result));
+        // A write that has not succeeded can lack its value.
+        let has_value = is_ok || f == "read" || *value != Data::Null;
         // The result of a write is not converted, so it can also be the request in the form of the file.
         is_result
             || shape::operation(workload, f, value.clone(), names)
                 .is_ok_and(|(own_key, operation)| operation == *request && (own_key == key || !is_ok))
-            || shape::repeats_without_key(workload, request, value, names)
+            || (has_value && shape::repeats_without_key(workload, request, value, names))
     }
 
     /// Returns the histories. The operations are in the order of their invocations.

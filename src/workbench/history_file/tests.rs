@@ -184,6 +184,9 @@ fn a_register_needs_neither_processes_nor_keys() {
             ["{:type :invoke :f :write :value [0 2]}", "{:type :invoke :f :write :value [1 2]}", completion];
         assert!(operations(&LinKv, &keyed)[0].contains("2 open operations"), "{completion}");
     }
+
+    let without_value = ["{:type :invoke :f :write :value [1 nil]}", "{:type :fail :f :write}"];
+    assert!(operations(&LinKv, &without_value)[0].ends_with("found none"));
 }
 
 #[test]
