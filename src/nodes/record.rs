@@ -14,6 +14,9 @@ use crate::store::BadRecord;
 /// Minimum bytes of records between two snapshots.
 const LENGTH_MIN: usize = 32 << 10;
 
+/// Most records have at most this many bytes, so their buffer is allocated once.
+const RECORD_USUAL: usize = 120;
+
 /// Maximum nesting of a record that is read. Versions up to 0fd28b9 store each value that a message can have.
 const RECORD_DEPTH_MAX: usize = MAX_DEPTH + WRAPPING_MAX;
 
@@ -62,7 +65,7 @@ impl DiskLog {
 
 /// Returns the text of a record.
 pub(super) fn to_json(value: &(impl ToJson + ?Sized)) -> Vec<u8> {
-    let mut text = Vec::new();
+    let mut text = Vec::with_capacity(RECORD_USUAL);
     assert!(value.write_field(&mut text), "nodes write only JSON");
     text
 }
