@@ -379,12 +379,13 @@ impl<'a> Pairing<'a> {
             && shape::result(workload, request, key, value.clone(), names)
                 .is_ok_and(|(_, result)| can_have_result(&request.value, &result));
         // A write that has not succeeded can lack its value.
-        let has_value = is_ok || f == "read" || *value != Data::Null;
+        let lacks_value = !is_ok && f == "write" && *value == Data::Null;
         // The result of a write is not converted, so it can also be the request in the form of the file.
         is_result
+            || lacks_value
             || shape::operation(workload, f, value.clone(), names)
                 .is_ok_and(|(own_key, operation)| operation == *request && (own_key == key || !is_ok))
-            || (has_value && shape::repeats_without_key(workload, request, value, names))
+            || shape::repeats_without_key(workload, request, value, names)
     }
 
     /// Returns the histories. The operations are in the order of their invocations.

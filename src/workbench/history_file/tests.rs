@@ -185,8 +185,9 @@ fn a_register_needs_neither_processes_nor_keys() {
         assert!(operations(&LinKv, &keyed)[0].contains("2 open operations"), "{completion}");
     }
 
-    let without_value = ["{:type :invoke :f :write :value [1 nil]}", "{:type :fail :f :write}"];
-    assert!(operations(&LinKv, &without_value)[0].ends_with("found none"));
+    let without_value = ["{:type :invoke :f :write :value nil}", lines[1], "{:type :fail :f :write}"];
+    assert!(operations(&LinKv, &without_value)[0].contains("2 open operations"));
+    assert_eq!(operations(&LinKv, &without_value[1..]), ["write [0,2] -> Fail"]);
 }
 
 #[test]
