@@ -12,7 +12,6 @@ mod support;
 mod deep_values;
 mod differential;
 mod durability;
-mod exercises;
 mod faults;
 mod layers;
 mod observing;

@@ -108,7 +108,7 @@ fn a_reset_ends_a_blocked_write_without_a_signal() {
     let Some(tested) = Tested::new("blocked_writer", &faults) else { return };
     assert_eq!(tested.results("n1"), ["True ECONNRESET b''"]);
 
-    let mut results = Tested::new("blocked_writer_with_reader", &faults).unwrap().results("n1");
+    let mut results = Tested::new("blocked_writer reader", &faults).unwrap().results("n1");
     results.sort();
     assert_eq!(results, ["ECONNRESET", "True"]);
 }

@@ -115,28 +115,23 @@ def crash(number):
     result(outcome(lambda: peer.send(b"x", socket.MSG_NOSIGNAL)), outcome(lambda: peer.recv(1)))
 
 
-def blocked_writer(number):
-    """A reset arrives while n1 waits for room. SIGPIPE would end the node."""
+def blocked_writer(number, reader=None):
+    """A reset arrives while n1 waits for room. SIGPIPE would end the node. With `reader`, another thread gets the error."""
     peer = connection(number)
     if number == 0:
         time.sleep(9)
         return
 
-    ctypes.CDLL(None).signal(int(signal.SIGPIPE), None)
-    time.sleep(0.5)
-    result(0 < peer.send(bytes(10_000_000)) < 10_000_000, outcome(lambda: peer.send(b"x")), peer.recv(1))
-
-
-def blocked_writer_with_reader(number):
-    """Another thread gets the error of the reset."""
-    peer = connection(number)
-    if number == 0:
-        time.sleep(9)
-        return
+    def writes_a_part():
+        time.sleep(0.5)
+        return 0 < peer.send(bytes(10_000_000)) < 10_000_000
 
     ctypes.CDLL(None).signal(int(signal.SIGPIPE), None)
-    threading.Timer(0.5, lambda: result(0 < peer.send(bytes(10_000_000)) < 10_000_000)).start()
-    result(outcome(lambda: peer.recv(1)))
+    if reader:
+        threading.Thread(target=lambda: result(writes_a_part())).start()
+        result(outcome(lambda: peer.recv(1)))
+    else:
+        result(writes_a_part(), outcome(lambda: peer.send(b"x")), peer.recv(1))
 
 
 def held_opening(number):
