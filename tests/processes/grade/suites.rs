@@ -25,7 +25,7 @@ fn grade(folder: &Path, args: &[&str]) -> Output {
 
 /// Writes the Python node for the course with a part replaced. Returns its path, or `None` without Python.
 fn course(folder: &Path, replaced: &str, by: &str) -> Option<String> {
-    let correct = include_str!("../nodes/course.py");
+    let correct = include_str!("../../nodes/course.py");
     assert!(correct.contains(replaced), "{replaced}");
     let path = folder.join("node.py");
     support::python(&path, &correct.replacen(replaced, by, 1))?;
@@ -172,7 +172,7 @@ test = "-w g-set"
     let programs = folder.join("programs");
     fs::create_dir_all(&programs).unwrap();
     let node = programs.join("echo");
-    let Some(()) = support::python(&node, include_str!("../nodes/echo.py")) else { return };
+    let Some(()) = support::python(&node, include_str!("../../nodes/echo.py")) else { return };
     let bin = programs.join("{workload}");
     let args = [suite.to_str().unwrap(), "--bin", bin.to_str().unwrap(), "--jobs", "3"];
     let output = grade(&folder, &args);

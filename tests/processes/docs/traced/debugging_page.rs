@@ -6,7 +6,7 @@ use std::{env, iter};
 
 use crate::support::{folder, python, run_text};
 
-const PAGE: &str = include_str!("../../docs/debugging.md");
+const PAGE: &str = include_str!("../../../../docs/debugging.md");
 
 /// The blocks of code in a language.
 fn blocks(language: &str) -> impl Iterator<Item = &str> {

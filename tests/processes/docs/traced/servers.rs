@@ -39,7 +39,7 @@ fn redis_with_sentinel_loses_writes_only_in_a_partition() {
 
 #[test]
 fn the_adapter_on_the_page_runs() {
-    let page = include_str!("../../docs/servers.md");
+    let page = include_str!("../../../../docs/servers.md");
     let store = folder("page-adapter");
     let adapter = store.join("node.py");
     fs::write(&adapter, page.split("```python\n").nth(1).unwrap().split("```").next().unwrap()).unwrap();

@@ -1,6 +1,6 @@
 //! Signals in virtual time.
 
-use crate::scenarios::assert_scenarios_hold;
+use crate::traced::scenarios::assert_scenarios_hold;
 
 #[test]
 fn signals_arrive_as_in_real_time() {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use clojure_reader::edn::{self, Edn};
 
 use crate::support::{self, folder, messenger, run, run_text, watch};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 const VALID: &str = "Everything looks good! ヽ(‘ー`)ノ";
 const INVALID: &str = "Analysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻";
@@ -65,7 +65,7 @@ fn command_lines_of_maelstrom_are_accepted() {
 fn python(path: &Path, then: &str) -> Option<()> {
     let log = "    if body[\"type\"] == \"init\":\n        print(body[\"node_id\"], body[\"node_ids\"], sys.argv[1:], file=sys.stderr, flush=True)\n";
     let node =
-        include_str!("../nodes/echo.py").replace("    reply = {", &format!("{log}{then}    reply = {{"));
+        include_str!("../../nodes/echo.py").replace("    reply = {", &format!("{log}{then}    reply = {{"));
     support::python(path, &node)
 }
 

@@ -85,7 +85,7 @@ fn rate_max_has_no_pauses_between_requests() {
 
 /// Writes a Python echo node with a part replaced. Returns its path, or `None` without Python.
 fn python(folder: &Path, replaced: &str, by: &str) -> Option<String> {
-    let correct = include_str!("../nodes/echo.py");
+    let correct = include_str!("../../nodes/echo.py");
     assert!(correct.contains(replaced));
     let path = folder.join("node.py");
     support::python(&path, &correct.replacen(replaced, by, 1))?;
@@ -518,7 +518,7 @@ fn log_options_write_messages_and_stderr_of_nodes() {
 
 #[test]
 fn the_progress_line_names_the_wait_for_recovery() {
-    let (mut controller, terminal) = crate::reactor::open_terminal();
+    let (mut controller, terminal) = crate::node::reactor::open_terminal();
     let mut command = messenger(&["test", "-w", "broadcast", "--node-count", "1", "--time-limit", "1"]);
     command.arg("--store").arg(folder("progress")).env("TERM", "xterm").env_remove("NO_COLOR");
     let mut child = command.stdout(std::process::Stdio::null()).stderr(terminal).spawn().unwrap();

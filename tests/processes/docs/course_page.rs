@@ -6,8 +6,8 @@ use std::process::Command;
 
 use crate::support::run_text;
 
-const PAGE: &str = include_str!("../../docs/course.md");
-const SUITE: &str = include_str!("../../src/workbench/grade/suites/the-messenger.toml");
+const PAGE: &str = include_str!("../../../docs/course.md");
+const SUITE: &str = include_str!("../../../src/workbench/grade/suites/the-messenger.toml");
 
 #[test]
 fn each_task_has_a_section() {

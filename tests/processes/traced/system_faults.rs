@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use messenger::workbench::fault::PlannedFault;
 
 use crate::support::{folder, interpreter, run};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exposed.py");
 

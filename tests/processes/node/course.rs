@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 #[test]
 fn published_cases_pass() {
-    let cases: Vec<Value> = serde_json::from_str(include_str!("../data/cases.json")).unwrap();
+    let cases: Vec<Value> = serde_json::from_str(include_str!("../../data/cases.json")).unwrap();
     assert_eq!(cases.len(), 25);
     for case in &cases {
         let (name, parses) = (&case["name"], case["task"] == "1-1");
@@ -31,7 +31,7 @@ fn published_cases_pass() {
 
 #[test]
 fn every_line_of_a_recorded_echo_test_is_answered() {
-    let recording = include_str!("../data/echo.n0.jsonl");
+    let recording = include_str!("../../data/echo.n0.jsonl");
     let output = run(messenger(&[]), recording.as_bytes());
     assert!(output.status.success());
     let answers: Vec<Value> = std::str::from_utf8(&output.stdout).unwrap().lines().map(message).collect();
@@ -54,13 +54,13 @@ fn every_line_of_a_recorded_echo_test_is_answered() {
 #[test]
 fn requests_of_unknown_types_get_an_error() {
     for (name, recording) in [
-        ("broadcast", include_str!("../data/broadcast.5-nodes.jsonl")),
-        ("g-set", include_str!("../data/g-set.jsonl")),
-        ("kafka", include_str!("../data/kafka.jsonl")),
-        ("lin-kv", include_str!("../data/lin-kv.raft.jsonl")),
-        ("pn-counter", include_str!("../data/pn-counter.jsonl")),
-        ("txn-list-append", include_str!("../data/txn-list-append.jsonl")),
-        ("unique-ids", include_str!("../data/unique-ids.jsonl")),
+        ("broadcast", include_str!("../../data/broadcast.5-nodes.jsonl")),
+        ("g-set", include_str!("../../data/g-set.jsonl")),
+        ("kafka", include_str!("../../data/kafka.jsonl")),
+        ("lin-kv", include_str!("../../data/lin-kv.raft.jsonl")),
+        ("pn-counter", include_str!("../../data/pn-counter.jsonl")),
+        ("txn-list-append", include_str!("../../data/txn-list-append.jsonl")),
+        ("unique-ids", include_str!("../../data/unique-ids.jsonl")),
     ] {
         let output = run(messenger(&[]), recording.as_bytes());
         let answers: Vec<Value> = std::str::from_utf8(&output.stdout).unwrap().lines().map(message).collect();

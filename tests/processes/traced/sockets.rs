@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::support::{folder, interpreter, messenger, run_text};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
 const SET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/socket_set.py");

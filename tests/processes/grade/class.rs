@@ -280,7 +280,7 @@ fn a_test_ends_at_its_timeout() {
 #[test]
 fn the_suite_in_the_manual_has_no_mistake() {
     let folder = folder("manual");
-    let (_, rest) = include_str!("../../docs/grade.md").split_once("```toml\n").unwrap();
+    let (_, rest) = include_str!("../../../docs/grade.md").split_once("```toml\n").unwrap();
     fs::write(folder.join("suite.toml"), rest.split_once("```").unwrap().0).unwrap();
     let Some(()) = python(&folder.join("node.py"), NODE) else { return };
     grade(&folder, "suite.toml --task init --bin ./node.py", 0);

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::{folder, interpreter, run};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 /// Runs each scenario of a file in a node of its own.
 pub(crate) fn assert_scenarios_hold(file: &str) {

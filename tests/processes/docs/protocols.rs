@@ -50,11 +50,11 @@ fn a_lease_on_the_date_fails_with_wrong_clocks() {
 
 #[test]
 fn the_manual_has_the_code_of_the_tested_paxos() {
-    let page = include_str!("../../docs/replication.md");
+    let page = include_str!("../../../docs/replication.md");
     let code = page.split_once("```rust,ignore\n").unwrap().1.split_once("```").unwrap().0;
     assert!(code.contains("fn propose"));
     for part in code.split("// …\n") {
-        assert!(include_str!("../nodes/protocols/paxos.rs").contains(part.trim()), "{part}");
+        assert!(include_str!("../../nodes/protocols/paxos.rs").contains(part.trim()), "{part}");
     }
 }
 

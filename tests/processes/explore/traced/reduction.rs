@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::{folder, interpreter, messenger, run};
-use crate::system_faults::{NODE, Tested};
-use crate::workbench::outcome;
+use crate::test::workbench::outcome;
+use crate::traced::system_faults::{NODE, Tested};
 
 /// Runs a search that has to fail, and returns its output. Returns `None` if Python is missing.
 fn explore(store: &Path, node: &str, options: &str, faults: &[&str]) -> Option<String> {

@@ -9,8 +9,8 @@ use crate::support::{example, message, messenger, run};
 use messenger::workbench::workload;
 use serde_json::Value;
 
-const README: &str = include_str!("../../README.md");
-const ANY_LANGUAGE: &str = include_str!("../../docs/any-language.md");
+const README: &str = include_str!("../../../README.md");
+const ANY_LANGUAGE: &str = include_str!("../../../docs/any-language.md");
 
 fn docs() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("docs")
@@ -18,14 +18,14 @@ fn docs() -> PathBuf {
 
 #[test]
 fn the_example_in_the_docs_is_the_compiled_one() {
-    let example = include_str!("../nodes/three_ways.rs");
+    let example = include_str!("../../nodes/three_ways.rs");
     let code = &example[example.find("use ").unwrap()..];
-    assert!(include_str!("../../docs/library.md").contains(code), "expected in docs/library.md:\n{code}");
+    assert!(include_str!("../../../docs/library.md").contains(code), "expected in docs/library.md:\n{code}");
 }
 
 #[test]
 fn the_node_in_the_readme_is_the_compiled_one() {
-    let example = include_str!("../nodes/typed/echo.rs");
+    let example = include_str!("../../nodes/typed/echo.rs");
     let code = &example[example.find("use ").unwrap()..];
     assert!(README.contains(code), "expected in README.md:\n{code}");
 }
@@ -34,7 +34,7 @@ fn the_node_in_the_readme_is_the_compiled_one() {
 fn the_readme_is_short_and_its_links_lead_to_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     assert!(README.lines().count() <= 120, "{} lines", README.lines().count());
-    for (folder, text) in [("", README), ("packaging", include_str!("../../packaging/README.md"))] {
+    for (folder, text) in [("", README), ("packaging", include_str!("../../../packaging/README.md"))] {
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         let files: Vec<_> = links.filter(|link| !link.starts_with("http")).collect();
         assert!(!files.is_empty());
@@ -46,11 +46,11 @@ fn the_readme_is_short_and_its_links_lead_to_files() {
 
 #[test]
 fn packages_have_the_name_and_version_of_the_crate() {
-    let npm: Value = serde_json::from_str(include_str!("../../packaging/npm/package.json")).unwrap();
+    let npm: Value = serde_json::from_str(include_str!("../../../packaging/npm/package.json")).unwrap();
     assert_eq!(npm["name"], env!("CARGO_PKG_NAME"));
     assert_eq!(npm["version"], env!("CARGO_PKG_VERSION"));
     // The wheel takes the version from Cargo.toml.
-    let wheel = include_str!("../../packaging/pyproject.toml");
+    let wheel = include_str!("../../../packaging/pyproject.toml");
     assert!(
         wheel.contains(concat!("name = \"", env!("CARGO_PKG_NAME"), "\""))
             && wheel.contains("dynamic = [\"version\"]")
@@ -116,7 +116,7 @@ fn commands_in_the_docs_exist() {
 
 #[test]
 fn the_example_node_runs() {
-    let output = run(example("unique_ids"), include_bytes!("../data/unique-ids.jsonl"));
+    let output = run(example("unique_ids"), include_bytes!("../../data/unique-ids.jsonl"));
     assert!(output.status.success());
     let stdout = String::from_utf8(output.stdout).unwrap();
     let messages: Vec<Value> = stdout.lines().map(message).collect();

@@ -8,7 +8,7 @@ use std::os::unix::net::{SocketAddr, UnixListener};
 use serde_json::json;
 
 use crate::support::{folder, interpreter, messenger, run};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/silent.py");
 

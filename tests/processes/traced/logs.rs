@@ -20,7 +20,7 @@ impl Tested {
     /// Tests `chatty.py`. Also returns the stderr of the test.
     fn chatty(name: &str, options: &str, faults: &[&str], mode: &str) -> Option<(Self, String)> {
         let tested = Self(folder(name));
-        python(&tested.0.join("node.py"), include_str!("../nodes/chatty.py"))?;
+        python(&tested.0.join("node.py"), include_str!("../../nodes/chatty.py"))?;
 
         let mut command = messenger(&["test", "-w", "g-set", "--seed", "1", "--bin", "./node.py"]);
         command.args(options.split(' ')).args(faults.iter().flat_map(|fault| ["--fault", fault]));

@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 /// The typed examples, with their maximum numbers of lines.
 const NODES: [(&str, &str, usize); 5] = [
-    ("echo", include_str!("../nodes/typed/echo.rs"), 10),
-    ("unique_ids", include_str!("../nodes/typed/unique_ids.rs"), 14),
-    ("broadcast", include_str!("../nodes/typed/broadcast.rs"), 40),
-    ("kafka", include_str!("../nodes/typed/kafka.rs"), 45),
-    ("txn_rw_register", include_str!("../nodes/typed/txn_rw_register.rs"), 50),
+    ("echo", include_str!("../../nodes/typed/echo.rs"), 10),
+    ("unique_ids", include_str!("../../nodes/typed/unique_ids.rs"), 14),
+    ("broadcast", include_str!("../../nodes/typed/broadcast.rs"), 40),
+    ("kafka", include_str!("../../nodes/typed/kafka.rs"), 45),
+    ("txn_rw_register", include_str!("../../nodes/typed/txn_rw_register.rs"), 50),
 ];
 
 #[test]
@@ -34,7 +34,7 @@ fn the_typed_echo_in_the_docs_is_the_compiled_one() {
     let (_, echo, _) = NODES[0];
     let code = &echo[echo.find("use ").unwrap()..];
     let shown: String = code.lines().map(|line| format!("//! {line}").trim_end().to_owned() + "\n").collect();
-    assert!(include_str!("../../src/lib.rs").contains(&shown), "{shown}");
+    assert!(include_str!("../../../src/lib.rs").contains(&shown), "{shown}");
 }
 
 #[test]

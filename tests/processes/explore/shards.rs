@@ -135,7 +135,7 @@ fn the_scripts_for_slurm_and_kubernetes_run_their_shard() {
     let slurm = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/slurm/explore.sbatch");
     shell(&folder, &format!("SLURM_ARRAY_TASK_ID=2 '{}' 3 night {options}", slurm.display()), 1);
 
-    let (_, script) = include_str!("../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
+    let (_, script) = include_str!("../../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
     fs::write(folder.join("pod"), script.split_once("- sh\n").unwrap().0).unwrap();
     let pod = "JOB_COMPLETION_INDEX=0 SHARDS=3 FOLDER=night JOBS=1 sh pod";
     shell(&folder, &format!("{pod} {options}"), 0);
@@ -148,7 +148,7 @@ fn the_scripts_for_slurm_and_kubernetes_run_their_shard() {
 #[test]
 fn an_evicted_pod_ends_and_keeps_its_counts() {
     let folder = folder("eviction");
-    let (_, script) = include_str!("../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
+    let (_, script) = include_str!("../../../packaging/kubernetes/explore.yaml").split_once("- |\n").unwrap();
     fs::write(folder.join("pod"), script.split_once("- sh\n").unwrap().0).unwrap();
 
     let pod = "JOB_COMPLETION_INDEX=0 SHARDS=1 FOLDER=night JOBS=1 sh pod -w echo --for 100";

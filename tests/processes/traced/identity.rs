@@ -5,9 +5,9 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use crate::scenarios::assert_scenarios_hold;
 use crate::support::{folder, interpreter};
-use crate::workbench::assert_valid;
+use crate::test::workbench::assert_valid;
+use crate::traced::scenarios::assert_scenarios_hold;
 
 /// A node that responds to `init` and `echo`.
 const ECHO: &str = r#"

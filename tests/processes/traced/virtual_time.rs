@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{folder, installed, interpreter, messenger, run};
-use crate::workbench::{outcome, test};
+use crate::test::workbench::{outcome, test};
 
 const NODES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/gossip");
 

@@ -1,0 +1,8 @@
+//! The README, the manual and the examples.
+
+mod course_page;
+mod protocols;
+mod readme;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod traced;
+mod typed_nodes;

@@ -1,0 +1,6 @@
+//! Searches with programs in virtual time.
+
+mod copies;
+mod durable_nodes;
+mod reduction;
+mod search;

@@ -1,0 +1,5 @@
+//! `messenger grade`.
+
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod class;
+mod suites;

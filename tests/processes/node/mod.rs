@@ -1,0 +1,8 @@
+//! One node on real pipes and files.
+
+mod bad_input;
+mod course;
+mod data;
+pub mod reactor;
+mod restarts;
+mod starters;

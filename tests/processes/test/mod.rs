@@ -1,0 +1,8 @@
+//! `messenger test`, mostly in real time.
+
+mod kills;
+mod maelstrom;
+mod own_nodes;
+mod own_workbench;
+mod resources;
+pub mod workbench;

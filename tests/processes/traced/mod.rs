@@ -1,0 +1,15 @@
+//! Programs in virtual time. The tracer needs Linux on x86-64 or ARM64.
+
+mod first_mistakes;
+mod identity;
+mod launch;
+mod logs;
+mod power_loss;
+pub mod scenarios;
+mod signals;
+mod silence;
+mod sockets;
+mod states;
+mod summary;
+pub mod system_faults;
+mod virtual_time;
