@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use self::workload::Lock;
 use crate::support::{folder, python};
 
-#[path = "../nodes/lock/workload.rs"]
+#[path = "../../examples/lock/workload.rs"]
 mod workload;
 
 fn settings() -> Settings {

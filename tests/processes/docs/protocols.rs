@@ -54,7 +54,7 @@ fn the_manual_has_the_code_of_the_tested_paxos() {
     let code = page.split_once("```rust,ignore\n").unwrap().1.split_once("```").unwrap().0;
     assert!(code.contains("fn propose"));
     for part in code.split("// …\n") {
-        assert!(include_str!("../../nodes/protocols/paxos.rs").contains(part.trim()), "{part}");
+        assert!(include_str!("../../../examples/paxos.rs").contains(part.trim()), "{part}");
     }
 }
 

@@ -25,7 +25,7 @@ fn the_example_in_the_docs_is_the_compiled_one() {
 
 #[test]
 fn the_node_in_the_readme_is_the_compiled_one() {
-    let example = include_str!("../../nodes/typed/echo.rs");
+    let example = include_str!("../../../examples/typed_echo.rs");
     let code = &example[example.find("use ").unwrap()..];
     assert!(README.contains(code), "expected in README.md:\n{code}");
 }

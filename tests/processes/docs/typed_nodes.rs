@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 /// The typed examples, with their maximum numbers of lines.
 const NODES: [(&str, &str, usize); 5] = [
-    ("echo", include_str!("../../nodes/typed/echo.rs"), 10),
-    ("unique_ids", include_str!("../../nodes/typed/unique_ids.rs"), 14),
-    ("broadcast", include_str!("../../nodes/typed/broadcast.rs"), 40),
-    ("kafka", include_str!("../../nodes/typed/kafka.rs"), 45),
-    ("txn_rw_register", include_str!("../../nodes/typed/txn_rw_register.rs"), 50),
+    ("echo", include_str!("../../../examples/typed_echo.rs"), 10),
+    ("unique_ids", include_str!("../../../examples/typed_unique_ids.rs"), 14),
+    ("broadcast", include_str!("../../../examples/typed_broadcast.rs"), 40),
+    ("kafka", include_str!("../../../examples/typed_kafka.rs"), 45),
+    ("txn_rw_register", include_str!("../../../examples/typed_txn_rw_register.rs"), 50),
 ];
 
 #[test]
