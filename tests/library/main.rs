@@ -1,16 +1,13 @@
-//! Tests of the library: the parser, metrics, and the nodes of this crate. `cargo test --test library raft::` runs one file.
+//! Tests of the library: metrics, the layers, and the nodes of this crate. `cargo test --test library raft::` runs one file.
 //!
 //! They are one program, because each program links the whole crate.
 
 #[path = "../support/one_node.rs"]
 mod one_node;
-#[path = "../.fuzz/oracle.rs"]
-mod oracle;
 #[path = "../support/mod.rs"]
 mod support;
 
 mod deep_values;
-mod differential;
 mod durability;
 mod faults;
 mod layers;

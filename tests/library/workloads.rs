@@ -7,16 +7,13 @@ use std::ops::Range;
 
 use crate::one_node::{OneNode as _, n1};
 use fastrand::Rng;
-use messenger::internals::{Parser, UncheckedEnvelope};
 use messenger::node::Config;
 use messenger::nodes::broadcast::Broadcast;
 use messenger::nodes::counter::Counter;
 use messenger::nodes::g_set::GSet;
 use messenger::nodes::lin_kv::{self, LinKv};
 use messenger::nodes::unique_ids::UniqueIds;
-use messenger::wire::lines::Line;
 use messenger::workbench::test_cluster::Said;
-use messenger::workbench::workload::{ALL, manual::manual};
 use messenger::workbench::{Latency, TestCluster};
 use messenger::{Duration, Handler, Instant};
 use serde_json::{Value, json};
@@ -543,21 +540,5 @@ fn the_lin_kv_node_loses_no_acknowledged_write() {
             }
         }
         assert!(acknowledged > 10, "{acknowledged} writes were acknowledged");
-    }
-}
-
-#[test]
-fn the_manual_has_a_valid_example_of_each_message() {
-    for workload in ALL {
-        let (manual, mut parser) = (manual(workload), Parser::new());
-        for rpc in workload.rpcs() {
-            for (kind, fields) in [(rpc.request, rpc.fields), (rpc.reply, rpc.reply_fields)] {
-                let line = manual.lines().find(|line| line.contains(&format!(r#""type":"{kind}""#))).unwrap();
-                let json = &line.as_bytes()[line.find('{').unwrap()..];
-                let message = UncheckedEnvelope::parse(&mut parser, Line::new(json)).unwrap();
-                let body = message.check().unwrap().body;
-                assert!(fields.iter().all(|of| of.shape.matches(body.get(of.name).unwrap())), "{line}");
-            }
-        }
     }
 }

@@ -1,6 +1,8 @@
 //! A node as a process, over real pipes.
 #![allow(dead_code, reason = "each test program uses a part of this")]
 
+mod sample;
+
 use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -14,6 +16,8 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
+
+pub use self::sample::{is_ci, sample};
 
 /// Time after which a process is killed, so that its test fails.
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(120);
@@ -206,15 +210,6 @@ fn missing<T>(program: &str) -> Option<T> {
 /// Reports what is skipped. The test harness captures `eprintln!`, but not this.
 fn skip(reason: &str) {
     let _ = writeln!(io::stderr(), "skipped in {}: {reason}", thread::current().name().unwrap_or("a test"));
-}
-
-pub fn is_ci() -> bool {
-    env::var_os("CI").is_some_and(|value| value == "true")
-}
-
-/// The seeds or cases of a long search: all with `CI=true`, otherwise every tenth.
-pub fn sample<T>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
-    all.step_by(if is_ci() { 1 } else { 10 })
 }
 
 /// Kills the process after `PROCESS_TIMEOUT`, unless the returned sender is dropped earlier.

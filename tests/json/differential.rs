@@ -1,7 +1,7 @@
 //! Reads random, mutated and fuzzed lines, and compares the results with those of `serde_json`.
 
 use crate::oracle::{check_similar_lines, check_stream};
-use crate::support::sample;
+use crate::sample::sample;
 use messenger::json::text::MAX_DEPTH;
 use proptest::collection::vec;
 use proptest::prelude::*;
