@@ -6,4 +6,5 @@ mod oracle;
 mod sample;
 
 mod differential;
+mod driven;
 mod typed;

@@ -19,7 +19,7 @@ use proptest::sample::select;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::one_node::{OneNode as _, message, n1};
+use crate::driven::{message, n1};
 
 /// An operation of a transaction: `["append", 9, 1]`, `["r", 1, null]`.
 type Operation = (Cow<'static, str>, u64, Option<i64>);
@@ -132,9 +132,9 @@ impl Handler for TypedByTag {
 
 /// Sends a request with these members. Returns the members of the response.
 fn answer<H: Handler>(handler: H, members: &str) -> String {
-    let mut cluster = n1(handler, Config::default());
-    cluster.tell_line("n1", &format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":7,{members}}}}}"#));
-    let lines = cluster.lines();
+    let mut driven = n1(handler, Config::default());
+    driven.receive_line(&format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":7,{members}}}}}"#));
+    let lines = driven.lines();
     let body = lines.strip_prefix(r#"{"src":"n1","dest":"c1","body":{"#).expect(&lines);
     body.strip_suffix(",\"in_reply_to\":7,\"msg_id\":1}}\n").expect(body).to_owned()
 }
@@ -457,22 +457,22 @@ impl Handler for Sender {
 #[test]
 fn calls_and_their_replies_are_typed() {
     for (kind, key) in [("call", 1), ("wait", 2)] {
-        let mut cluster = n1(Sender, Config::default());
-        cluster.receive("c1", json!({"type": kind, "msg_id": 7}));
-        assert_eq!(cluster.sent(), [(0.0, message("n2", json!({"type": "read", "key": key, "msg_id": 1})))]);
-        cluster.receive("n2", json!({"type": "read_ok", "value": 5, "in_reply_to": 1}));
+        let mut driven = n1(Sender, Config::default());
+        driven.receive("c1", &json!({"type": kind, "msg_id": 7}));
+        assert_eq!(driven.sent(), [(0, message("n2", &json!({"type": "read", "key": key, "msg_id": 1})))]);
+        driven.receive("n2", &json!({"type": "read_ok", "value": 5, "in_reply_to": 1}));
         let answer = json!({"type": "note", "value": 5, "in_reply_to": 7, "msg_id": 2});
-        assert_eq!(cluster.sent(), [(0.0, message("c1", answer))]);
+        assert_eq!(driven.sent(), [(0, message("c1", &answer))]);
         // An invalid reply is an error of the peer, so the client gets error 13 and not 12.
-        cluster.receive("c1", json!({"type": kind, "msg_id": 8}));
-        cluster.receive("n2", json!({"type": "read_ok", "value": [5], "in_reply_to": 3}));
-        let (_, answer) = &cluster.sent()[1];
+        driven.receive("c1", &json!({"type": kind, "msg_id": 8}));
+        driven.receive("n2", &json!({"type": "read_ok", "value": [5], "in_reply_to": 3}));
+        let (_, answer) = &driven.sent()[1];
         assert_eq!(answer["body"]["code"], 13);
         let text = "invalid reply: body.value: expected an integer of 64 bits, found [5]";
         assert_eq!(answer["body"]["text"], text);
     }
-    let mut cluster = n1(Sender, Config::default());
-    cluster.receive("c1", json!({"type": "send", "msg_id": 7}));
+    let mut driven = n1(Sender, Config::default());
+    driven.receive("c1", &json!({"type": "send", "msg_id": 7}));
     let expected = concat!(
         r#"{"src":"n1","dest":"n2","body":{"type":"note","value":3,"msg_id":1}}"#,
         "\n",
@@ -481,7 +481,7 @@ fn calls_and_their_replies_are_typed() {
         r#"{"src":"n1","dest":"c1","body":{"type":"send_ok","x":0.5,"y":1.0,"more":"x","in_reply_to":7,"msg_id":3}}"#,
         "\n",
     );
-    assert_eq!(cluster.lines(), expected);
+    assert_eq!(driven.lines(), expected);
 }
 
 /// Except for hash tables, which are sorted.
@@ -857,9 +857,9 @@ impl Handler for Edges {
 
 #[test]
 fn messages_can_be_sent_in_a_loop_over_peers() {
-    let mut cluster = n1(Edges::default(), Config::default());
-    cluster.receive("c1", json!({"type": "each", "msg_id": 7}));
-    let sent: Vec<_> = cluster.sent().into_iter().map(|(_, message)| message).collect();
+    let mut driven = n1(Edges::default(), Config::default());
+    driven.receive("c1", &json!({"type": "each", "msg_id": 7}));
+    let sent: Vec<_> = driven.sent().into_iter().map(|(_, message)| message).collect();
     let note = |dest, mut body: serde_json::Value, id: u64| {
         body["msg_id"] = json!(id);
         message(dest, body)
@@ -896,35 +896,33 @@ impl Handler for Crowd {
 
 #[test]
 fn background_tasks_run_without_a_request_and_are_limited() {
-    let mut cluster = n1(Edges::default(), Config::default());
-    assert!(cluster.node::<Edges>("n1").is_idle(), "the end of stdin does not wait for background tasks");
-    cluster.pass_ms(100);
+    let mut driven = n1(Edges::default(), Config::default());
+    assert!(driven.node.is_idle(), "the end of stdin does not wait for background tasks");
+    driven.pass_ms(100);
     let ticks: Vec<_> =
-        cluster.sent().into_iter().map(|(at, message)| (at, message["body"]["n"].clone())).collect();
+        driven.sent().into_iter().map(|(at, message)| (at, message["body"]["n"].clone())).collect();
     let both = |at: f64, n: u64| [(at, json!(n)), (at, json!(n))];
-    assert_eq!(ticks, [both(10.0, 1), both(20.0, 2), both(30.0, 3)].concat());
-    assert!(cluster.node::<Edges>("n1").is_idle());
+    assert_eq!(ticks, [both(10, 1), both(20, 2), both(30, 3)].concat());
+    assert!(driven.node.is_idle());
     // The third task exceeds the limit.
-    let mut cluster = n1(Crowd, Config { max_waiting: 2, ..Config::default() });
+    let mut driven = n1(Crowd, Config { max_waiting: 2, ..Config::default() });
     for _ in 0..3 {
-        cluster.receive("c1", json!({"type": "x", "msg_id": 7}));
+        driven.receive("c1", &json!({"type": "x", "msg_id": 7}));
     }
-    let codes: Vec<_> = cluster.bodies().into_iter().map(|body| body["code"].clone()).collect();
+    let codes: Vec<_> = driven.bodies().into_iter().map(|body| body["code"].clone()).collect();
     assert_eq!(codes, [json!(null), json!(null), json!(11)]);
 }
 
 #[test]
 fn a_reply_can_be_forwarded_unchanged() {
     for kind in ["pass_on", "pass_back"] {
-        let mut cluster = n1(Edges::default(), Config::default());
-        cluster.receive("c1", json!({"type": kind, "msg_id": 7}));
-        cluster.lines();
-        cluster.tell_line(
-            "n1",
-            r#"{"src":"n2","dest":"n1","body":{"value":[1e2, -0],"msg_id":3,"type":"read_ok","in_reply_to":1,"x":"\u00e9"}}"#,
+        let mut driven = n1(Edges::default(), Config::default());
+        driven.receive("c1", &json!({"type": kind, "msg_id": 7}));
+        driven.lines();
+        driven.receive_line(r#"{"src":"n2","dest":"n1","body":{"value":[1e2, -0],"msg_id":3,"type":"read_ok","in_reply_to":1,"x":"\u00e9"}}"#,
         );
         let line = r#"{"src":"n1","dest":"c1","body":{"type":"read_ok","value":[1e2, -0],"x":"\u00e9","in_reply_to":7,"msg_id":2}}"#;
-        assert_eq!(cluster.lines(), format!("{line}\n"));
+        assert_eq!(driven.lines(), format!("{line}\n"));
     }
 }
 
@@ -959,31 +957,31 @@ fn a_single_field_can_be_read_as_a_type() {
 
 #[test]
 fn an_update_is_retried_if_the_value_has_changed() {
-    let mut cluster = n1(Edges::default(), Config::default());
-    cluster.receive("c1", json!({"type": "update", "msg_id": 7}));
-    cluster.receive("lin-kv", json!({"type": "error", "code": 20, "text": "no such key", "in_reply_to": 1}));
+    let mut driven = n1(Edges::default(), Config::default());
+    driven.receive("c1", &json!({"type": "update", "msg_id": 7}));
+    driven.receive("lin-kv", &json!({"type": "error", "code": 20, "text": "no such key", "in_reply_to": 1}));
     let cas = |from: u32, id: u64| {
         let value = |count: u32| json!({"count": count, "names": []});
         let body = json!({"type": "cas", "key": "k", "from": value(from), "to": value(from + 1),
             "create_if_not_exists": true, "msg_id": id});
-        (0.0, message("lin-kv", body))
+        (0, message("lin-kv", &body))
     };
-    assert_eq!(cluster.sent()[1], cas(0, 2));
-    cluster
-        .receive("lin-kv", json!({"type": "error", "code": 22, "text": "another value", "in_reply_to": 2}));
-    cluster
-        .receive("lin-kv", json!({"type": "read_ok", "value": {"count": 4, "names": []}, "in_reply_to": 3}));
-    assert_eq!(cluster.sent()[1], cas(4, 4));
-    cluster.receive("lin-kv", json!({"type": "cas_ok", "in_reply_to": 4}));
+    assert_eq!(driven.sent()[1], cas(0, 2));
+    driven
+        .receive("lin-kv", &json!({"type": "error", "code": 22, "text": "another value", "in_reply_to": 2}));
+    driven
+        .receive("lin-kv", &json!({"type": "read_ok", "value": {"count": 4, "names": []}, "in_reply_to": 3}));
+    assert_eq!(driven.sent()[1], cas(4, 4));
+    driven.receive("lin-kv", &json!({"type": "cas_ok", "in_reply_to": 4}));
     let answer = json!({"type": "update_ok", "count": 5, "names": [], "in_reply_to": 7, "msg_id": 5});
-    assert_eq!(cluster.sent(), [(0.0, message("c1", answer))]);
+    assert_eq!(driven.sent(), [(0, message("c1", &answer))]);
     // An update that timed out is indeterminate, so it is not retried.
-    cluster.receive("c1", json!({"type": "update", "msg_id": 8}));
-    cluster
-        .receive("lin-kv", json!({"type": "read_ok", "value": {"count": 5, "names": []}, "in_reply_to": 6}));
-    cluster.take();
-    cluster.pass_ms(5000);
-    assert_eq!(cluster.bodies().last().unwrap()["code"], 0);
+    driven.receive("c1", &json!({"type": "update", "msg_id": 8}));
+    driven
+        .receive("lin-kv", &json!({"type": "read_ok", "value": {"count": 5, "names": []}, "in_reply_to": 6}));
+    driven.sent();
+    driven.pass_ms(5000);
+    assert_eq!(driven.bodies().last().unwrap()["code"], 0);
 }
 
 /// Counts calls of other threads.
@@ -1013,9 +1011,9 @@ fn a_turn_ends_although_commands_of_other_threads_remain() {
         }
     }
 
-    let mut cluster = n1(Counted::default(), Config::default());
-    let now = cluster.now();
-    let node = cluster.node_mut::<Counted>("n1");
+    let mut driven = n1(Counted::default(), Config::default());
+    let now = driven.now;
+    let node = &mut driven.node;
     node.handler().remote.as_ref().unwrap().run(refill).unwrap();
     for turn in 1..=3 {
         node.handle_timeout(now, &mut messenger::wire::out::OutBuffer::new());
@@ -1025,9 +1023,9 @@ fn a_turn_ends_although_commands_of_other_threads_remain() {
 
 #[test]
 fn other_threads_can_run_a_limited_number_of_callbacks() {
-    let mut cluster = n1(Counted::default(), Config { max_remote: 3, ..Config::default() });
-    let remote = cluster.node::<Counted>("n1").handler().remote.clone().unwrap();
-    assert_eq!(cluster.node_mut::<Counted>("n1").poll_timeout(), None);
+    let mut driven = n1(Counted::default(), Config { max_remote: 3, ..Config::default() });
+    let remote = driven.node.handler().remote.clone().unwrap();
+    assert_eq!(driven.node.poll_timeout(), None);
     let other = remote.clone();
     let outcomes = thread::spawn(move || {
         [(); 4].map(|()| {
@@ -1038,23 +1036,16 @@ fn other_threads_can_run_a_limited_number_of_callbacks() {
         })
     });
     assert_eq!(outcomes.join().unwrap(), [Ok(()), Ok(()), Ok(()), Err(RemoteError::Full)]);
-    assert_eq!(
-        cluster.node_mut::<Counted>("n1").poll_timeout(),
-        Some(cluster.now()),
-        "the callbacks are due at once"
-    );
-    cluster.pass_ms(0);
-    assert_eq!((cluster.node::<Counted>("n1").handler().count, cluster.bodies().len()), (3, 6));
-    assert_eq!(cluster.node_mut::<Counted>("n1").poll_timeout(), None);
+    assert_eq!(driven.node.poll_timeout(), Some(driven.now), "the callbacks are due at once");
+    driven.pass_ms(0);
+    assert_eq!((driven.node.handler().count, driven.bodies().len()), (3, 6));
+    assert_eq!(driven.node.poll_timeout(), None);
     // A panic does not affect other callbacks.
     remote.run(|_, _| panic!("in a callback")).unwrap();
     remote.run(|this, _| this.count += 1).unwrap();
-    cluster.pass_ms(0);
-    assert_eq!(
-        (cluster.node::<Counted>("n1").handler().count, cluster.node::<Counted>("n1").counters().panics),
-        (4, 1)
-    );
-    drop(cluster);
+    driven.pass_ms(0);
+    assert_eq!((driven.node.handler().count, driven.node.counters().panics), (4, 1));
+    drop(driven);
     assert_eq!(remote.run(|_, _| ()), Err(RemoteError::Gone));
 }
 
