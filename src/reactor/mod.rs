@@ -6,7 +6,6 @@
 
 mod alarm;
 mod fd;
-mod heap;
 mod log;
 mod pool;
 mod spin;
@@ -343,25 +342,18 @@ impl Reactor {
         if self.lines.has_long_start() && !self.lines.is_full() {
             self.shrink_at = Instant::END;
         } else if self.shrink_at <= now || self.lines.is_full() {
-            let large_before = self.large_buffers(node);
             self.out.shrink();
             node.reader().shrink();
             self.lines.shrink();
-            if self.large_buffers(node) < large_before {
-                heap::trim();
-            }
             // A buffer that is in use stays large, and a later turn sets the time again.
             self.shrink_at = Instant::END;
-        } else if self.shrink_at == Instant::END && self.large_buffers(node) > 0 {
+        } else if self.shrink_at == Instant::END && self.has_large_buffer(node) {
             self.shrink_at = self.now + MEMORY_KEPT;
         }
     }
 
-    fn large_buffers<H: Handler>(&self, node: &mut Node<H>) -> usize {
-        [self.lines.is_large(), self.out.is_large(), node.reader().is_large()]
-            .into_iter()
-            .filter(|&is_large| is_large)
-            .count()
+    fn has_large_buffer<H: Handler>(&self, node: &mut Node<H>) -> bool {
+        self.lines.is_large() || self.out.is_large() || node.reader().is_large()
     }
 
     /// Commits the records of this turn, and then releases its output.

@@ -92,11 +92,12 @@ fn an_echo_of_8_mib_is_answered() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn the_memory_of_long_messages_is_freed_without_a_further_message() {
-    let mut node = Node::spawn(&mut messenger(&[]));
+    // Otherwise glibc keeps freed memory: see the limits in docs/performance.md.
+    let mut node = Node::spawn(messenger(&[]).env("MALLOC_MMAP_THRESHOLD_", "131072"));
     assert_eq!(node.request(INIT), INIT_OK);
     let before = node.memory("RssAnon");
 
-    // From the second series on, glibc takes the buffers from its heap. The first one has a short response.
+    // The first series has a short response.
     let value = format!("[{}[]]", "[1], ".repeat(1 << 20));
     for series in [1..=1, 2..=3, 4..=4] {
         for msg_id in series {
