@@ -20,7 +20,7 @@ use crate::workbench::report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
-use crate::workbench::workload::{self, Workload};
+use crate::workbench::workload::{self, ALL, Initial, Workload, properties};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -65,18 +65,19 @@ struct InitialArgs {
 
 impl InitialArgs {
     /// Returns the state, or an error if the workload's checker would ignore an option.
-    fn state(&self, workload: &str) -> io::Result<InitialState> {
+    fn state(&self, workload: &dyn Workload) -> io::Result<InitialState> {
         let Self { initial_value, total, accounts } = *self;
-        for (option, is_given, supported) in [
-            ("--initial-value", initial_value.is_some(), &["lin-kv", "txn-rw-register"][..]),
-            ("--total", total.is_some(), &["bank"]),
-            ("--accounts", accounts.is_some(), &["bank"]),
+        for (option, is_given, part) in [
+            ("--initial-value", initial_value.is_some(), Initial::Register),
+            ("--total", total.is_some(), Initial::Accounts),
+            ("--accounts", accounts.is_some(), Initial::Accounts),
         ] {
-            if is_given && !supported.contains(&workload) {
-                let supported = supported.join(" or ");
-                return Err(invalid(format!(
-                    "{option} has no effect on {workload}: expected -w {supported}"
-                )));
+            let takes_part = |workload: &dyn Workload| properties(workload).initial == Some(part);
+            if is_given && !takes_part(workload) {
+                let supported: Vec<_> =
+                    ALL.into_iter().filter(|own| takes_part(*own)).map(Workload::name).collect();
+                let (name, supported) = (workload.name(), supported.join(" or "));
+                return Err(invalid(format!("{option} has no effect on {name}: expected -w {supported}")));
             }
         }
         Ok(InitialState { register: initial_value, total, accounts })
@@ -133,7 +134,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 fn settings(args: &CheckArgs) -> io::Result<Settings> {
     Ok(Settings {
         transactions: TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() },
-        initial: args.initial.state(args.workload.name())?,
+        initial: args.initial.state(args.workload)?,
         ..Settings::default()
     })
 }

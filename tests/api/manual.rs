@@ -40,30 +40,29 @@ fn answer(handler: HandlerFn, fields: &str) -> String {
     body.strip_suffix(",\"in_reply_to\":7,\"msg_id\":1}}\n").expect(body).to_owned()
 }
 
-    /// Checks that all requests and replies of a workload stay the same.
-    fn check(workload: &str, request: fn() -> HandlerFn, reply: fn() -> HandlerFn) {
-        let value = |text: &str| serde_json::from_str::<serde_json::Value>(&format!("{{{text}}}")).unwrap();
-        for rpc in by_name(workload).unwrap().rpcs() {
-            for (kind, fields, again) in
-                [(rpc.request, rpc.fields, request), (rpc.reply, rpc.reply_fields, reply)]
-            {
-                let member = |field: &Field| format!(",{:?}:{}", field.name, field.example);
-                let text = format!("\"type\":\"{kind}\"{}", fields.iter().map(member).collect::<String>());
-                assert_eq!(value(&answer(again(), &text)), value(&text), "{workload}");
-            }
+/// Checks that all requests and replies of a workload stay the same.
+fn check(workload: &str, request: fn() -> HandlerFn, reply: fn() -> HandlerFn) {
+    let value = |text: &str| serde_json::from_str::<serde_json::Value>(&format!("{{{text}}}")).unwrap();
+    for rpc in by_name(workload).unwrap().rpcs() {
+        for (kind, fields, again) in
+            [(rpc.request, rpc.fields, request), (rpc.reply, rpc.reply_fields, reply)]
+        {
+            let member = |field: &Field| format!(",{:?}:{}", field.name, field.example);
+            let text = format!("\"type\":\"{kind}\"{}", fields.iter().map(member).collect::<String>());
+            assert_eq!(value(&answer(again(), &text)), value(&text), "{workload}");
         }
     }
+}
 
-    #[test]
-    fn types_fit_the_messages_of_the_workbench() {
-        use messages::{broadcast, counter, echo, g_set, kafka, lin_kv, unique_ids};
-        check("echo", || again!(echo::Request<'_>), || again!(echo::Reply<'_>));
-        check("unique-ids", || again!(unique_ids::Request), || again!(unique_ids::Reply));
-        check("broadcast", || again!(broadcast::Request), || again!(broadcast::Reply));
-        check("g-set", || again!(g_set::Request), || again!(g_set::Reply));
-        check("g-counter", || again!(counter::Request), || again!(counter::Reply));
-        check("pn-counter", || again!(counter::Request), || again!(counter::Reply));
-        check("lin-kv", || again!(lin_kv::Request), || again!(lin_kv::Reply));
-        check("kafka", || again!(kafka::Request<'_>), || again!(kafka::Reply));
-    }
-
+#[test]
+fn types_fit_the_messages_of_the_workbench() {
+    use messages::{broadcast, counter, echo, g_set, kafka, lin_kv, unique_ids};
+    check("echo", || again!(echo::Request<'_>), || again!(echo::Reply<'_>));
+    check("unique-ids", || again!(unique_ids::Request), || again!(unique_ids::Reply));
+    check("broadcast", || again!(broadcast::Request), || again!(broadcast::Reply));
+    check("g-set", || again!(g_set::Request), || again!(g_set::Reply));
+    check("g-counter", || again!(counter::Request), || again!(counter::Reply));
+    check("pn-counter", || again!(counter::Request), || again!(counter::Reply));
+    check("lin-kv", || again!(lin_kv::Request), || again!(lin_kv::Reply));
+    check("kafka", || again!(kafka::Request<'_>), || again!(kafka::Reply));
+}

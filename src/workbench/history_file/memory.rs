@@ -4,7 +4,7 @@
 
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Names, Operation, Outcome};
-use crate::workbench::workload::Workload;
+use crate::workbench::workload::{Workload, properties};
 
 /// Bytes for an operation without its values: the operation, its two events, and its entries in the tables of a checker.
 const OPERATION_BYTES: usize = 600;
@@ -26,8 +26,7 @@ pub(super) struct Memory {
 
 impl Memory {
     pub(super) fn new(workload: &dyn Workload) -> Self {
-        // The checker of `kafka` copies the messages of each poll.
-        let value_percent = if workload.name() == "kafka" { 200 } else { 150 };
+        let value_percent = if properties(workload).copies_results { 200 } else { 150 };
         Self { value_percent, history_bytes: 0, longest_record: 0, names: 0 }
     }
 

@@ -6,7 +6,7 @@ use super::error::InvalidEvent;
 use super::event::whole_number;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Names, Operation};
-use crate::workbench::workload::Workload;
+use crate::workbench::workload::{Form, Workload, properties};
 
 /// A value, with the key of its set or counter if a file has several sets or counters.
 pub(super) type Keyed<T> = (Option<i64>, T);
@@ -52,7 +52,7 @@ impl Step {
             "decrement" | "decr" | "dec" => Self::Decrement,
             _ => return None,
         };
-        matches!(Form::of(workload), Form::Object { has_elements: false }).then_some(step)
+        matches!(properties(workload).form, Form::Object { has_elements: false }).then_some(step)
     }
 
     /// Converts an amount to the added number. Without an amount, the counter changes by 1. Other values stay as they are.
@@ -84,7 +84,7 @@ pub(super) fn with_key(
         return value;
     };
 
-    let is_missing = match Form::of(workload) {
+    let is_missing = match properties(workload).form {
         Form::Registers | Form::Object { .. } => value.as_text() == Some("") && !names.has(&value),
         Form::OwnWithKey => false,
         Form::Transactions | Form::Bank | Form::Own => return value,
@@ -99,7 +99,7 @@ pub(super) fn operation(
     value: Data,
     names: &mut Names,
 ) -> Result<Keyed<Operation>, InvalidEvent> {
-    if let Form::Object { .. } = Form::of(workload)
+    if let Form::Object { .. } = properties(workload).form
         && let Some((key, Data::Null)) = pair(&value)
     {
         return Ok((Some(number(&key, names)), Operation { f, value: Data::Null }));
@@ -154,40 +154,11 @@ pub(super) fn repeats_without_key(
     value: &Data,
     names: &mut Names,
 ) -> bool {
-    let (Form::Registers, Some(key)) = (Form::of(workload), request.value.item(0)) else { return false };
+    let (Form::Registers, Some(key)) = (properties(workload).form, request.value.item(0)) else {
+        return false;
+    };
     let keyed = Data::list([key.into_owned(), value.clone()]);
     operation(workload, request.f, keyed, names).is_ok_and(|(_, repeated)| repeated == *request)
-}
-
-/// The forms of values that a workload accepts in files.
-enum Form {
-    /// Registers with keys. A file can have one register without a key.
-    Registers,
-    Transactions,
-    /// One set or counter. A file can have several, each with a key.
-    Object {
-        has_elements: bool,
-    },
-    /// The balances of accounts.
-    Bank,
-    /// The workload's own form `[key, value]`. A file can have the key in a separate member.
-    OwnWithKey,
-    /// Only the workload's own form.
-    Own,
-}
-
-impl Form {
-    fn of(workload: &dyn Workload) -> Self {
-        match workload.name() {
-            "lin-kv" => Self::Registers,
-            "txn-list-append" | "txn-rw-register" => Self::Transactions,
-            "broadcast" | "g-set" | "set" => Self::Object { has_elements: true },
-            "g-counter" | "pn-counter" | "counter" => Self::Object { has_elements: false },
-            "bank" => Self::Bank,
-            "append" | "mutex" => Self::OwnWithKey,
-            _ => Self::Own,
-        }
-    }
 }
 
 /// Converts a value from another form to the workload's own form. Returns all possible interpretations.
@@ -199,7 +170,7 @@ fn interpretations(
     value: &Data,
     names: &mut Names,
 ) -> Vec<Keyed<Data>> {
-    match Form::of(workload) {
+    match properties(workload).form {
         Form::Registers => {
             let key = request.and_then(|request| request.value.item(0)).map_or(Data::Int(0), Cow::into_owned);
             let value = numbers(value, names);

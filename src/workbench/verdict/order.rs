@@ -2,24 +2,14 @@
 
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::Names;
-use crate::workbench::workload::Workload;
+use crate::workbench::workload::{Workload, properties};
 
 /// Returns the reason for the verdict unknown, if the check needs invocations that the file lacks.
 pub(super) fn missing(workload: &dyn Workload, settings: &Settings, names: &Names) -> Option<String> {
-    let line = names.unordered_line.filter(|_| needs_realtime_order(workload, settings))?;
+    let line = names.unordered_line.filter(|_| properties(workload).needs_realtime_order(settings))?;
     Some(format!(
         "the operation on line {line} has no invocation, so the order of the operations was not checked"
     ))
-}
-
-fn needs_realtime_order(workload: &dyn Workload, settings: &Settings) -> bool {
-    match workload.name() {
-        "echo" | "unique-ids" | "bank" | "kafka" | "g-counter" | "pn-counter" => false,
-        "txn-list-append" | "txn-rw-register" => {
-            settings.transactions.models.iter().any(|model| model.needs_realtime_order())
-        }
-        _ => true,
-    }
 }
 
 #[cfg(test)]

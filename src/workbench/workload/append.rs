@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::contract::{Detail, Finding, Generator, Workload};
 use super::lin_kv::STEPS_MAX;
+use super::properties::{Form, Properties};
 use super::rpc::Rpc;
 use super::untested::NoOperations;
 use crate::workbench::checker::Verdict;
@@ -22,6 +23,10 @@ impl Workload for Append {
 
     fn about(&self) -> &'static str {
         "Linearizable strings with get, put and append"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { form: Form::OwnWithKey, ..Properties::default() }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use fastrand::Rng;
 
 use super::contract::{CompletedTest, Finding, Generator, Workload};
+use super::properties::{Form, Initial, Order, Properties};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::{Integer, Map};
 use super::rpc::{Field, Rpc};
@@ -55,6 +56,15 @@ impl Workload for Bank {
 
     fn about(&self) -> &'static str {
         "Transfers between accounts; the sum of all balances never changes"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            order: Order::Ignored,
+            form: Form::Bank,
+            initial: Some(Initial::Accounts),
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::contract::{Fact, Finding, Generator, Workload};
 use super::growing_set;
+use super::properties::{Form, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Map, Text};
 use super::rpc::{Field, RequestBody, Rpc};
@@ -40,6 +41,14 @@ impl Workload for Broadcast {
 
     fn about(&self) -> &'static str {
         "Every message reaches every node"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            form: Form::Object { has_elements: true },
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -9,6 +9,7 @@ use serde_json::Value as Json;
 
 pub use super::client::{CallFailure, Client, Step};
 use super::plain_client::PlainClient;
+use super::properties::Properties;
 use super::rpc::{RequestBody, Rpc};
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
@@ -35,6 +36,12 @@ pub trait Workload: fmt::Debug + Send + Sync {
 
     /// A short description without a full stop.
     fn about(&self) -> &'static str;
+
+    /// The properties of a workload of this crate. Callers use `workload::properties`.
+    #[doc(hidden)]
+    fn properties(&self) -> Properties {
+        Properties::default()
+    }
 
     /// The workload's requests and responses.
     fn rpcs(&self) -> Vec<&'static Rpc>;

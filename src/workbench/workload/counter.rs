@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::contract::{Detail, Finding, Generator, Workload};
+use super::properties::{Form, Order, Properties};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::Integer;
 use super::rpc::{Field, Rpc};
@@ -42,7 +43,7 @@ pub struct PnCounter;
 pub struct CurrentCounter;
 
 macro_rules! workloads {
-    ($($counter:ident, $name:literal, $about:literal, $deltas:expr, $check:expr, $note:expr;)*) => {$(
+    ($($counter:ident, $name:literal, $about:literal, $properties:expr, $deltas:expr, $check:expr, $note:expr;)*) => {$(
         impl Workload for $counter {
             fn name(&self) -> &'static str {
                 $name
@@ -50,6 +51,10 @@ macro_rules! workloads {
 
             fn about(&self) -> &'static str {
                 $about
+            }
+
+            fn properties(&self) -> Properties {
+                $properties
             }
 
             fn rpcs(&self) -> Vec<&'static Rpc> {
@@ -89,9 +94,19 @@ macro_rules! workloads {
 }
 
 workloads! {
-    GCounter, "g-counter", "A counter that only grows", 0..5, check_final, unmarked_reads;
-    PnCounter, "pn-counter", "A counter that can also shrink", -5..5, check_final, unmarked_reads;
-    CurrentCounter, "counter", "A counter; each read returns the current value", -5..5, check_all, |_| None;
+    GCounter, "g-counter", "A counter that only grows", final_reads(), 0..5, check_final, unmarked_reads;
+    PnCounter, "pn-counter", "A counter that can also shrink", final_reads(), -5..5, check_final, unmarked_reads;
+    CurrentCounter, "counter", "A counter; each read returns the current value", all_reads(), -5..5, check_all, |_| None;
+}
+
+/// The properties of a counter whose checker looks at each read.
+fn all_reads() -> Properties {
+    Properties { form: Form::Object { has_elements: false }, ..Properties::default() }
+}
+
+/// The properties of Maelstrom's counters, whose checker looks only at the final reads.
+fn final_reads() -> Properties {
+    Properties { is_in_maelstrom: true, order: Order::Ignored, ..all_reads() }
 }
 
 /// Returns what was expected if the value of an operation is invalid.

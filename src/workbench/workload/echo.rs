@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
+use super::properties::{Order, Properties};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
 use crate::workbench::checker::{Verdict, echo};
@@ -29,6 +30,10 @@ impl Workload for Echo {
 
     fn about(&self) -> &'static str {
         "Nodes return the value of each request"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_in_maelstrom: true, order: Order::Ignored, ..Properties::default() }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::contract::{Finding, Generator, Workload};
 use super::growing_set;
+use super::properties::{Form, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List};
 use super::rpc::{Field, Rpc};
@@ -37,6 +38,14 @@ impl Workload for GSet {
 
     fn about(&self) -> &'static str {
         "A set that only grows"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            form: Form::Object { has_elements: true },
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

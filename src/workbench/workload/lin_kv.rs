@@ -10,6 +10,7 @@ use super::contract::{
     UnknownCause, Workload,
 };
 use super::pictures;
+use super::properties::{Form, Initial, Properties};
 use super::rpc::Shape::{Integer, Nullable};
 use super::rpc::{Field, MalformedReply, Reply, RequestBody, Rpc};
 use crate::time::Duration;
@@ -58,6 +59,15 @@ impl Workload for LinKv {
 
     fn about(&self) -> &'static str {
         "Linearizable registers with read, write and compare-and-set"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            form: Form::Registers,
+            initial: Some(Initial::Register),
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::contract::{Client, Fact, Finding, Generator, Workload};
+use super::properties::{Form, Order, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, OneOf, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
@@ -41,6 +42,15 @@ impl Workload for ListAppend {
 
     fn about(&self) -> &'static str {
         "Transactions that read lists and append to them"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            order: Order::ByModels,
+            form: Form::Transactions,
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -37,6 +37,7 @@ mod mutex;
 mod object;
 mod pictures;
 mod plain_client;
+mod properties;
 pub mod queue;
 mod reads_and_writes;
 mod rpc;
@@ -50,6 +51,7 @@ pub use self::contract::{
     Step, Workload,
 };
 pub(crate) use self::contract::{CompletedTest, Foreign, UnknownCause};
+pub(crate) use self::properties::{Form, Initial, Properties};
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};
@@ -71,17 +73,26 @@ pub static ALL: [&dyn Workload; 13] = [
     &counter::CurrentCounter,
 ];
 
+/// The workloads that only `check` accepts.
+static UNTESTED: [&dyn Workload; 2] = [&mutex::Mutex, &append::Append];
+
 /// The workloads whose recorded histories can be checked: these, and those that have no tests.
 pub(crate) fn checkable(tested: &[&'static dyn Workload]) -> Vec<&'static dyn Workload> {
-    [tested, &[&mutex::Mutex, &append::Append]].concat()
+    [tested, &UNTESTED].concat()
+}
+
+/// Returns the properties of a workload.
+///
+/// A workload of another crate cannot state any. If it has the name of one of this crate, it has the same properties.
+pub(crate) fn properties(workload: &dyn Workload) -> Properties {
+    let name = workload.name();
+    let own = by_name(name).or_else(|| UNTESTED.into_iter().find(|own| own.name() == name));
+    own.unwrap_or(workload).properties()
 }
 
 /// Whether Maelstrom has a workload with this name.
 pub(crate) fn is_in_maelstrom(name: &str) -> bool {
-    ALL.iter()
-        .map(|workload| workload.name())
-        .take_while(|&own| own != bank::Bank.name())
-        .any(|own| own == name)
+    ALL.iter().any(|workload| workload.name() == name && workload.properties().is_in_maelstrom)
 }
 
 /// The workload with this name or alias.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::contract::{Detail, Finding, Generator, Workload};
 use super::lin_kv::STEPS_MAX;
+use super::properties::{Form, Properties};
 use super::rpc::Rpc;
 use super::untested::NoOperations;
 use crate::workbench::checker::Verdict;
@@ -23,6 +24,10 @@ impl Workload for Mutex {
 
     fn about(&self) -> &'static str {
         "A linearizable lock with acquire and release"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { form: Form::OwnWithKey, ..Properties::default() }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::contract::{Client, Fact, Finding, Generator, Workload};
+use super::properties::{Form, Initial, Order, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Shape::{Integer, List, Nullable, Tuple, Word};
 use super::rpc::{Field, Rpc, Shape};
@@ -43,6 +44,16 @@ impl Workload for RwRegister {
 
     fn about(&self) -> &'static str {
         "Transactions that read and write registers"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            order: Order::ByModels,
+            form: Form::Transactions,
+            initial: Some(Initial::Register),
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
+use super::properties::{Order, Properties};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
 use crate::workbench::checker::question::{QUESTIONS_MAX, Question};
@@ -27,6 +28,10 @@ impl Workload for UniqueIds {
 
     fn about(&self) -> &'static str {
         "Nodes generate ids that are globally unique"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties { is_in_maelstrom: true, order: Order::Ignored, ..Properties::default() }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {

@@ -11,8 +11,7 @@ use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, BodyHeader, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
-use crate::workbench::workload::Workload as _;
-use crate::workbench::workload::kafka::Kafka;
+use crate::workbench::workload::properties;
 use crate::workbench::world::World;
 
 /// A completed test whose journal has every message.
@@ -134,7 +133,7 @@ impl<'a> Evidence<'a> {
     }
 
     pub(super) fn number_pair(&self) -> NumberPair {
-        if self.world.workload().name() == Kafka.name() {
+        if properties(self.world.workload()).has_string_keys {
             NumberPair::OffsetAndMessage
         } else {
             NumberPair::KeyAndValue

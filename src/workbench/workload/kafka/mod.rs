@@ -35,6 +35,7 @@ use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
 use self::value::{assign, expected_form, keys_of};
 use super::contract::{Client, Detail, Finding, Foreign, Generator, Picture, UnknownCause, Workload};
+use super::properties::{Order, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
 use crate::time::Duration;
@@ -56,6 +57,16 @@ impl Workload for Kafka {
 
     fn about(&self) -> &'static str {
         "Append-only logs, which clients poll without gaps"
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            is_in_maelstrom: true,
+            order: Order::Ignored,
+            copies_results: true,
+            has_string_keys: true,
+            ..Properties::default()
+        }
     }
 
     fn rpcs(&self) -> Vec<&'static Rpc> {
