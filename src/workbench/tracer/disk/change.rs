@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// What a call is about to do. A `file` may be a link in `/proc`. The folder of a name has no symbolic links.
-pub(in crate::workbench::tracer) enum Change {
+pub(crate) enum Change {
     /// It writes these bytes, or the first of them. A synchronous write makes them durable.
     Write {
         file: PathBuf,

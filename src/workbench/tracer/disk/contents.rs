@@ -13,7 +13,7 @@ use std::time::SystemTime;
 use super::file::{PAGE_BYTES, page_numbers, visit_data};
 
 /// All bytes of any file.
-pub(in crate::workbench::tracer) const WHOLE_FILE: Range<u64> = 0..u64::MAX;
+pub(crate) const WHOLE_FILE: Range<u64> = 0..u64::MAX;
 
 /// The memory that an element of a collection needs, apart from the bytes of a page.
 const ELEMENT_BYTES: u64 = 64;

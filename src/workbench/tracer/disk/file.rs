@@ -12,7 +12,7 @@ use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 
 /// The unit in which Linux caches a file, and writes it to the disk.
-pub(in crate::workbench::tracer) const PAGE_BYTES: u64 = 4096;
+pub(crate) const PAGE_BYTES: u64 = 4096;
 
 /// Maximum bytes of one read.
 const CHUNK_BYTES: u64 = 16 * PAGE_BYTES;

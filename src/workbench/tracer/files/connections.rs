@@ -22,20 +22,20 @@ const ADDRESS_MAX: usize = 110;
 
 /// The sockets that a node has connected, or with which it has sent to an address.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Connections(VecDeque<Connection>);
+pub(crate) struct Connections(VecDeque<Connection>);
 
-pub(in crate::workbench::tracer) struct Connection {
+pub(crate) struct Connection {
     fd: i32,
     inode: u64,
-    pub(in crate::workbench::tracer) peer: Address,
+    pub(crate) peer: Address,
     /// `None` until the peer is [located](Connections::locate).
     is_outside: Option<bool>,
     /// Whether the node has tried to read from the socket.
-    pub(in crate::workbench::tracer) was_read: bool,
+    pub(crate) was_read: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum Address {
+pub(crate) enum Address {
     Internet(SocketAddr),
     /// The path of a Unix socket. An abstract name begins with `@`, as in `/proc/net/unix`.
     Unix(String),
@@ -43,7 +43,7 @@ pub(in crate::workbench::tracer) enum Address {
 
 impl Connections {
     /// Notes a traced call that names the peer of a socket, or reads from it.
-    pub(in crate::workbench::tracer) fn note_call(&mut self, tid: Pid, call: &Call, sockets: &Sockets) {
+    pub(crate) fn note_call(&mut self, tid: Pid, call: &Call, sockets: &Sockets) {
         let [socket, second, third, _, fifth, sixth] = call.args();
         let (address, length) = match call.number() {
             libc::SYS_connect => (second, third),
@@ -108,12 +108,12 @@ impl Connections {
     }
 
     /// The connections that leave the test. Some may be closed.
-    pub(in crate::workbench::tracer) fn outside(&self) -> impl Iterator<Item = &Connection> {
+    pub(crate) fn outside(&self) -> impl Iterator<Item = &Connection> {
         self.0.iter().filter(|connection| connection.is_outside == Some(true))
     }
 
     /// Returns the connection of a descriptor, if it leaves the test.
-    pub(in crate::workbench::tracer) fn find_outside(&self, tid: Pid, fd: i32) -> Option<&Connection> {
+    pub(crate) fn find_outside(&self, tid: Pid, fd: i32) -> Option<&Connection> {
         let inode = socket_inode(tid, fd)?;
         self.outside().find(|connection| connection.inode == inode)
     }
@@ -165,7 +165,7 @@ pub(super) struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    pub(in crate::workbench::tracer) fn read(processes: &BTreeSet<Pid>) -> Self {
+    pub(crate) fn read(processes: &BTreeSet<Pid>) -> Self {
         let inodes: BTreeSet<u64> = processes.iter().flat_map(|&process| socket_inodes(process)).collect();
         let namespace = |process: Pid| (fs::read_link(format!("/proc/{process}/ns/net")).ok(), process);
         let namespaces = processes.iter().copied().map(namespace).collect::<BTreeMap<_, _>>();
@@ -176,7 +176,7 @@ impl OwnAddresses {
         Self { tables, ports, names: paths.iter().map(|path| last_component(path).to_owned()).collect() }
     }
 
-    pub(in crate::workbench::tracer) fn contains(&self, address: &Address) -> bool {
+    pub(crate) fn contains(&self, address: &Address) -> bool {
         match address {
             Address::Internet(address) => self.ports.contains(&address.port()),
             Address::Unix(path) => self.names.contains(last_component(path)),
@@ -196,7 +196,7 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
 }
 
 /// Whether a program of the machine has a UDP socket that covers an address.
-pub(in crate::workbench::tracer) fn has_udp_socket(address: SocketAddr) -> bool {
+pub(crate) fn has_udp_socket(address: SocketAddr) -> bool {
     let covers = |local: &str| {
         parse_port(local) == Some(address.port())
             && parse_ip(local).is_some_and(|ip| ip == address.ip() || ip.is_unspecified())

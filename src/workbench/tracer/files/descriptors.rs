@@ -16,28 +16,28 @@ use crate::workbench::tracer::ptrace::procfs::{file_name, is_nonblocking};
 const PER_NODE: u64 = 32;
 
 /// Maximum descriptors that the tracer polls in place of a thread.
-pub(in crate::workbench::tracer) const WATCHED_MAX: usize = 4;
+pub(crate) const WATCHED_MAX: usize = 4;
 
 /// The major and minor numbers of `/dev/random` and `/dev/urandom`.
 const RANDOM_DEVICES: [(u32, u32); 2] = [(1, 8), (1, 9)];
 
 /// The major number of `/dev/null`, `/dev/zero` and other devices that never block.
-pub(in crate::workbench::tracer) const MEMORY_DEVICES: u32 = 1;
+pub(crate) const MEMORY_DEVICES: u32 = 1;
 
 /// See the [module](self). It uses copies of the descriptors if the system allows it, because `/proc` is slower.
-pub(in crate::workbench::tracer) struct Descriptors {
+pub(crate) struct Descriptors {
     stdin_inode: u64,
     /// The process whose descriptor was copied last.
     pidfd: Option<(Pid, OwnedFd)>,
     /// `false` if the system refuses copies, or the limit of open files is low.
     may_copy: bool,
     /// Whether the node has a `signalfd`, whose state depends on the thread that polls.
-    pub(in crate::workbench::tracer) has_signalfd: bool,
+    pub(crate) has_signalfd: bool,
 }
 
 /// What a descriptor refers to.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum File {
+pub(crate) enum File {
     Stdin {
         is_nonblocking: bool,
     },
@@ -58,7 +58,7 @@ pub(in crate::workbench::tracer) enum File {
 
 /// A file whose contents the tracer makes up.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum MadeUp {
+pub(crate) enum MadeUp {
     /// A device with random bytes.
     Random,
     /// The file in `/proc` that has another UUID at each read.
@@ -71,7 +71,7 @@ pub(in crate::workbench::tracer) enum MadeUp {
 
 /// What can end the wait of a blocked call. It saves repetitions of the call that could not succeed.
 #[derive(Default)]
-pub(in crate::workbench::tracer) enum Watch {
+pub(crate) enum Watch {
     #[default]
     Anything,
     /// A signal, also the one for the exit of a child.
@@ -82,7 +82,7 @@ pub(in crate::workbench::tracer) enum Watch {
 
 impl Watch {
     /// Whether the call may succeed without a signal, which wakes its thread in any case. This check consumes no event.
-    pub(in crate::workbench::tracer) fn may_succeed(&self) -> bool {
+    pub(crate) fn may_succeed(&self) -> bool {
         match self {
             Self::Anything => true,
             Self::Signal => false,
@@ -91,7 +91,7 @@ impl Watch {
     }
 
     /// Returns the present events of each watched descriptor, if they are known.
-    pub(in crate::workbench::tracer) fn poll(&self) -> Option<SmallVec<[PollFlags; WATCHED_MAX]>> {
+    pub(crate) fn poll(&self) -> Option<SmallVec<[PollFlags; WATCHED_MAX]>> {
         let Self::Events(events) = self else { return None };
         let mut fds: SmallVec<[_; WATCHED_MAX]> =
             events.iter().map(|(fd, flags)| PollFd::new(fd, *flags)).collect();
@@ -101,13 +101,13 @@ impl Watch {
 }
 
 impl Descriptors {
-    pub(in crate::workbench::tracer) fn new(stdin_inode: u64, node_number: u64) -> Self {
+    pub(crate) fn new(stdin_inode: u64, node_number: u64) -> Self {
         let may_copy = getrlimit(Resource::Nofile).current.is_none_or(|limit| node_number < limit / PER_NODE);
         Self { stdin_inode, pidfd: None, may_copy, has_signalfd: false }
     }
 
     /// Returns what a descriptor of a thread refers to.
-    pub(in crate::workbench::tracer) fn file(&mut self, process: Pid, tid: Pid, fd: i32) -> File {
+    pub(crate) fn file(&mut self, process: Pid, tid: Pid, fd: i32) -> File {
         let copy = self.copy(process, fd);
         let status = match &copy {
             Some(copy) => fstat(copy),
@@ -144,7 +144,7 @@ impl Descriptors {
     }
 
     /// Whether a terminal is known to have no room for output.
-    pub(in crate::workbench::tracer) fn is_full(&mut self, process: Pid, tid: Pid, fd: i32) -> bool {
+    pub(crate) fn is_full(&mut self, process: Pid, tid: Pid, fd: i32) -> bool {
         let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let reopen = || open(format!("/proc/{tid}/fd/{fd}"), flags, Mode::empty()).ok();
         self.copy(process, fd).or_else(reopen).is_some_and(|terminal| {
@@ -153,7 +153,7 @@ impl Descriptors {
     }
 
     /// Returns a watch for events of descriptors of a process.
-    pub(in crate::workbench::tracer) fn watch(&mut self, process: Pid, events: &[(i32, PollFlags)]) -> Watch {
+    pub(crate) fn watch(&mut self, process: Pid, events: &[(i32, PollFlags)]) -> Watch {
         if self.has_signalfd || events.len() > WATCHED_MAX {
             return Watch::Anything;
         }
@@ -162,7 +162,7 @@ impl Descriptors {
     }
 
     /// Makes a `timerfd` readable. Returns `false` if only its process can do that.
-    pub(in crate::workbench::tracer) fn expire_timerfd(&mut self, process: Pid, fd: i32) -> bool {
+    pub(crate) fn expire_timerfd(&mut self, process: Pid, fd: i32) -> bool {
         // A copy also fails if the first thread of the process has exited.
         let Some(timer) = self.copy(process, fd) else { return false };
 

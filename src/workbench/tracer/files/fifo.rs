@@ -17,14 +17,14 @@ use crate::workbench::tracer::ptrace::memory;
 
 /// The ends of a FIFO that the tracer keeps open while a thread waits in `open`.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct FifoEnds {
+pub(crate) struct FifoEnds {
     reader: Option<OwnedFd>,
     writer: Option<OwnedFd>,
 }
 
 impl FifoEnds {
     /// Handles a call that would block. Returns whether it opens a FIFO, and succeeds if it is repeated at once.
-    pub(in crate::workbench::tracer) fn stand_in(&mut self, tid: Pid, call: &Call) -> bool {
+    pub(crate) fn stand_in(&mut self, tid: Pid, call: &Call) -> bool {
         let Some((path, flags)) = opened_fifo(tid, call) else { return false };
         let open_end = |access| open(&path, access | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()).ok();
 
@@ -47,7 +47,7 @@ impl FifoEnds {
         false
     }
 
-    pub(in crate::workbench::tracer) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         *self = Self::default();
     }
 }

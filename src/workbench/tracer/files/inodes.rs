@@ -9,7 +9,7 @@ const COUNT_BITS: u32 = 24;
 const KNOWN_MAX: usize = 1 << 16;
 
 #[derive(Clone, Default)]
-pub(in crate::workbench::tracer) struct PipeInodes {
+pub(crate) struct PipeInodes {
     /// For each real inode, how many pipes the node had examined before it.
     known: HashMap<u64, u64>,
     count: u64,
@@ -17,7 +17,7 @@ pub(in crate::workbench::tracer) struct PipeInodes {
 
 impl PipeInodes {
     /// Returns the number of a pipe in the node with this process id.
-    pub(in crate::workbench::tracer) fn visible(&mut self, real: u64, process: u32) -> u64 {
+    pub(crate) fn visible(&mut self, real: u64, process: u32) -> u64 {
         if !self.known.contains_key(&real) {
             if self.known.len() == KNOWN_MAX {
                 self.known.clear();
@@ -29,7 +29,7 @@ impl PipeInodes {
     }
 
     /// Returns the numbers for a copy, given pairs of an old and a new real inode.
-    pub(in crate::workbench::tracer) fn renamed(&self, pairs: &[(u64, u64)]) -> Self {
+    pub(crate) fn renamed(&self, pairs: &[(u64, u64)]) -> Self {
         let known = pairs.iter().filter_map(|(old, new)| Some((*new, *self.known.get(old)?))).collect();
         Self { known, count: self.count }
     }

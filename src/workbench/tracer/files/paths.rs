@@ -19,7 +19,7 @@ const OWN_PATHS: [(&str, &str); 5] = [
 ];
 
 /// Reads a path of less than `LIMIT` bytes.
-pub(in crate::workbench::tracer) fn read<const LIMIT: usize>(tid: Pid, addr: u64) -> Option<Vec<u8>> {
+pub(crate) fn read<const LIMIT: usize>(tid: Pid, addr: u64) -> Option<Vec<u8>> {
     let mut bytes = [0; LIMIT];
     let readable = memory::read(tid, addr, &mut bytes);
     let length = memchr::memchr(0, &bytes[..readable])?;
@@ -27,7 +27,7 @@ pub(in crate::workbench::tracer) fn read<const LIMIT: usize>(tid: Pid, addr: u64
 }
 
 /// The path by which the tracer reaches an open file of a thread.
-pub(in crate::workbench::tracer) fn of_descriptor(tid: Pid, fd: i32) -> PathBuf {
+pub(crate) fn of_descriptor(tid: Pid, fd: i32) -> PathBuf {
     match fd {
         libc::AT_FDCWD => format!("/proc/{tid}/cwd").into(),
         _ => format!("/proc/{tid}/fd/{fd}").into(),
@@ -35,7 +35,7 @@ pub(in crate::workbench::tracer) fn of_descriptor(tid: Pid, fd: i32) -> PathBuf 
 }
 
 /// The path by which the tracer reaches a file that a thread names relative to a folder. Null names the descriptor.
-pub(in crate::workbench::tracer) fn resolve(tid: Pid, folder: i32, addr: u64) -> PathBuf {
+pub(crate) fn resolve(tid: Pid, folder: i32, addr: u64) -> PathBuf {
     let Some(path) = read::<{ libc::PATH_MAX as usize }>(tid, addr).filter(|path| !path.is_empty()) else {
         return of_descriptor(tid, folder);
     };
@@ -43,7 +43,7 @@ pub(in crate::workbench::tracer) fn resolve(tid: Pid, folder: i32, addr: u64) ->
 }
 
 /// The same for a path that the tracer has.
-pub(in crate::workbench::tracer) fn of_thread(tid: Pid, folder: i32, path: &Path) -> PathBuf {
+pub(crate) fn of_thread(tid: Pid, folder: i32, path: &Path) -> PathBuf {
     let own = OWN_PATHS.iter().find_map(|(prefix, place)| Some((place, path.strip_prefix(prefix).ok()?)));
     match own {
         Some((place, rest)) => {
@@ -54,7 +54,7 @@ pub(in crate::workbench::tracer) fn of_thread(tid: Pid, folder: i32, path: &Path
 }
 
 /// Replaces the ids in `/proc/ID/…` and `/proc/…/task/ID/…`.
-pub(in crate::workbench::tracer) fn replace_ids(path: &str, replace: impl Fn(i32) -> i32) -> String {
+pub(crate) fn replace_ids(path: &str, replace: impl Fn(i32) -> i32) -> String {
     /// The index of the first id among the names, after `""` and `"proc"`.
     const PROCESS: usize = 2;
 

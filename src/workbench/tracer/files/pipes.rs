@@ -29,11 +29,11 @@ pub(crate) struct Pipes {
     /// Whether the node's stdout is closed.
     pub(crate) is_closed: bool,
     /// Whether the pipes may have more output.
-    pub(in crate::workbench::tracer) has_output: bool,
+    pub(crate) has_output: bool,
 }
 
 /// What a node has written and the driver has not taken.
-pub(in crate::workbench::tracer) struct Output {
+pub(crate) struct Output {
     out: Vec<u8>,
     err: Vec<u8>,
     marks: Vec<Mark>,
@@ -48,17 +48,13 @@ struct Mark {
 
 impl Pipes {
     /// Takes the pipes of a process, and makes the tracer's ends non-blocking.
-    pub(in crate::workbench::tracer) fn take(child: &mut Child) -> io::Result<Self> {
+    pub(crate) fn take(child: &mut Child) -> io::Result<Self> {
         let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
         let ((stdin, stdout), stderr) = pipes.expect("the process is started with pipes");
         Self::new(stdin, stdout, stderr)
     }
 
-    pub(in crate::workbench::tracer) fn new(
-        stdin: ChildStdin,
-        stdout: ChildStdout,
-        stderr: ChildStderr,
-    ) -> io::Result<Self> {
+    pub(crate) fn new(stdin: ChildStdin, stdout: ChildStdout, stderr: ChildStderr) -> io::Result<Self> {
         Ok(Self {
             stdin: nonblocking(stdin)?,
             stdout: nonblocking(stdout)?,
@@ -71,28 +67,28 @@ impl Pipes {
         })
     }
 
-    pub(in crate::workbench::tracer) fn stdin_inode(&self) -> io::Result<u64> {
+    pub(crate) fn stdin_inode(&self) -> io::Result<u64> {
         Ok(fstat(&self.stdin)?.st_ino)
     }
 
     /// The inodes of stdin, stdout and stderr.
-    pub(in crate::workbench::tracer) fn inodes(&self) -> io::Result<[u64; 3]> {
+    pub(crate) fn inodes(&self) -> io::Result<[u64; 3]> {
         Ok([self.stdin_inode()?, fstat(&self.stdout)?.st_ino, fstat(&self.stderr)?.st_ino])
     }
 
-    pub(in crate::workbench::tracer) fn output(&self) -> Output {
+    pub(crate) fn output(&self) -> Output {
         Output { out: self.out.clone(), err: self.err.clone(), marks: self.marks.clone() }
     }
 
     /// Begins new pipes with the output of another node.
-    pub(in crate::workbench::tracer) fn begin_with(&mut self, output: &Output) {
+    pub(crate) fn begin_with(&mut self, output: &Output) {
         self.out.clone_from(&output.out);
         self.err.clone_from(&output.err);
         self.marks.clone_from(&output.marks);
     }
 
     /// Writes as many bytes to the node's stdin as fit. Returns the number of written bytes.
-    pub(in crate::workbench::tracer) fn write(&mut self, bytes: &[u8]) -> usize {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> usize {
         match self.stdin.write(bytes) {
             Ok(count) => count,
             // The node has closed its stdin.
@@ -107,7 +103,7 @@ impl Pipes {
     }
 
     /// Notes that the node is about to write to stderr.
-    pub(in crate::workbench::tracer) fn mark(&mut self) {
+    pub(crate) fn mark(&mut self) {
         let out = self.out.len() + unread(&self.stdout);
         if out > self.marks.last().map_or(0, |mark| mark.out) {
             self.marks.push(Mark { out, err: self.err.len() + unread(&self.stderr) });
@@ -134,7 +130,7 @@ impl Pipes {
     }
 
     /// Reads the node's stdout and stderr. Returns the number of new bytes.
-    pub(in crate::workbench::tracer) fn drain(&mut self) -> usize {
+    pub(crate) fn drain(&mut self) -> usize {
         let before = self.out.len() + self.err.len();
         self.is_closed |= read_pipe(&self.stdout, &mut self.out);
         read_pipe(&self.stderr, &mut self.err);

@@ -20,7 +20,7 @@ const BUILD_FOLDERS: &[&str] =
 const BUILD_EXTENSIONS: &[&str] = &["o", "a", "d", "hi", "class", "jar", "beam", "dll"];
 
 /// See the [module](self).
-pub(in crate::workbench::tracer) struct FileTimes {
+pub(crate) struct FileTimes {
     /// The real time at which the node has started, in seconds and nanoseconds. It has not changed an older file.
     started: (i64, i64),
     /// The node's data folder.
@@ -31,14 +31,14 @@ pub(in crate::workbench::tracer) struct FileTimes {
 
 /// Whether the node may still build its program.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum Phase {
+pub(crate) enum Phase {
     /// The results of a build keep the real time. With an earlier time than their sources, they are built again.
     Start,
     Run,
 }
 
 impl FileTimes {
-    pub(in crate::workbench::tracer) fn new(command: &Command) -> Self {
+    pub(crate) fn new(command: &Command) -> Self {
         let now = clock_gettime(ClockId::RealtimeCoarse);
         let data = command.get_envs().find_map(|(name, value)| value.filter(|_| name == "MESSENGER_DATA"));
         Self {
@@ -49,7 +49,7 @@ impl FileTimes {
     }
 
     /// Sets those times of a file or folder to `now` that the kernel has set. Returns whether there are any.
-    pub(in crate::workbench::tracer) fn correct(&self, path: &Path, now: u64, phase: Phase) -> bool {
+    pub(crate) fn correct(&self, path: &Path, now: u64, phase: Phase) -> bool {
         let Ok(file) = fs::metadata(path) else { return false };
         let changed = (file.ctime(), file.ctime_nsec());
         let is_modified = changed >= self.started && changed == (file.mtime(), file.mtime_nsec());

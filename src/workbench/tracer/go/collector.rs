@@ -18,7 +18,7 @@ const SEMAPHORE: &str = "runtime.worldsema";
 const FILE_BYTES_MAX: u64 = 512 * 1024 * 1024;
 
 /// Returns the address of the semaphore in a Go program that starts at `entry`. A stripped program has no symbol for it.
-pub(in crate::workbench::tracer) fn find_semaphore(process: Pid, entry: u64) -> Option<u64> {
+pub(crate) fn find_semaphore(process: Pid, entry: u64) -> Option<u64> {
     // The distance from the entry is the same wherever the program is loaded.
     static DISTANCES: Examiner<Option<u64>> = Examiner::new(FILE_BYTES_MAX, |file| {
         let elf = ElfFile64::<LittleEndian>::parse(file).ok()?;
@@ -29,13 +29,13 @@ pub(in crate::workbench::tracer) fn find_semaphore(process: Pid, entry: u64) -> 
 
 impl Node {
     /// Whether the process of a stopped thread holds the [`SEMAPHORE`].
-    pub(in crate::workbench::tracer) fn holds_world_semaphore(&self, index: usize) -> bool {
+    pub(crate) fn holds_world_semaphore(&self, index: usize) -> bool {
         let Thread { tid, go_semaphore, .. } = self.threads[index];
         go_semaphore.is_some_and(|semaphore| memory::read_u32(tid, semaphore) == 0)
     }
 
     /// Ends the stalls in the process of a stopped thread, if it holds the [`SEMAPHORE`].
-    pub(in crate::workbench::tracer) fn end_stalls_for_collection(&mut self, index: usize) {
+    pub(crate) fn end_stalls_for_collection(&mut self, index: usize) {
         let process = self.threads[index].process;
         // A thread without a deadline is held for a crash.
         let is_stalled = |thread: &Thread| {

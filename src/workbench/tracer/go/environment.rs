@@ -34,18 +34,18 @@ const FILLER: &[u8] = b".=";
 
 /// An entry of the environment: `NAME=value`.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct Variable<'a> {
-    pub(in crate::workbench::tracer) addr: u64,
-    pub(in crate::workbench::tracer) text: &'a [u8],
+pub(crate) struct Variable<'a> {
+    pub(crate) addr: u64,
+    pub(crate) text: &'a [u8],
 }
 
 /// A padded environment.
-pub(in crate::workbench::tracer) struct Padded {
+pub(crate) struct Padded {
     /// The address of each entry.
-    pub(in crate::workbench::tracer) environment: Vec<u64>,
+    pub(crate) environment: Vec<u64>,
     /// The new entries, and the address for them.
-    pub(in crate::workbench::tracer) strings: Vec<u8>,
-    pub(in crate::workbench::tracer) addr: u64,
+    pub(crate) strings: Vec<u8>,
+    pub(crate) addr: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -92,10 +92,7 @@ impl Fillers {
 }
 
 /// Pads an environment with strings that end at the address `end`.
-pub(in crate::workbench::tracer) fn pad<'a>(
-    variables: impl Iterator<Item = Variable<'a>>,
-    end: u64,
-) -> Padded {
+pub(crate) fn pad<'a>(variables: impl Iterator<Item = Variable<'a>>, end: u64) -> Padded {
     let mut strings = Strings { addr: end, reversed: Vec::new() };
     let fillers = Fillers::new(&mut strings);
     let entries = with_fixed_names(variables, &mut strings);

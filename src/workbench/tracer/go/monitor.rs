@@ -15,7 +15,7 @@ use crate::workbench::tracer::threads::thread::{State, Thread, Wait};
 const FIRST_SLEEP: u64 = 20_000;
 
 /// Minimum sleep of the monitor, and its delay after a wake-up, in nanoseconds.
-pub(in crate::workbench::tracer) const DELAY: u64 = 1_000_000;
+pub(crate) const DELAY: u64 = 1_000_000;
 
 /// Additional delay of a monitor without work, in nanoseconds.
 const IDLE_DELAY: u64 = 1_000_000_000;
@@ -27,7 +27,7 @@ const STALL_DELAY: u64 = 9 * DELAY;
 
 impl Node {
     /// Marks a thread that is about to sleep for `length` nanoseconds, if it is the monitor.
-    pub(in crate::workbench::tracer) fn detect_monitor(&mut self, index: usize, length: u64) {
+    pub(crate) fn detect_monitor(&mut self, index: usize, length: u64) {
         let Thread { process, is_go, .. } = self.threads[index];
         if !is_go || length != FIRST_SLEEP {
             return;
@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// The time at which the wait of a held thread ends, in nanoseconds.
-    pub(in crate::workbench::tracer) fn due(&self, thread: &Thread) -> u64 {
+    pub(crate) fn due(&self, thread: &Thread) -> u64 {
         let is_stalled = |other: &Thread| {
             other.process == thread.process && matches!(other.state, State::Held(Wait::Stall))
         };
@@ -73,7 +73,7 @@ impl Node {
     }
 
     /// Notes that a thread blocks in a read of stdin, where it keeps its processor.
-    pub(in crate::workbench::tracer) fn note_reader(&mut self) {
+    pub(crate) fn note_reader(&mut self) {
         if self.go.has_woken {
             // Go wakes a thread only if there is a processor for it.
             self.go.has_spare_processor = true;

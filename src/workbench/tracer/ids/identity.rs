@@ -23,7 +23,7 @@ impl Node {
     /// Returns the real id for an id of a process or thread, or for the negated id of a group.
     ///
     /// An id that stands for nothing stays, and the kernel reports the error.
-    pub(in crate::workbench::tracer) fn real_id(&self, id: i32) -> i32 {
+    pub(crate) fn real_id(&self, id: i32) -> i32 {
         match self.ids.owner(id.saturating_abs()) {
             // The owner has ended, and a call with its real id would reach an unrelated process.
             Some(Owner::Traced(real)) if self.find(real).is_none() && is_reused(real) => id,
@@ -33,23 +33,23 @@ impl Node {
     }
 
     /// [`real_id`](Self::real_id) for an argument.
-    pub(in crate::workbench::tracer) fn real_arg(&self, id: u64) -> u64 {
+    pub(crate) fn real_arg(&self, id: u64) -> u64 {
         to_arg(self.real_id(int(id)))
     }
 
     /// Translates the result of a call that returns an id.
-    pub(in crate::workbench::tracer) fn visible_result(&self, result: i64) -> i64 {
+    pub(crate) fn visible_result(&self, result: i64) -> i64 {
         self.ids.visible(result as i32).into()
     }
 
     /// Translates an id that the kernel has written to memory.
-    pub(in crate::workbench::tracer) fn show_id(&self, tid: Pid, addr: u64) {
+    pub(crate) fn show_id(&self, tid: Pid, addr: u64) {
         let real = memory::read_u32(tid, addr).cast_signed();
         memory::write(tid, addr, &self.ids.visible(real).to_ne_bytes());
     }
 
     /// Translates the sender in a `siginfo_t` that the kernel has written to memory.
-    pub(in crate::workbench::tracer) fn show_sender(&self, tid: Pid, info: u64) {
+    pub(crate) fn show_sender(&self, tid: Pid, info: u64) {
         let [signal, code] = [0, SI_CODE].map(|offset| memory::read_u32(tid, info + offset).cast_signed());
         if has_sender(signal, code) {
             self.show_id(tid, info + SI_PID);
@@ -57,7 +57,7 @@ impl Node {
     }
 
     /// Moves a thread that has started a process to the exit of its call, and translates the result.
-    pub(in crate::workbench::tracer) fn show_child(&mut self, index: usize) -> io::Result<()> {
+    pub(crate) fn show_child(&mut self, index: usize) -> io::Result<()> {
         let tid = self.threads[index].tid;
         run_to_edge(tid)?;
         let exit = Call::read(tid)?;
@@ -66,7 +66,7 @@ impl Node {
     }
 
     /// Lets a thread receive the signal at which it is stopped, and translates the sender that a handler gets.
-    pub(in crate::workbench::tracer) fn deliver(&mut self, index: usize, signal: Signal) -> io::Result<()> {
+    pub(crate) fn deliver(&mut self, index: usize, signal: Signal) -> io::Result<()> {
         let tid = self.threads[index].tid;
         let info = ptrace::getsiginfo(tid)?;
         // Go preempts goroutines by this signal, and does not look at the sender.
@@ -98,7 +98,7 @@ impl Node {
 }
 
 /// Whether the information of a signal with this `si_code` contains the id of a process.
-pub(in crate::workbench::tracer) const fn has_sender(signal: i32, code: i32) -> bool {
+pub(crate) const fn has_sender(signal: i32, code: i32) -> bool {
     // The positive codes of `SIGCHLD` are `CLD_EXITED` and the like, with the id of the child.
     matches!(code, libc::SI_USER | libc::SI_QUEUE | libc::SI_TKILL | libc::SI_MESGQ)
         || (signal == libc::SIGCHLD && code > 0)

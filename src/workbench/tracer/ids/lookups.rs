@@ -23,7 +23,7 @@ static FILTER: LazyLock<Vec<[u8; 8]>> = LazyLock::new(lookup_filter);
 
 impl Node {
     /// Gives the filter to a thread at the entry of a call, if it needs it. Returns whether it has made calls for this.
-    pub(in crate::workbench::tracer) fn trace_lookups(&mut self, index: usize) -> bool {
+    pub(crate) fn trace_lookups(&mut self, index: usize) -> bool {
         let thread = &mut self.threads[index];
         let call = thread.call();
         if table::find(&call).returns_own_id {

@@ -16,7 +16,7 @@ use crate::workbench::tracer::time::vdso::{ClockPage, map_clock_page};
 
 impl Node {
     /// Resets the state of a process for its new program, and gives the program seeded random bytes and a clock page.
-    pub(in crate::workbench::tracer) fn begin_program(&mut self, tid: Pid) -> io::Result<()> {
+    pub(crate) fn begin_program(&mut self, tid: Pid) -> io::Result<()> {
         let index = self.find(tid).expect("its first thread stays");
         let parent = self.threads[index].parent;
         self.threads[index] = Thread::new(tid, tid, parent);

@@ -5,16 +5,16 @@
 
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-pub(in crate::workbench::tracer) static SPAWNS: Spawns = Spawns::new();
+pub(crate) static SPAWNS: Spawns = Spawns::new();
 
-pub(in crate::workbench::tracer) struct Spawns {
+pub(crate) struct Spawns {
     /// Whether a test has used a socket. Until then, starts need not wait for each other.
     has_sockets: RwLock<bool>,
 }
 
 /// The guard of a start.
 #[expect(dead_code, reason = "the guards are only dropped")]
-pub(in crate::workbench::tracer) enum Start<'a> {
+pub(crate) enum Start<'a> {
     Shared(RwLockReadGuard<'a, bool>),
     Alone(RwLockWriteGuard<'a, bool>),
 }
@@ -25,7 +25,7 @@ impl Spawns {
     }
 
     /// While the guard exists, no new process has a copy of a descriptor.
-    pub(in crate::workbench::tracer) fn exclude(&self) -> RwLockReadGuard<'_, bool> {
+    pub(crate) fn exclude(&self) -> RwLockReadGuard<'_, bool> {
         if !*self.read() {
             *self.write() = true;
         }
@@ -33,7 +33,7 @@ impl Spawns {
     }
 
     /// The guard has to exist until the new process runs its program.
-    pub(in crate::workbench::tracer) fn begin(&self) -> Start<'_> {
+    pub(crate) fn begin(&self) -> Start<'_> {
         let has_sockets = self.read();
         if !*has_sockets {
             return Start::Shared(has_sockets);

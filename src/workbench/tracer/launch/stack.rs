@@ -27,9 +27,9 @@ const BYTES_MAX: usize = 8 * 1024 * 1024;
 /// An entry of the auxiliary vector, in which the kernel passes values to a new program.
 #[derive(Clone, Copy)]
 pub(super) struct AuxiliaryEntry {
-    pub(in crate::workbench::tracer) addr: u64,
-    pub(in crate::workbench::tracer) kind: u64,
-    pub(in crate::workbench::tracer) value: u64,
+    pub(crate) addr: u64,
+    pub(crate) kind: u64,
+    pub(crate) value: u64,
 }
 
 /// A copy of the stack of a program that has not run yet.
@@ -43,7 +43,7 @@ pub(super) struct Stack {
 }
 
 impl Stack {
-    pub(in crate::workbench::tracer) fn read(tid: Pid) -> io::Result<Self> {
+    pub(crate) fn read(tid: Pid) -> io::Result<Self> {
         let addr = Call::read(tid)?.stack();
         let bytes = read_to_end(tid, addr);
 

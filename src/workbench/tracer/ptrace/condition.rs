@@ -7,7 +7,7 @@ use crate::workbench::tracer::ids::REAL_MAX;
 
 /// A condition for the `int` argument with index `arg`.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum Condition {
+pub(crate) enum Condition {
     Always,
     /// The argument is a virtual id, or negative.
     IsVirtual {

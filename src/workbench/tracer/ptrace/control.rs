@@ -10,21 +10,21 @@ use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::threads::thread::{ExitStop, Position, Thread};
 
 /// The result of an interrupted call that the kernel repeats, unless the signal has a handler without `SA_RESTART`.
-pub(in crate::workbench::tracer) const ERESTARTSYS: i64 = -512;
+pub(crate) const ERESTARTSYS: i64 = -512;
 
 /// The result of an interrupted call that the kernel always repeats.
 const ERESTARTNOINTR: i64 = -513;
 
 /// The result of an interrupted call that the kernel repeats, unless the signal has a handler.
-pub(in crate::workbench::tracer) const ERESTARTNOHAND: i64 = -514;
+pub(crate) const ERESTARTNOHAND: i64 = -514;
 
 /// The result of an interrupted call that the kernel continues by `restart_syscall`.
 const ERESTART_RESTARTBLOCK: i64 = -516;
 
-pub(in crate::workbench::tracer) const EINTR: i64 = -(libc::EINTR as i64);
+pub(crate) const EINTR: i64 = -(libc::EINTR as i64);
 
 /// If a call with this result was interrupted, returns the result with which the kernel repeats the same call.
-pub(in crate::workbench::tracer) const fn restart_code(result: i64) -> Option<i64> {
+pub(crate) const fn restart_code(result: i64) -> Option<i64> {
     match result {
         ERESTARTSYS | ERESTARTNOINTR | ERESTARTNOHAND => Some(result),
         ERESTART_RESTARTBLOCK | EINTR => Some(ERESTARTNOHAND),
@@ -39,19 +39,19 @@ const fn checks_signals_first(call: &Call) -> bool {
 
 impl Thread {
     /// Lets the thread run from where it is stopped.
-    pub(in crate::workbench::tracer) fn resume(&mut self) -> io::Result<()> {
+    pub(crate) fn resume(&mut self) -> io::Result<()> {
         self.progress.is_repeated = false;
         Ok(ptrace::cont(self.tid, None)?)
     }
 
     /// Returns from the call with this result. A call that has not been made is skipped.
-    pub(in crate::workbench::tracer) fn finish(&mut self, result: i64) -> io::Result<()> {
+    pub(crate) fn finish(&mut self, result: i64) -> io::Result<()> {
         self.set_registers(self.call().returned(result))?;
         self.resume()
     }
 
     /// Makes the call with these arguments, and stops the thread at its exit.
-    pub(in crate::workbench::tracer) fn make(&mut self, call: &Call, exit: ExitStop) -> io::Result<()> {
+    pub(crate) fn make(&mut self, call: &Call, exit: ExitStop) -> io::Result<()> {
         if call.args() != self.call().args() {
             call.write(self.tid)?;
         }
@@ -65,7 +65,7 @@ impl Thread {
     }
 
     /// Leaves the call as if a signal had interrupted it. `code` is a [`restart_code`].
-    pub(in crate::workbench::tracer) fn suspend(&mut self, code: i64) -> io::Result<()> {
+    pub(crate) fn suspend(&mut self, code: i64) -> io::Result<()> {
         let call = self.call();
         if self.position == Position::Entry {
             // The kernel reads the code only if it has a reason to look for signals.
@@ -78,7 +78,7 @@ impl Thread {
     }
 
     /// Lets a [suspended](Self::suspend) thread receive its signals and repeat its call.
-    pub(in crate::workbench::tracer) fn repeat(&mut self) -> io::Result<()> {
+    pub(crate) fn repeat(&mut self) -> io::Result<()> {
         self.progress.is_repeated = true;
         if self.progress.untraced.is_some() {
             Ok(ptrace::syscall(self.tid, None)?)
@@ -88,14 +88,14 @@ impl Thread {
     }
 
     /// Lets the thread make its call again, from the instruction that makes it.
-    pub(in crate::workbench::tracer) fn rewind(&mut self) -> io::Result<()> {
+    pub(crate) fn rewind(&mut self) -> io::Result<()> {
         self.set_registers(self.call().again())?;
         Ok(ptrace::cont(self.tid, None)?)
     }
 
     /// Runs another call in the thread. Afterwards, the thread can only [finish](Self::finish) or
     /// [rewind](Self::rewind) its own call.
-    pub(in crate::workbench::tracer) fn inject(&mut self, number: i64, args: &[u64]) -> io::Result<i64> {
+    pub(crate) fn inject(&mut self, number: i64, args: &[u64]) -> io::Result<i64> {
         let call = self.call();
         if self.position == Position::Entry {
             call.skip(self.tid)?;

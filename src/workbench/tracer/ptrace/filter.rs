@@ -29,13 +29,13 @@ pub(crate) enum TracedWrites {
 }
 
 /// Returns the instructions of the filter. A call of another architecture kills its process with `SIGSYS`.
-pub(in crate::workbench::tracer) fn filter(scope: FilterScope) -> Vec<[u8; 8]> {
+pub(crate) fn filter(scope: FilterScope) -> Vec<[u8; 8]> {
     let rules = compile(scope).expect("the rules are constant and valid");
     arch::FILTER_PREFIX.iter().chain(&rules).map(encode).collect()
 }
 
 /// Returns the instructions of the [filter for lookups](crate::workbench::tracer::ids::lookups).
-pub(in crate::workbench::tracer) fn lookup_filter() -> Vec<[u8; 8]> {
+pub(crate) fn lookup_filter() -> Vec<[u8; 8]> {
     let lookups = table::all().filter_map(|syscall| Some((syscall.number, syscall.stops_as_lookup?)));
     rules(lookups).and_then(assemble).expect("the rules are constant and valid").iter().map(encode).collect()
 }

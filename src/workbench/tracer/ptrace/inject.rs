@@ -12,12 +12,7 @@ use crate::workbench::tracer::arch::Call;
 /// Runs a system call in a stopped thread.
 ///
 /// `registers` are those of one of the thread's own calls. The caller has to restore the thread's registers afterwards.
-pub(in crate::workbench::tracer) fn run_call(
-    tid: Pid,
-    registers: Call,
-    number: i64,
-    args: &[u64],
-) -> io::Result<i64> {
+pub(crate) fn run_call(tid: Pid, registers: Call, number: i64, args: &[u64]) -> io::Result<i64> {
     registers.instead(number, args).again().write(tid)?;
 
     let mut is_entered = false;

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 const CLAIMS_MAX: usize = 16;
 
 /// The processor of a test. Dropping this value releases the processor.
-pub(in crate::workbench::tracer) struct Processor {
+pub(crate) struct Processor {
     _claim: Option<UnixDatagram>,
     /// The processors that the thread could use before.
     previous: CpuSet,
@@ -19,7 +19,7 @@ pub(in crate::workbench::tracer) struct Processor {
 
 impl Processor {
     /// Moves this thread, and what it starts, to the processor with the fewest tests. `None` if the system refuses.
-    pub(in crate::workbench::tracer) fn take() -> Option<Self> {
+    pub(crate) fn take() -> Option<Self> {
         let this_thread = Pid::from_raw(0);
         let previous = sched_getaffinity(this_thread).ok()?;
         let current = sched_getcpu().ok()?;

@@ -13,7 +13,7 @@ use crate::workbench::tracer::arch::EPOLL_DATA_OFFSET;
 /// A thread's state: `R` runs, `S` and `D` wait in the kernel, `t` is stopped by the tracer, `Z` has exited.
 ///
 /// A thread that is gone from `/proc` has the state `X`.
-pub(in crate::workbench::tracer) fn state_letter(tid: Pid) -> u8 {
+pub(crate) fn state_letter(tid: Pid) -> u8 {
     let stat = fs::read(format!("/proc/{tid}/stat")).unwrap_or_default();
     // The line begins with `ID (NAME) STATE`, and the name can contain `)`.
     let name_end = stat.iter().rposition(|&byte| byte == b')');
@@ -22,7 +22,7 @@ pub(in crate::workbench::tracer) fn state_letter(tid: Pid) -> u8 {
 
 /// Returns the number of the call in which a thread waits. State `S` alone is not enough, because some calls check
 /// their condition once more in this state.
-pub(in crate::workbench::tracer) fn blocked_call(tid: Pid) -> Option<i64> {
+pub(crate) fn blocked_call(tid: Pid) -> Option<i64> {
     if state_letter(tid) != b'S' {
         return None;
     }
@@ -32,46 +32,46 @@ pub(in crate::workbench::tracer) fn blocked_call(tid: Pid) -> Option<i64> {
 }
 
 /// CPU time that a thread has used, in nanoseconds. Other programs do not slow this clock down.
-pub(in crate::workbench::tracer) fn processor_time(tid: Pid) -> u64 {
+pub(crate) fn processor_time(tid: Pid) -> u64 {
     let stat = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
     stat.split(' ').next().and_then(|time| time.parse().ok()).unwrap_or(0)
 }
 
 /// The name of an open file, such as `/dev/urandom` or `pipe:[123]`.
-pub(in crate::workbench::tracer) fn file_name(tid: Pid, fd: i32) -> PathBuf {
+pub(crate) fn file_name(tid: Pid, fd: i32) -> PathBuf {
     fs::read_link(format!("/proc/{tid}/fd/{fd}")).unwrap_or_default()
 }
 
 /// The open descriptors of a thread, in order.
-pub(in crate::workbench::tracer) fn descriptors(tid: Pid) -> impl Iterator<Item = i32> {
+pub(crate) fn descriptors(tid: Pid) -> impl Iterator<Item = i32> {
     let entries = fs::read_dir(format!("/proc/{tid}/fd")).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
-pub(in crate::workbench::tracer) fn socket_inodes(tid: Pid) -> impl Iterator<Item = u64> {
+pub(crate) fn socket_inodes(tid: Pid) -> impl Iterator<Item = u64> {
     descriptors(tid).filter_map(move |fd| socket_inode(tid, fd))
 }
 
-pub(in crate::workbench::tracer) fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
+pub(crate) fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
     file_name(tid, fd).to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
 }
 
 /// A descriptor that is registered with an epoll instance.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::workbench::tracer) struct Interest {
-    pub(in crate::workbench::tracer) fd: u64,
-    pub(in crate::workbench::tracer) events: u32,
-    pub(in crate::workbench::tracer) data: u64,
+pub(crate) struct Interest {
+    pub(crate) fd: u64,
+    pub(crate) events: u32,
+    pub(crate) data: u64,
 }
 
 impl Interest {
-    pub(in crate::workbench::tracer) fn read_all(tid: Pid, epoll: i32) -> Vec<Self> {
+    pub(crate) fn read_all(tid: Pid, epoll: i32) -> Vec<Self> {
         Self::parse_all(&fs::read_to_string(format!("/proc/{tid}/fdinfo/{epoll}")).unwrap_or_default())
             .collect()
     }
 
     /// Returns the bytes of a `struct epoll_event`.
-    pub(in crate::workbench::tracer) fn epoll_event(&self) -> Vec<u8> {
+    pub(crate) fn epoll_event(&self) -> Vec<u8> {
         let mut bytes = self.events.to_ne_bytes().to_vec();
         bytes.resize(EPOLL_DATA_OFFSET as usize, 0);
         bytes.extend(self.data.to_ne_bytes());
@@ -79,7 +79,7 @@ impl Interest {
     }
 
     /// Parses the file of an epoll instance in `fdinfo`.
-    pub(in crate::workbench::tracer) fn parse_all(info: &str) -> impl Iterator<Item = Self> {
+    pub(crate) fn parse_all(info: &str) -> impl Iterator<Item = Self> {
         info.lines().filter_map(|line| {
             let ["tfd:", fd, "events:", events, "data:", data, ..] =
                 line.split_ascii_whitespace().collect::<Vec<_>>()[..]
@@ -93,23 +93,23 @@ impl Interest {
 }
 
 /// The value of the line that begins with `name`.
-pub(in crate::workbench::tracer) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub(crate) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)).map(str::trim_ascii)
 }
 
 /// Whether an open file is non-blocking.
-pub(in crate::workbench::tracer) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
+pub(crate) fn is_nonblocking(tid: Pid, fd: i32) -> bool {
     OpenFile::read(tid, fd).has(libc::O_NONBLOCK)
 }
 
 /// The state of an open file.
-pub(in crate::workbench::tracer) struct OpenFile {
-    pub(in crate::workbench::tracer) position: u64,
+pub(crate) struct OpenFile {
+    pub(crate) position: u64,
     flags: i32,
 }
 
 impl OpenFile {
-    pub(in crate::workbench::tracer) fn read(tid: Pid, fd: i32) -> Self {
+    pub(crate) fn read(tid: Pid, fd: i32) -> Self {
         // They are the first two lines, so one short read is enough.
         let mut info = [0; 64];
         let length = File::open(format!("/proc/{tid}/fdinfo/{fd}")).and_then(|mut file| file.read(&mut info));
@@ -121,47 +121,47 @@ impl OpenFile {
     }
 
     /// Whether the file has a flag such as `O_APPEND`.
-    pub(in crate::workbench::tracer) const fn has(&self, flag: i32) -> bool {
+    pub(crate) const fn has(&self, flag: i32) -> bool {
         self.flags & flag != 0
     }
 
     /// Whether a write with these flags of `pwritev2` is durable when it ends. `O_SYNC` includes `O_DSYNC`.
-    pub(in crate::workbench::tracer) const fn is_synchronous(&self, flags: i32) -> bool {
+    pub(crate) const fn is_synchronous(&self, flags: i32) -> bool {
         self.has(libc::O_DSYNC) || flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0
     }
 }
 
 /// Returns the `clockid_t` of a descriptor, if it is a `timerfd`.
-pub(in crate::workbench::tracer) fn timerfd_clock(tid: Pid, fd: i32) -> Option<i32> {
+pub(crate) fn timerfd_clock(tid: Pid, fd: i32) -> Option<i32> {
     let info = fs::read_to_string(format!("/proc/{tid}/fdinfo/{fd}")).ok()?;
     field(&info, "clockid:")?.parse().ok()
 }
 
 /// A byte of a file that processes have mapped into their memory.
 #[derive(PartialEq, Eq)]
-pub(in crate::workbench::tracer) struct Location {
+pub(crate) struct Location {
     device: String,
     inode: u64,
     offset: u64,
 }
 
 /// Returns the location of an address, if it is in shared memory.
-pub(in crate::workbench::tracer) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
+pub(crate) fn shared_location(process: Pid, addr: u64) -> Option<Location> {
     let Mapping { device, inode, bytes, .. } =
         shared_mappings(process, addr..addr.saturating_add(1)).pop()?;
     Some(Location { device, inode, offset: bytes.start })
 }
 
 /// A part of a file that a process shares through its memory.
-pub(in crate::workbench::tracer) struct Mapping {
+pub(crate) struct Mapping {
     device: String,
-    pub(in crate::workbench::tracer) inode: u64,
-    pub(in crate::workbench::tracer) path: PathBuf,
-    pub(in crate::workbench::tracer) bytes: Range<u64>,
+    pub(crate) inode: u64,
+    pub(crate) path: PathBuf,
+    pub(crate) bytes: Range<u64>,
 }
 
 /// Returns the parts of files that are at these addresses.
-pub(in crate::workbench::tracer) fn shared_mappings(process: Pid, addresses: Range<u64>) -> Vec<Mapping> {
+pub(crate) fn shared_mappings(process: Pid, addresses: Range<u64>) -> Vec<Mapping> {
     let number = |digits: &str| u64::from_str_radix(digits, 16).ok();
     let parse = |line: &str| {
         let fields: Vec<&str> = line.splitn(6, ' ').collect();
@@ -184,49 +184,49 @@ pub(in crate::workbench::tracer) fn shared_mappings(process: Pid, addresses: Ran
 }
 
 /// The highest signal that is not a real-time signal.
-pub(in crate::workbench::tracer) const STANDARD_SIGNAL_MAX: i32 = 31;
+pub(crate) const STANDARD_SIGNAL_MAX: i32 = 31;
 
 /// Masks with a bit for each signal.
-pub(in crate::workbench::tracer) struct Signals {
+pub(crate) struct Signals {
     /// The pending signals of a thread and its process.
-    pub(in crate::workbench::tracer) pending: u64,
+    pub(crate) pending: u64,
     /// The signals that the thread blocks.
-    pub(in crate::workbench::tracer) blocked: u64,
+    pub(crate) blocked: u64,
     /// The signals that have a handler.
     caught: u64,
     ignored: u64,
 }
 
-pub(in crate::workbench::tracer) const fn signal_bit(signal: i32) -> u64 {
+pub(crate) const fn signal_bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
 impl Signals {
-    pub(in crate::workbench::tracer) const fn has_handler(&self, signal: i32) -> bool {
+    pub(crate) const fn has_handler(&self, signal: i32) -> bool {
         self.caught & signal_bit(signal) != 0
     }
 
-    pub(in crate::workbench::tracer) const fn is_ignored(&self, signal: i32) -> bool {
+    pub(crate) const fn is_ignored(&self, signal: i32) -> bool {
         self.ignored & signal_bit(signal) != 0
     }
 
-    pub(in crate::workbench::tracer) const fn is_pending(&self, signal: i32) -> bool {
+    pub(crate) const fn is_pending(&self, signal: i32) -> bool {
         self.pending & signal_bit(signal) != 0
     }
 
     /// Whether a real-time signal is pending that the thread does not block.
-    pub(in crate::workbench::tracer) const fn has_realtime(&self) -> bool {
+    pub(crate) const fn has_realtime(&self) -> bool {
         // Signal 1 has bit 0, so the shift removes exactly the standard signals.
         (self.pending & !self.blocked) >> STANDARD_SIGNAL_MAX != 0
     }
 
     /// Whether a signal is pending that the thread does not block.
-    pub(in crate::workbench::tracer) const fn has_deliverable(&self) -> bool {
+    pub(crate) const fn has_deliverable(&self) -> bool {
         self.pending & !self.blocked != 0
     }
 }
 
-pub(in crate::workbench::tracer) fn signals(tid: Pid) -> Signals {
+pub(crate) fn signals(tid: Pid) -> Signals {
     let status = fs::read_to_string(format!("/proc/{tid}/status")).unwrap_or_default();
     let mask = |name| field(&status, name).and_then(|mask| u64::from_str_radix(mask, 16).ok()).unwrap_or(0);
     Signals {

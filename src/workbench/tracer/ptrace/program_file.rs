@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 const FILES_MAX: usize = 256;
 
 /// The results of one function for the files of programs.
-pub(in crate::workbench::tracer) struct Examiner<T> {
+pub(crate) struct Examiner<T> {
     /// Maximum bytes of an examined file.
     bytes_max: u64,
     examine: fn(&[u8]) -> T,
@@ -27,12 +27,12 @@ struct FileId {
 }
 
 impl<T: Copy + Default> Examiner<T> {
-    pub(in crate::workbench::tracer) const fn new(bytes_max: u64, examine: fn(&[u8]) -> T) -> Self {
+    pub(crate) const fn new(bytes_max: u64, examine: fn(&[u8]) -> T) -> Self {
         Self { bytes_max, examine, known: Mutex::new(BTreeMap::new()) }
     }
 
     /// Returns the result for the program of a process, or the default if its file is too large or not readable.
-    pub(in crate::workbench::tracer) fn result(&self, process: Pid) -> T {
+    pub(crate) fn result(&self, process: Pid) -> T {
         let path = format!("/proc/{process}/exe");
         let Some(file) = fs::metadata(&path).ok().filter(|file| file.len() <= self.bytes_max) else {
             return T::default();

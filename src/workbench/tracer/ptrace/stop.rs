@@ -17,7 +17,7 @@ const OPTIONS: WaitOptions =
 
 /// Why a thread stopped.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::workbench::tracer) enum Stop {
+pub(crate) enum Stop {
     /// The thread is about to make a traced system call.
     Call,
     /// The thread enters or leaves a system call, and was resumed to stop there.
@@ -37,7 +37,7 @@ pub(in crate::workbench::tracer) enum Stop {
 }
 
 /// Waits until this thread stops. With `None`, waits for any thread that this OS thread traces.
-pub(in crate::workbench::tracer) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
+pub(crate) fn wait(tid: Option<Pid>) -> io::Result<(Pid, Stop)> {
     let tid = tid.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw()));
     loop {
         let waited = match tid {
@@ -57,7 +57,7 @@ pub(in crate::workbench::tracer) fn wait(tid: Option<Pid>) -> io::Result<(Pid, S
 /// Lets a thread at the entry of a call run to its exit.
 ///
 /// Fails with `ESRCH` if the thread is killed, and leaves its end for the next [`wait`].
-pub(in crate::workbench::tracer) fn run_to_edge(tid: Pid) -> io::Result<()> {
+pub(crate) fn run_to_edge(tid: Pid) -> io::Result<()> {
     ptrace::syscall(tid, None)?;
     match peek(tid)? {
         WaitStatus::Exited(..) | WaitStatus::Signaled(..) => Err(io::Error::from_raw_os_error(libc::ESRCH)),
@@ -79,14 +79,14 @@ fn peek(tid: Pid) -> io::Result<WaitStatus> {
 }
 
 /// Takes the stop of a thread without waiting.
-pub(in crate::workbench::tracer) fn try_wait(tid: Pid) -> Option<Stop> {
+pub(crate) fn try_wait(tid: Pid) -> Option<Stop> {
     let tid = rustix::process::Pid::from_raw(tid.as_raw())?;
     let (_, status) = waitpid(Some(tid), OPTIONS | WaitOptions::NOHANG).ok()??;
     Some(Stop::from_status(status.as_raw()))
 }
 
 /// Returns the thread or process that a thread at a [`Stop::Child`] has started.
-pub(in crate::workbench::tracer) fn new_child(parent: Pid) -> io::Result<Pid> {
+pub(crate) fn new_child(parent: Pid) -> io::Result<Pid> {
     Ok(Pid::from_raw(ptrace::getevent(parent)? as i32))
 }
 

@@ -26,17 +26,17 @@ const INTERVAL: Duration = Duration::from_millis(10);
 const FAST_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Interrupts a long wait for a stop. For this, it sends a signal to an idle traced process, which then stops.
-pub(in crate::workbench::tracer) struct Ticker {
+pub(crate) struct Ticker {
     child: Child,
     /// The idle process. Each of its stops is a tick.
-    pub(in crate::workbench::tracer) tid: Pid,
+    pub(crate) tid: Pid,
     is_fast: Arc<AtomicBool>,
     /// The thread that sends the signals. It ends when the sender is dropped.
     thread: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl Ticker {
-    pub(in crate::workbench::tracer) fn start() -> io::Result<Self> {
+    pub(crate) fn start() -> io::Result<Self> {
         // The process inherits the signal mask of this thread, and a blocked signal would not stop it.
         SigSet::from(TICK).thread_unblock()?;
         let spawning = spawns::SPAWNS.begin();
@@ -60,7 +60,7 @@ impl Ticker {
     }
 
     /// Uses [`FAST_INTERVAL`] for the rest of the test.
-    pub(in crate::workbench::tracer) fn speed_up(&self) {
+    pub(crate) fn speed_up(&self) {
         self.is_fast.store(true, Ordering::Relaxed);
     }
 }

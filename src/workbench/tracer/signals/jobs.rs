@@ -12,14 +12,14 @@ use crate::workbench::tracer::ptrace::procfs;
 use crate::workbench::tracer::threads::thread::{Position, Resume, State, Thread, Wait};
 
 /// Whether a thread that seems to be interrupted has stopped together with its process.
-pub(in crate::workbench::tracer) fn is_group_stop(tid: Pid) -> io::Result<bool> {
+pub(crate) fn is_group_stop(tid: Pid) -> io::Result<bool> {
     // An interrupt reports `SIGTRAP`, and a group stop the signal that has caused it.
     Ok(ptrace::getsiginfo(tid)?.si_signo != libc::SIGTRAP)
 }
 
 impl Node {
     /// Handles a thread that has stopped together with its process.
-    pub(in crate::workbench::tracer) fn handle_group_stop(&mut self, index: usize) {
+    pub(crate) fn handle_group_stop(&mut self, index: usize) {
         let Thread { process, parent, .. } = self.threads[index];
         self.threads[index].state = State::Stopped;
 

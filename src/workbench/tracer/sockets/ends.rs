@@ -27,7 +27,7 @@ const FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
 static FILE_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Ends {
+pub(crate) struct Ends {
     /// Each end has the flow from its node.
     by_flow: BTreeMap<Flow, End>,
     /// The socket to which nodes connect, and its name.
@@ -60,23 +60,19 @@ pub(super) enum Reach {
 
 impl Ends {
     /// Returns the number of a new connection.
-    pub(in crate::workbench::tracer) const fn next_connection(&mut self) -> u64 {
+    pub(crate) const fn next_connection(&mut self) -> u64 {
         self.connections += 1;
         self.connections
     }
 
     /// The name to which a node connects for an end.
-    pub(in crate::workbench::tracer) fn name(&mut self) -> Result<String, Error> {
+    pub(crate) fn name(&mut self) -> Result<String, Error> {
         let listener = self.listener.take().map_or_else(listen, Ok).map_err(Error::of_tracer)?;
         Ok(self.listener.insert(listener).1.clone())
     }
 
     /// Takes the connection that a process has just made.
-    pub(in crate::workbench::tracer) fn accept(
-        &mut self,
-        flow: Flow,
-        process: Pid,
-    ) -> Result<Rc<StreamState>, Error> {
+    pub(crate) fn accept(&mut self, flow: Flow, process: Pid) -> Result<Rc<StreamState>, Error> {
         let (listener, _) = self.listener.as_ref().expect("the process has its name");
         loop {
             let socket = net::accept_with(listener, FLAGS).map_err(Error::of_tracer)?;
@@ -237,7 +233,7 @@ fn raise_file_limit() {
 }
 
 /// Gives a new node the limit of open files that the first nodes had.
-pub(in crate::workbench::tracer) fn restore_file_limit(process: Pid) {
+pub(crate) fn restore_file_limit(process: Pid) {
     if let Some(&limit) = FILE_LIMIT.get() {
         let _ = prlimit(rustix::process::Pid::from_raw(process.as_raw()), Resource::Nofile, limit);
     }

@@ -3,7 +3,7 @@
 use std::io;
 
 /// Why a call on a socket fails.
-pub(in crate::workbench::tracer) enum Error {
+pub(crate) enum Error {
     /// The number of an error that Linux would return, too.
     Errno(i32),
     /// A limit of the test, as a clause.

@@ -12,19 +12,19 @@ use crate::workbench::relay::Datagram;
 /// Maximum memory for the datagrams of a socket. It drops further ones, as in Linux.
 const BYTES_MAX: usize = 4 << 20;
 
-pub(in crate::workbench::tracer) struct Mailbox {
+pub(crate) struct Mailbox {
     /// The real port of the socket.
-    pub(in crate::workbench::tracer) port: u16,
+    pub(crate) port: u16,
     datagrams: VecDeque<Datagram>,
     bytes: usize,
     /// Whether the socket has sent to a program outside the test, which can respond.
-    pub(in crate::workbench::tracer) has_left_test: bool,
+    pub(crate) has_left_test: bool,
     /// Whether the socket is really connected to its peer, which is a program outside the test.
-    pub(in crate::workbench::tracer) is_connected_outside: bool,
+    pub(crate) is_connected_outside: bool,
 }
 
 impl Mailbox {
-    pub(in crate::workbench::tracer) const fn new(port: u16) -> Self {
+    pub(crate) const fn new(port: u16) -> Self {
         Self { port, datagrams: VecDeque::new(), bytes: 0, has_left_test: false, is_connected_outside: false }
     }
 
@@ -43,12 +43,12 @@ impl Mailbox {
     }
 
     /// The sender of the datagram that the kernel has.
-    pub(in crate::workbench::tracer) fn sender(&self) -> Option<SocketAddr> {
+    pub(crate) fn sender(&self) -> Option<SocketAddr> {
         self.datagrams.front().map(|datagram| datagram.from.address)
     }
 
     /// Passes the next datagram to the kernel, after the node has read one.
-    pub(in crate::workbench::tracer) fn pop(&mut self, post: &mut Post) -> Result<(), Error> {
+    pub(crate) fn pop(&mut self, post: &mut Post) -> Result<(), Error> {
         self.bytes -= self.datagrams.pop_front().map_or(0, |datagram| datagram.size());
         self.send_first(post)
     }
@@ -62,11 +62,11 @@ impl Mailbox {
 
 /// The tracer's UDP sockets for IPv4 and IPv6, from which all datagrams really come.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Post([Option<UdpSocket>; 2]);
+pub(crate) struct Post([Option<UdpSocket>; 2]);
 
 impl Post {
     /// The address of the socket for the family of an address.
-    pub(in crate::workbench::tracer) fn address(&mut self, family: IpAddr) -> Result<SocketAddr, Error> {
+    pub(crate) fn address(&mut self, family: IpAddr) -> Result<SocketAddr, Error> {
         self.socket(family)?.local_addr().map_err(Error::of_tracer)
     }
 

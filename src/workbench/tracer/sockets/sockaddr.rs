@@ -8,14 +8,14 @@ use nix::unistd::Pid;
 use crate::workbench::tracer::arch::uint;
 use crate::workbench::tracer::ptrace::memory;
 
-pub(in crate::workbench::tracer) const DNS_PORT: u16 = 53;
+pub(crate) const DNS_PORT: u16 = 53;
 
 /// Bytes of a `sockaddr_in` and a `sockaddr_in6`.
 const V4_BYTES: usize = 16;
 const V6_BYTES: usize = 28;
 
 /// Reads a `sockaddr_in` or `sockaddr_in6`. Returns `None` for other families, and for a null pointer.
-pub(in crate::workbench::tracer) fn read(tid: Pid, addr: u64, length: u64) -> Option<SocketAddr> {
+pub(crate) fn read(tid: Pid, addr: u64, length: u64) -> Option<SocketAddr> {
     if addr == 0 {
         return None;
     }
@@ -24,7 +24,7 @@ pub(in crate::workbench::tracer) fn read(tid: Pid, addr: u64, length: u64) -> Op
     parse(&bytes[..length])
 }
 
-pub(in crate::workbench::tracer) fn parse(bytes: &[u8]) -> Option<SocketAddr> {
+pub(crate) fn parse(bytes: &[u8]) -> Option<SocketAddr> {
     let (family, rest) = bytes.split_first_chunk()?;
     let (port, rest) = rest.split_first_chunk()?;
     let ip = match i32::from(u16::from_ne_bytes(*family)) {
@@ -37,7 +37,7 @@ pub(in crate::workbench::tracer) fn parse(bytes: &[u8]) -> Option<SocketAddr> {
 }
 
 /// Returns an address as a socket of one family takes it.
-pub(in crate::workbench::tracer) fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
+pub(crate) fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
     let (family, length, ip) = match address.ip() {
         IpAddr::V4(ip) if !is_v6 => (libc::AF_INET, V4_BYTES, ip.octets().to_vec()),
         IpAddr::V4(ip) => (libc::AF_INET6, V6_BYTES, [&[0; 4][..], &ip.to_ipv6_mapped().octets()].concat()),
@@ -49,30 +49,30 @@ pub(in crate::workbench::tracer) fn encode(address: SocketAddr, is_v6: bool) -> 
 }
 
 /// Number of bytes up to the end of the IP address. Only zeros follow for a loopback address.
-pub(in crate::workbench::tracer) const fn significant_bytes(is_v6: bool) -> usize {
+pub(crate) const fn significant_bytes(is_v6: bool) -> usize {
     if is_v6 { 24 } else { 8 }
 }
 
 /// Returns a result as the kernel does: at most as many bytes as the number at `length` says, and there its whole length.
-pub(in crate::workbench::tracer) fn write_result(tid: Pid, addr: u64, length: u64, bytes: &[u8]) {
+pub(crate) fn write_result(tid: Pid, addr: u64, length: u64, bytes: &[u8]) {
     let room = memory::read_u32(tid, length) as usize;
     memory::write(tid, addr, &bytes[..bytes.len().min(room)]);
     memory::write(tid, length, &(bytes.len() as u32).to_ne_bytes());
 }
 
 /// Returns the loopback address to which a destination leads, if it does.
-pub(in crate::workbench::tracer) fn destination(address: SocketAddr) -> Option<SocketAddr> {
+pub(crate) fn destination(address: SocketAddr) -> Option<SocketAddr> {
     let ip = if address.ip().is_unspecified() { localhost(address.ip()) } else { address.ip() };
     ip.is_loopback().then(|| SocketAddr::new(ip, address.port()))
 }
 
 /// Returns the address from which a socket with this local address sends to a destination.
-pub(in crate::workbench::tracer) const fn source(local: SocketAddr, to: SocketAddr) -> SocketAddr {
+pub(crate) const fn source(local: SocketAddr, to: SocketAddr) -> SocketAddr {
     if local.ip().is_unspecified() { SocketAddr::new(localhost(to.ip()), local.port()) } else { local }
 }
 
 /// The address of a socket that is not bound.
-pub(in crate::workbench::tracer) const fn unspecified(is_v6: bool) -> SocketAddr {
+pub(crate) const fn unspecified(is_v6: bool) -> SocketAddr {
     SocketAddr::new(
         if is_v6 { IpAddr::V6(Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(Ipv4Addr::UNSPECIFIED) },
         0,

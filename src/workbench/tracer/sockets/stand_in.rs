@@ -27,14 +27,14 @@ pub(super) fn name(inode: u64) -> String {
 
 /// A socket of the internet that is in the tracer's network namespace.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct Real {
-    pub(in crate::workbench::tracer) inode: u64,
-    pub(in crate::workbench::tracer) protocol: Protocol,
-    pub(in crate::workbench::tracer) is_v6: bool,
+pub(crate) struct Real {
+    pub(crate) inode: u64,
+    pub(crate) protocol: Protocol,
+    pub(crate) is_v6: bool,
 }
 
 impl Real {
-    pub(in crate::workbench::tracer) fn examine(tid: Pid, fd: i32) -> Option<Self> {
+    pub(crate) fn examine(tid: Pid, fd: i32) -> Option<Self> {
         let mut name = [0; 32];
         let length =
             rustix::fs::getxattr(format!("/proc/{tid}/fd/{fd}"), "system.sockprotoname", &mut name).ok()?;
@@ -55,19 +55,14 @@ impl Real {
 /// After each of these methods, the thread can only finish or rewind its own call.
 impl Thread {
     /// Makes a call whose second and third argument are an address.
-    pub(in crate::workbench::tracer) fn inject_with_address(
-        &mut self,
-        number: i64,
-        fd: u64,
-        address: &[u8],
-    ) -> io::Result<i64> {
+    pub(crate) fn inject_with_address(&mut self, number: i64, fd: u64, address: &[u8]) -> io::Result<i64> {
         let scratch = self.call().scratch();
         memory::write(self.tid, scratch, address);
         self.inject(number, &[fd, scratch, address.len() as u64])
     }
 
     /// Returns the real port of a socket.
-    pub(in crate::workbench::tracer) fn real_port(&mut self, fd: u64) -> io::Result<u16> {
+    pub(crate) fn real_port(&mut self, fd: u64) -> io::Result<u16> {
         const ROOM: u64 = 32;
 
         let scratch = self.call().scratch();
@@ -76,7 +71,7 @@ impl Thread {
         Ok(super::sockaddr::read(self.tid, scratch, ROOM).map_or(0, |address| address.port()))
     }
 
-    pub(in crate::workbench::tracer) fn bind_options(&mut self, fd: u64) -> BindOptions {
+    pub(crate) fn bind_options(&mut self, fd: u64) -> BindOptions {
         let mut is_set = |level, name| self.option(fd, level, name).is_ok_and(|[value, _]| value != 0);
         BindOptions {
             reuses_address: is_set(libc::SOL_SOCKET, libc::SO_REUSEADDR),
@@ -93,24 +88,19 @@ impl Thread {
         Ok(memory::read_words(self.tid, value))
     }
 
-    pub(in crate::workbench::tracer) fn set_option(
-        &mut self,
-        fd: u64,
-        name: i32,
-        words: [u64; 2],
-    ) -> io::Result<i64> {
+    pub(crate) fn set_option(&mut self, fd: u64, name: i32, words: [u64; 2]) -> io::Result<i64> {
         let value = self.call().scratch();
         memory::write_words(self.tid, value, words);
         self.inject(libc::SYS_setsockopt, &[fd, to_arg(libc::SOL_SOCKET), to_arg(name), value, TIME_BYTES])
     }
 
-    pub(in crate::workbench::tracer) fn set_send_buffer(&mut self, fd: u64, wanted: u32) -> io::Result<i64> {
+    pub(crate) fn set_send_buffer(&mut self, fd: u64, wanted: u32) -> io::Result<i64> {
         let bytes = if wanted < SMALL_BUFFER_BYTES { SMALL_BUFFER_BYTES } else { BUFFER_BYTES };
         self.set_option(fd, libc::SO_SNDBUF, [bytes.into(), 0])
     }
 
     /// Gives a Unix socket its buffer, and the timeouts of another socket.
-    pub(in crate::workbench::tracer) fn set_up(&mut self, fd: u64, model: u64) -> io::Result<()> {
+    pub(crate) fn set_up(&mut self, fd: u64, model: u64) -> io::Result<()> {
         self.set_send_buffer(fd, BUFFER_BYTES)?;
         for name in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
             let timeout = self.option(model, libc::SOL_SOCKET, name)?;
@@ -122,7 +112,7 @@ impl Thread {
     }
 
     /// Replaces a socket by one that listens on the [`name`] of its inode. Returns that inode.
-    pub(in crate::workbench::tracer) fn replace_by_listener(&mut self, fd: u64) -> io::Result<u64> {
+    pub(crate) fn replace_by_listener(&mut self, fd: u64) -> io::Result<u64> {
         self.replace(fd, |thread, new, inode| {
             thread.inject_with_address(libc::SYS_bind, new, &abstract_address(&name(inode)))?;
             thread.inject(libc::SYS_listen, &[new, to_arg(BACKLOG)])
@@ -130,7 +120,7 @@ impl Thread {
     }
 
     /// Replaces a socket by one that is connected to a name. Returns its inode.
-    pub(in crate::workbench::tracer) fn replace_by_client(&mut self, fd: u64, name: &str) -> io::Result<u64> {
+    pub(crate) fn replace_by_client(&mut self, fd: u64, name: &str) -> io::Result<u64> {
         self.replace(fd, |thread, new, _| {
             let connected = thread.inject_with_address(libc::SYS_connect, new, &abstract_address(name));
             connected.map_err(|_| io::Error::from_raw_os_error(libc::ECONNREFUSED))

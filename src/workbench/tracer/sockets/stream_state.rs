@@ -6,11 +6,11 @@ use nix::libc;
 
 /// The socket of a node and the tracer's end share this.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct StreamState {
+pub(crate) struct StreamState {
     /// Whether the connection stays within its node.
-    pub(in crate::workbench::tracer) is_local: bool,
+    pub(crate) is_local: bool,
     /// Whether the node has set `SO_LINGER` to 0 s, so that `close` sends a reset.
-    pub(in crate::workbench::tracer) aborts: Cell<bool>,
+    pub(crate) aborts: Cell<bool>,
     is_reset: Cell<bool>,
     /// Whether a call has returned the error of the reset.
     is_reported: Cell<bool>,
@@ -25,7 +25,7 @@ impl StreamState {
     }
 
     /// Notes the node's call of `shutdown`.
-    pub(in crate::workbench::tracer) fn note_shutdown(&self, how: i32) {
+    pub(crate) fn note_shutdown(&self, how: i32) {
         if matches!(how, libc::SHUT_RD | libc::SHUT_RDWR) {
             self.has_shut_input.set(true);
         }
@@ -54,18 +54,18 @@ impl StreamState {
         self.has_shut_output.get()
     }
 
-    pub(in crate::workbench::tracer) fn is_reset(&self) -> bool {
+    pub(crate) fn is_reset(&self) -> bool {
         self.is_reset.get()
     }
 
     /// Returns the error of a reset once, as `SO_ERROR` does.
-    pub(in crate::workbench::tracer) fn take_error(&self) -> Option<i32> {
+    pub(crate) fn take_error(&self) -> Option<i32> {
         let errno = if self.has_peer_closed.get() { libc::EPIPE } else { libc::ECONNRESET };
         (self.is_reset.get() && !self.is_reported.replace(true)).then_some(errno)
     }
 
     /// Returns `true` for the one read that fails with `ECONNRESET`. After the peer's close, a read leaves the error.
-    pub(in crate::workbench::tracer) fn fails_read(&self) -> bool {
+    pub(crate) fn fails_read(&self) -> bool {
         !self.has_peer_closed.get() && self.take_error().is_some()
     }
 }

@@ -23,20 +23,20 @@ use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
 /// Number of new sockets after which the closed ones are removed, unless more than these are open.
 const SWEEP_AFTER: usize = 256;
 
-pub(in crate::workbench::tracer) struct Socket {
-    pub(in crate::workbench::tracer) node: usize,
+pub(crate) struct Socket {
+    pub(crate) node: usize,
     /// Whether the node uses IPv6 addresses with it.
-    pub(in crate::workbench::tracer) is_v6: bool,
-    pub(in crate::workbench::tracer) local: SocketAddr,
-    pub(in crate::workbench::tracer) peer: Option<SocketAddr>,
-    pub(in crate::workbench::tracer) kind: Kind,
+    pub(crate) is_v6: bool,
+    pub(crate) local: SocketAddr,
+    pub(crate) peer: Option<SocketAddr>,
+    pub(crate) kind: Kind,
     /// The options of TCP and IP that the node has set, by level and name.
-    pub(in crate::workbench::tracer) options: BTreeMap<(i32, i32), i32>,
+    pub(crate) options: BTreeMap<(i32, i32), i32>,
     /// A thread and a descriptor that had the socket.
-    pub(in crate::workbench::tracer) seen_at: Option<(Pid, i32)>,
+    pub(crate) seen_at: Option<(Pid, i32)>,
 }
 
-pub(in crate::workbench::tracer) enum Kind {
+pub(crate) enum Kind {
     /// A TCP socket that has an address, and is not replaced yet.
     Bound,
     /// It has the connections that the node has not accepted, in the kernel's order.
@@ -46,7 +46,7 @@ pub(in crate::workbench::tracer) enum Kind {
 }
 
 impl Socket {
-    pub(in crate::workbench::tracer) const fn new(own: Endpoint, is_v6: bool, kind: Kind) -> Self {
+    pub(crate) const fn new(own: Endpoint, is_v6: bool, kind: Kind) -> Self {
         Self {
             node: own.node,
             is_v6,
@@ -58,13 +58,13 @@ impl Socket {
         }
     }
 
-    pub(in crate::workbench::tracer) fn stream(&self) -> Option<Rc<StreamState>> {
+    pub(crate) fn stream(&self) -> Option<Rc<StreamState>> {
         if let Kind::Stream(state) = &self.kind { Some(Rc::clone(state)) } else { None }
     }
 }
 
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Table {
+pub(crate) struct Table {
     sockets: OpenSockets,
     addresses: Addresses,
     /// Number of sockets after the latest removal of closed ones.
@@ -89,15 +89,15 @@ impl OpenSockets {
 }
 
 impl Table {
-    pub(in crate::workbench::tracer) fn set_threads(&mut self, node: usize, threads: Vec<Pid>) {
+    pub(crate) fn set_threads(&mut self, node: usize, threads: Vec<Pid>) {
         self.sockets.threads.insert(node, threads);
     }
 
-    pub(in crate::workbench::tracer) fn get(&mut self, inode: u64) -> Option<&mut Socket> {
+    pub(crate) fn get(&mut self, inode: u64) -> Option<&mut Socket> {
         self.sockets.by_inode.get_mut(&inode)
     }
 
-    pub(in crate::workbench::tracer) fn insert(&mut self, inode: u64, socket: Socket) {
+    pub(crate) fn insert(&mut self, inode: u64, socket: Socket) {
         if self.sockets.by_inode.len() >= self.swept + SWEEP_AFTER.max(self.swept) {
             self.sweep();
         }
@@ -106,14 +106,14 @@ impl Table {
     }
 
     /// Removes a TCP socket that is only bound, with its address.
-    pub(in crate::workbench::tracer) fn release(&mut self, inode: u64) -> Option<Socket> {
+    pub(crate) fn release(&mut self, inode: u64) -> Option<Socket> {
         let socket = self.sockets.by_inode.remove(&inode)?;
         self.addresses.release(inode, socket.local.port());
         Some(socket)
     }
 
     /// Returns the address of a TCP socket, unless another socket listens there. Until then, sockets can share an address.
-    pub(in crate::workbench::tracer) fn check_listen(&mut self, inode: u64) -> Result<Binding, Error> {
+    pub(crate) fn check_listen(&mut self, inode: u64) -> Result<Binding, Error> {
         let address = self.get(inode).expect("the socket is bound").local;
         let own =
             self.addresses.find(Protocol::Tcp, address).find(|binding| binding.socket == inode).copied();
@@ -122,7 +122,7 @@ impl Table {
     }
 
     /// Sets `SO_REUSEADDR` or `SO_REUSEPORT`, also for the address that the socket has.
-    pub(in crate::workbench::tracer) fn set_reuse(&mut self, inode: u64, name: i32, is_on: bool) {
+    pub(crate) fn set_reuse(&mut self, inode: u64, name: i32, is_on: bool) {
         let Some(socket) = self.sockets.by_inode.get_mut(&inode) else { return };
         socket.options.insert((libc::SOL_SOCKET, name), is_on.into());
 
@@ -147,10 +147,7 @@ impl Table {
     }
 
     /// Returns an address with a free port in place of port 0.
-    pub(in crate::workbench::tracer) fn with_port(
-        &mut self,
-        address: SocketAddr,
-    ) -> Result<SocketAddr, Error> {
+    pub(crate) fn with_port(&mut self, address: SocketAddr) -> Result<SocketAddr, Error> {
         if address.port() != 0 {
             return Ok(address);
         }
@@ -172,7 +169,7 @@ impl Table {
         self.addresses.choose_port(|port| used.contains(&port))
     }
 
-    pub(in crate::workbench::tracer) fn bind(&mut self, binding: Binding) -> Result<(), Error> {
+    pub(crate) fn bind(&mut self, binding: Binding) -> Result<(), Error> {
         self.addresses.bind(binding, |inode| self.sockets.contains(inode)).map_err(|error| match error {
             BindError::InUse => Error::Errno(libc::EADDRINUSE),
             BindError::Full => Error::Limit(format!(
@@ -183,11 +180,7 @@ impl Table {
     }
 
     /// The node that has an address, or had it last.
-    pub(in crate::workbench::tracer) fn owner(
-        &self,
-        protocol: Protocol,
-        address: SocketAddr,
-    ) -> Option<usize> {
+    pub(crate) fn owner(&self, protocol: Protocol, address: SocketAddr) -> Option<usize> {
         let bindings = || self.addresses.find(protocol, address);
         let first = bindings().next()?;
         if bindings().all(|binding| binding.node == first.node) {
@@ -197,7 +190,7 @@ impl Table {
     }
 
     /// The inode of the open listener at an address.
-    pub(in crate::workbench::tracer) fn listener(&self, at: Endpoint) -> Option<u64> {
+    pub(crate) fn listener(&self, at: Endpoint) -> Option<u64> {
         let bindings = self.addresses.find(Protocol::Tcp, at.address);
         let listeners = bindings.filter(|binding| binding.is_listening && binding.node == at.node);
         listeners.map(|binding| binding.socket).find(|&inode| self.sockets.contains(inode))

@@ -83,7 +83,7 @@ impl Node {
     }
 
     /// Whether a fault of the disk has to handle a call.
-    pub(in crate::workbench::tracer) fn is_disk_call(&self, index: usize, call: &Call) -> bool {
+    pub(crate) fn is_disk_call(&self, index: usize, call: &Call) -> bool {
         self.faults.watches_files() && self.decoder(index).decode(call).is_some()
     }
 

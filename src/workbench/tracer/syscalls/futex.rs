@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// Wakes the threads that wait for the exit of another thread, as `pthread_join` does.
-    pub(in crate::workbench::tracer) fn wake_joiners(&mut self, process: Pid, addr: u64) {
+    pub(crate) fn wake_joiners(&mut self, process: Pid, addr: u64) {
         self.wake(Futex { process, addr }, u32::MAX, ALL_BITS);
     }
 

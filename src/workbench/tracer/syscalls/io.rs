@@ -131,7 +131,7 @@ impl Node {
     }
 
     /// Whether a thread is in a call that may write to stdout or stderr.
-    pub(in crate::workbench::tracer) fn is_writing(&self, index: usize) -> bool {
+    pub(crate) fn is_writing(&self, index: usize) -> bool {
         matches!(self.threads[index].call().number(), libc::SYS_write | libc::SYS_writev)
     }
 }

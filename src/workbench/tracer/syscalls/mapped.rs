@@ -51,14 +51,14 @@ impl Node {
     }
 
     /// Moves the bytes of the connections within this node.
-    pub(in crate::workbench::tracer) fn pump(&mut self) {
+    pub(crate) fn pump(&mut self) {
         if self.has_sockets && self.sockets.pump(self.number) {
             self.note_change();
         }
     }
 
     /// Passes the node's processes to the table of sockets.
-    pub(in crate::workbench::tracer) fn show_processes(&self) {
+    pub(crate) fn show_processes(&self) {
         let mut threads: Vec<_> =
             self.threads.iter().filter(|thread| !matches!(thread.state, State::Zombie)).collect();
         threads.sort_by_key(|thread| thread.process);

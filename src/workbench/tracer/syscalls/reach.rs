@@ -9,7 +9,7 @@ use crate::workbench::tracer::ptrace::memory;
 
 impl Node {
     /// Notes such a call, unless it names a file.
-    pub(in crate::workbench::tracer) fn note_reach(&mut self, index: usize, call: &Call) {
+    pub(crate) fn note_reach(&mut self, index: usize, call: &Call) {
         let tid = self.threads[index].tid;
         // An address begins with its family, which has 16 bits.
         let family = |addr| i32::from(memory::read_u32(tid, addr) as u16);

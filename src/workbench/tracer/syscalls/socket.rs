@@ -143,7 +143,7 @@ impl Node {
     /// Sets the deadline of a thread's call from the timeout of its socket.
     ///
     /// Returns `false` if the call has no socket. Otherwise, the thread has to make its call again.
-    pub(in crate::workbench::tracer) fn set_socket_deadline(&mut self, index: usize) -> bool {
+    pub(crate) fn set_socket_deadline(&mut self, index: usize) -> bool {
         let thread = &mut self.threads[index];
         let call = thread.call();
         let option = match call.number() {

@@ -76,7 +76,7 @@ impl Node {
     }
 
     /// Returns the real inode of a pipe, if this is a call for its status.
-    pub(in crate::workbench::tracer) fn examined_pipe(&self, index: usize, call: &Call) -> Option<u64> {
+    pub(crate) fn examined_pipe(&self, index: usize, call: &Call) -> Option<u64> {
         let (tid, stat) = (self.threads[index].tid, Stat::of(call)?);
         let path = if stat.path == 0 { Vec::new() } else { paths::read::<PIPE_PATH_MAX>(tid, stat.path)? };
         let name = match str::from_utf8(&path).ok()? {
@@ -92,7 +92,7 @@ impl Node {
     }
 
     /// Replaces the real inode of a pipe in the result of a call. The status of a link to the pipe stays.
-    pub(in crate::workbench::tracer) fn show_pipe_inode(&mut self, index: usize, call: &Call, real: u64) {
+    pub(crate) fn show_pipe_inode(&mut self, index: usize, call: &Call, real: u64) {
         let tid = self.threads[index].tid;
         if let Some(Stat { inode, .. }) = Stat::of(call)
             && memory::peek(tid, inode) == real

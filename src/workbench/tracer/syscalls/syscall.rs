@@ -16,31 +16,31 @@ type Exit = fn(&mut Node, usize, &Call, i64) -> Action;
 
 /// When a system call stops its thread, and what the tracer does then.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct Syscall {
-    pub(in crate::workbench::tracer) number: i64,
+pub(crate) struct Syscall {
+    pub(crate) number: i64,
     /// When the call stops a thread in each test.
-    pub(in crate::workbench::tracer) stops: Option<Condition>,
+    pub(crate) stops: Option<Condition>,
     /// When it also stops a process that [may know an id](crate::workbench::tracer::ids::lookups).
-    pub(in crate::workbench::tracer) stops_as_lookup: Option<Condition>,
+    pub(crate) stops_as_lookup: Option<Condition>,
     /// When it stops a thread in a test with faults of the disk.
-    pub(in crate::workbench::tracer) stops_for_disk_faults: Option<Condition>,
+    pub(crate) stops_for_disk_faults: Option<Condition>,
     /// Whether a stop concerns the tracer, if the filter cannot tell. Another stop has no effect on the test.
-    pub(in crate::workbench::tracer) matters: Test,
+    pub(crate) matters: Test,
     pub(super) enter: Enter,
     pub(super) exit: Exit,
     /// The name of the call in a report, and what it waits for.
-    pub(in crate::workbench::tracer) wait: Option<(&'static str, Awaited)>,
+    pub(crate) wait: Option<(&'static str, Awaited)>,
     /// Whether a thread can make the call in a loop without ever waiting.
     pub(super) is_poll: bool,
     /// Whether the fault `stall` can hold a thread before the call.
     pub(super) may_stall: bool,
     /// Whether the call returns the id of its process, or that of its parent, group or session.
-    pub(in crate::workbench::tracer) returns_own_id: bool,
+    pub(crate) returns_own_id: bool,
 }
 
 /// What can end the wait of a call.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum Awaited {
+pub(crate) enum Awaited {
     /// The descriptor in the first argument.
     Input,
     Output,

@@ -21,12 +21,12 @@ use crate::workbench::tracer::ptrace::condition::Condition::{self, Always, HasAn
 const GROUPS: [&[Syscall]; 11] =
     [THREADS, STREAMS, POLLS, CLOCKS, TIMERS, IDS, SIGNALS, LOOKUPS, FILES, LOCKS, UNAVAILABLE];
 
-pub(in crate::workbench::tracer) fn all() -> impl Iterator<Item = &'static Syscall> {
+pub(crate) fn all() -> impl Iterator<Item = &'static Syscall> {
     GROUPS.into_iter().flatten()
 }
 
 /// Returns the entry of a call. A call without one is [untraced](Syscall::untraced).
-pub(in crate::workbench::tracer) fn find(call: &Call) -> Syscall {
+pub(crate) fn find(call: &Call) -> Syscall {
     static BY_NUMBER: LazyLock<BTreeMap<i64, &Syscall>> =
         LazyLock::new(|| all().map(|syscall| (syscall.number, syscall)).collect());
     BY_NUMBER.get(&call.number()).map_or(Syscall::untraced(call.number()), |&&syscall| syscall)
@@ -47,7 +47,7 @@ const IS_NO_SHORT_OUTPUT: Condition = Condition::AnyAbove(&[(0, libc::STDERR_FIL
 const PIPE_BUF: i32 = 4096;
 
 /// The opposite of [`IS_NO_SHORT_OUTPUT`]. Any other `write` stops in each scope.
-pub(in crate::workbench::tracer) fn is_short_output(call: &Call) -> bool {
+pub(crate) fn is_short_output(call: &Call) -> bool {
     let [fd, _buffer, count, ..] = call.args();
     call.number() == libc::SYS_write
         && (0..=libc::STDERR_FILENO).contains(&int(fd))

@@ -143,7 +143,7 @@ impl Node {
     }
 
     /// Writes the time until a thread's deadline, if its call reports that time.
-    pub(in crate::workbench::tracer) fn write_time_left(&self, index: usize) {
+    pub(crate) fn write_time_left(&self, index: usize) {
         let thread = &self.threads[index];
         let call = thread.call();
         let addr = match (call.number(), call.args()) {

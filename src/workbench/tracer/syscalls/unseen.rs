@@ -28,7 +28,7 @@ enum Effect {
 
 impl Node {
     /// Passes the effects of such a call to the model of the disk. No fault changes these calls.
-    pub(in crate::workbench::tracer) fn note_unseen_writes(&mut self, index: usize, call: &Call) {
+    pub(crate) fn note_unseen_writes(&mut self, index: usize, call: &Call) {
         if self.faults.disk.is_none() {
             return;
         }

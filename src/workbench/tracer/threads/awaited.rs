@@ -77,7 +77,7 @@ impl Node {
     }
 
     /// Returns a text such as `a file lock (flock)` for a thread with a blocked call.
-    pub(in crate::workbench::tracer) fn describe_call(&self, thread: &Thread) -> String {
+    pub(crate) fn describe_call(&self, thread: &Thread) -> String {
         let target = self.describe_target(thread).unwrap_or_else(|| "an event".to_owned());
         format!("{target} ({})", call_name(&thread.call()))
     }
@@ -115,7 +115,7 @@ impl Node {
     }
 
     /// Returns a text such as `127.0.0.1:5432 (recvfrom)` if a thread waits for a peer outside the test.
-    pub(in crate::workbench::tracer) fn awaited_peer(&self) -> Option<String> {
+    pub(crate) fn awaited_peer(&self) -> Option<String> {
         self.connections.outside().next()?;
         self.blocked_threads().find_map(|thread| {
             let call = thread.call();
@@ -130,7 +130,7 @@ impl Node {
     }
 
     /// Whether a program outside the test could end the wait of a thread.
-    pub(in crate::workbench::tracer) fn is_exposed(&self) -> bool {
+    pub(crate) fn is_exposed(&self) -> bool {
         self.blocked_threads().any(|thread| {
             let is_shared = |fd| {
                 let name = file_name(thread.tid, fd);
@@ -148,7 +148,7 @@ impl Node {
         self.threads.iter().any(|thread| matches!(thread.state, State::Held(Wait::Turn)))
     }
 
-    pub(in crate::workbench::tracer) fn blocked_threads(&self) -> impl Iterator<Item = &Thread> {
+    pub(crate) fn blocked_threads(&self) -> impl Iterator<Item = &Thread> {
         self.threads.iter().filter(|thread| matches!(thread.state, State::Held(Wait::Kernel)))
     }
 }

@@ -16,13 +16,13 @@ use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::control::EINTR;
 
 impl Node {
-    pub(in crate::workbench::tracer) const fn note_change(&mut self) {
+    pub(crate) const fn note_change(&mut self) {
         self.changes += 1;
         self.idle_until = None;
     }
 
     /// Reads the node's output, which makes room for more. Returns the number of new bytes.
-    pub(in crate::workbench::tracer) fn drain(&mut self) -> usize {
+    pub(crate) fn drain(&mut self) -> usize {
         let bytes = if self.pipes.has_output { self.pipes.drain() } else { 0 };
         if bytes > 0 {
             self.note_change();
@@ -31,20 +31,14 @@ impl Node {
     }
 
     /// Whether a thread waits in a call that something outside the node could end.
-    pub(in crate::workbench::tracer) fn has_blocked_call(&self) -> bool {
+    pub(crate) fn has_blocked_call(&self) -> bool {
         self.blocked_threads().next().is_some()
     }
 
     /// Handles a thread whose call was interrupted with this `result`, because it would block.
     ///
     /// `code` is the result with which the kernel repeats the call. After its deadline, the call returns `timed_out`.
-    pub(in crate::workbench::tracer) fn block(
-        &mut self,
-        index: usize,
-        result: i64,
-        code: i64,
-        timed_out: i64,
-    ) -> io::Result<()> {
+    pub(crate) fn block(&mut self, index: usize, result: i64, code: i64, timed_out: i64) -> io::Result<()> {
         let thread = &self.threads[index];
         let is_first_attempt = !thread.progress.is_repeated;
         if thread.deadline <= self.clock {
@@ -84,7 +78,7 @@ impl Node {
     }
 
     /// Lets the blocked threads of a copy try their calls again, so that they wait for the files of the copy.
-    pub(in crate::workbench::tracer) fn repeat_blocked_calls(&mut self) {
+    pub(crate) fn repeat_blocked_calls(&mut self) {
         for index in 0..self.threads.len() {
             if matches!(self.threads[index].state, State::Held(Wait::Kernel)) {
                 self.threads[index].progress.is_repeated = true;

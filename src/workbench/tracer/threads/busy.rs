@@ -20,13 +20,13 @@ const SPINS_PER_INPUT: u32 = 32;
 const SPIN_STEP: u64 = 200;
 
 /// The time that a poll takes after this number of polls in a row, in nanoseconds.
-pub(in crate::workbench::tracer) fn polling_delay(polls: u32) -> u64 {
+pub(crate) fn polling_delay(polls: u32) -> u64 {
     (u64::from(polls.saturating_sub(FREE_SPINS)) * SPIN_STEP).min(DELAY)
 }
 
 impl Node {
     /// Counts a call that polls. If the thread spins, returns the time until which it has to wait.
-    pub(in crate::workbench::tracer) fn spin(&mut self, index: usize) -> Option<u64> {
+    pub(crate) fn spin(&mut self, index: usize) -> Option<u64> {
         let activity = &mut self.threads[index].activity;
         if activity.free_spins > 0 {
             activity.free_spins -= 1;
@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Lets the threads that spin or compute handle new input.
-    pub(in crate::workbench::tracer) fn wake_spinning_threads(&mut self) {
+    pub(crate) fn wake_spinning_threads(&mut self) {
         for index in 0..self.threads.len() {
             if matches!(self.threads[index].state, State::Held(Wait::Turn)) {
                 self.threads[index].activity.free_spins = SPINS_PER_INPUT;
@@ -58,7 +58,7 @@ impl Node {
     }
 
     /// Handles a tick of real time: interrupts the running thread if it is busy or blocked.
-    pub(in crate::workbench::tracer) fn handle_tick(&mut self) -> io::Result<()> {
+    pub(crate) fn handle_tick(&mut self) -> io::Result<()> {
         for thread in self.threads.iter_mut().filter(|thread| thread.is_running()) {
             let activity = &mut thread.activity;
             let used = processor_time(thread.tid);

@@ -9,7 +9,7 @@
 use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
 
 /// Time for which a thread is held at a limit, in nanoseconds.
-pub(in crate::workbench::tracer) const DELAY: u64 = 10 * MILLISECOND;
+pub(crate) const DELAY: u64 = 10 * MILLISECOND;
 
 /// Maximum calls at one instant, and the maximum of a node that has reached a limit.
 const CALLS_MAX: u32 = 20_000;
@@ -36,7 +36,7 @@ const SLOW_READS: u32 = 1_000;
 
 /// The work of a node.
 #[derive(Clone, Copy, Default)]
-pub(in crate::workbench::tracer) struct Effort {
+pub(crate) struct Effort {
     /// Number of calls since time advanced or a thread was held at a limit.
     calls: u32,
     /// CPU time in the same interval, in nanoseconds. Ticks measure it.
@@ -50,13 +50,13 @@ pub(in crate::workbench::tracer) struct Effort {
     /// Number of further reads of a clock that are slow.
     slow_reads: u32,
     /// Whether the node has read its stdin. Until then, it may compile or load its program, so the first limits stay.
-    pub(in crate::workbench::tracer) has_started: bool,
+    pub(crate) has_started: bool,
     /// Whether the node starts before its test, whose time cannot follow the node's clock yet.
-    pub(in crate::workbench::tracer) starts_ahead: bool,
+    pub(crate) starts_ahead: bool,
 }
 
 impl Effort {
-    pub(in crate::workbench::tracer) fn begin_instant(&mut self, now: u64) {
+    pub(crate) fn begin_instant(&mut self, now: u64) {
         // A shorter wait does not end a loop: a garbage collector suspends busy threads for a moment.
         if self.rests_since.is_some_and(|since| now >= since + DELAY) {
             self.delays = 0;
@@ -70,7 +70,7 @@ impl Effort {
     }
 
     /// Notes that all threads wait on their own.
-    pub(in crate::workbench::tracer) fn rest(&mut self, now: u64) {
+    pub(crate) fn rest(&mut self, now: u64) {
         self.is_busy = false;
         self.rests_since.get_or_insert(now);
     }
@@ -80,7 +80,7 @@ impl Effort {
         self.is_busy = true;
     }
 
-    pub(in crate::workbench::tracer) const fn is_busy(&self) -> bool {
+    pub(crate) const fn is_busy(&self) -> bool {
         self.is_busy
     }
 
@@ -91,19 +91,19 @@ impl Effort {
         }
     }
 
-    pub(in crate::workbench::tracer) const fn has_slow_reads(&self) -> bool {
+    pub(crate) const fn has_slow_reads(&self) -> bool {
         self.slow_reads > 0 && !self.has_started
     }
 
     /// Counts a read of a clock. Returns whether it is slow.
-    pub(in crate::workbench::tracer) const fn count_read(&mut self) -> bool {
+    pub(crate) const fn count_read(&mut self) -> bool {
         let is_slow = self.has_slow_reads();
         self.slow_reads = self.slow_reads.saturating_sub(1);
         is_slow
     }
 
     /// Counts a call. At a limit, returns the time for which its thread has to be held.
-    pub(in crate::workbench::tracer) const fn count_call(&mut self) -> Option<u64> {
+    pub(crate) const fn count_call(&mut self) -> Option<u64> {
         self.calls = self.calls.saturating_add(1);
         let is_at_limit = if self.is_limited() {
             self.calls > FURTHER_CALLS_MAX || self.processor_time > DELAY
@@ -134,7 +134,7 @@ impl Effort {
     }
 
     /// Notes that a thread is held at a limit. Returns the time for which it is held.
-    pub(in crate::workbench::tracer) const fn delay(&mut self) -> u64 {
+    pub(crate) const fn delay(&mut self) -> u64 {
         self.reset_counts();
         self.rests_since = None;
         if self.has_started {
@@ -143,7 +143,7 @@ impl Effort {
         if self.is_endless() { ENDLESS_DELAY } else { DELAY }
     }
 
-    pub(in crate::workbench::tracer) const fn is_endless(&self) -> bool {
+    pub(crate) const fn is_endless(&self) -> bool {
         self.delays > FINITE_DELAYS
     }
 

@@ -29,7 +29,7 @@ impl Node {
     }
 
     /// Resumes the next thread if no thread runs. Returns the running thread, or `None` if all threads wait.
-    pub(in crate::workbench::tracer) fn run_next(&mut self) -> io::Result<Option<Pid>> {
+    pub(crate) fn run_next(&mut self) -> io::Result<Option<Pid>> {
         loop {
             if let Some(thread) = self.threads.iter().find(|thread| thread.is_running()) {
                 return Ok(Some(thread.tid));

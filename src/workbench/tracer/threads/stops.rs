@@ -18,7 +18,7 @@ use crate::workbench::tracer::signals::Receiver;
 use crate::workbench::tracer::syscalls::table;
 
 impl Node {
-    pub(in crate::workbench::tracer) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
+    pub(crate) fn handle_stop(&mut self, tid: Pid, stop: Stop) -> io::Result<()> {
         let Some(index) = self.find(tid) else {
             // A new thread can stop before its parent reports it.
             if !matches!(stop, Stop::Ended(_)) {
@@ -175,11 +175,7 @@ impl Node {
     }
 
     /// Handles a thread that is about to exit, alone or with its whole process.
-    pub(in crate::workbench::tracer) fn begin_exit(
-        &mut self,
-        index: usize,
-        is_process: bool,
-    ) -> io::Result<()> {
+    pub(crate) fn begin_exit(&mut self, index: usize, is_process: bool) -> io::Result<()> {
         let Thread { tid, process, .. } = self.threads[index];
         let mut others =
             self.threads.iter_mut().filter(|thread| thread.process == process && thread.tid != tid);

@@ -8,42 +8,42 @@ use crate::workbench::tracer::files::descriptors::{MadeUp, Watch};
 use crate::workbench::tracer::files::fifo::FifoEnds;
 
 /// The deadline of a wait without a timeout, and of a timer that is stopped.
-pub(in crate::workbench::tracer) const NEVER: u64 = u64::MAX;
+pub(crate) const NEVER: u64 = u64::MAX;
 
 /// The deadline of a call whose socket is known to have no timeout.
-pub(in crate::workbench::tracer) const NO_SOCKET_TIMEOUT: u64 = NEVER - 1;
+pub(crate) const NO_SOCKET_TIMEOUT: u64 = NEVER - 1;
 
-pub(in crate::workbench::tracer) struct Thread {
-    pub(in crate::workbench::tracer) tid: Pid,
+pub(crate) struct Thread {
+    pub(crate) tid: Pid,
     /// The process that the thread belongs to.
-    pub(in crate::workbench::tracer) process: Pid,
+    pub(crate) process: Pid,
     /// The parent of that process.
-    pub(in crate::workbench::tracer) parent: Pid,
-    pub(in crate::workbench::tracer) state: State,
-    pub(in crate::workbench::tracer) position: Position,
+    pub(crate) parent: Pid,
+    pub(crate) state: State,
+    pub(crate) position: Position,
     /// The thread's registers at the entry of its latest call.
-    pub(in crate::workbench::tracer) call: Option<Call>,
-    pub(in crate::workbench::tracer) progress: Progress,
+    pub(crate) call: Option<Call>,
+    pub(crate) progress: Progress,
     /// When the thread's wait ends. A repeated call keeps this time.
-    pub(in crate::workbench::tracer) deadline: u64,
+    pub(crate) deadline: u64,
     /// How the thread continues after the deadline.
-    pub(in crate::workbench::tracer) expiry: Resume,
-    pub(in crate::workbench::tracer) signal: PendingSignal,
+    pub(crate) expiry: Resume,
+    pub(crate) signal: PendingSignal,
     /// Address of a futex that is cleared and woken when the thread exits.
     pub(super) exit_futex: u64,
     /// Address of the thread-local storage with which the thread has started, or 0.
-    pub(in crate::workbench::tracer) tls: u64,
-    pub(in crate::workbench::tracer) activity: Activity,
+    pub(crate) tls: u64,
+    pub(crate) activity: Activity,
     /// Whether the thread belongs to a Go program.
-    pub(in crate::workbench::tracer) is_go: bool,
+    pub(crate) is_go: bool,
     /// The address of the semaphore that shows the [phases of a collection](crate::workbench::tracer::go::collector).
-    pub(in crate::workbench::tracer) go_semaphore: Option<u64>,
+    pub(crate) go_semaphore: Option<u64>,
     /// Whether the thread is the [monitor](crate::workbench::tracer::go::monitor) of a Go program.
-    pub(in crate::workbench::tracer) is_monitor: bool,
+    pub(crate) is_monitor: bool,
 }
 
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum State {
+pub(crate) enum State {
     /// The thread runs, or is about to exit.
     Running,
     /// The thread waits for its turn.
@@ -60,7 +60,7 @@ pub(in crate::workbench::tracer) enum State {
 
 /// Where a thread is stopped.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum Position {
+pub(crate) enum Position {
     /// Between two instructions of the program.
     Program,
     /// At the entry of its call, which the kernel has not made.
@@ -71,7 +71,7 @@ pub(in crate::workbench::tracer) enum Position {
 
 /// How a thread continues in its turn.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum Resume {
+pub(crate) enum Resume {
     /// From where it is stopped. At the entry of a call, the kernel makes the call.
     Continue,
     /// The tracer handles the call at whose entry the thread is stopped.
@@ -86,7 +86,7 @@ pub(in crate::workbench::tracer) enum Resume {
 
 /// What a thread waits for, apart from its deadline and signals.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum Wait {
+pub(crate) enum Wait {
     Futex(FutexWait),
     Sleep,
     /// The thread spins or is busy. It waits for a later time or for input.
@@ -99,42 +99,42 @@ pub(in crate::workbench::tracer) enum Wait {
 }
 
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct FutexWait {
-    pub(in crate::workbench::tracer) addr: u64,
-    pub(in crate::workbench::tracer) bits: u32,
+pub(crate) struct FutexWait {
+    pub(crate) addr: u64,
+    pub(crate) bits: u32,
     /// Whether other processes may wake the futex.
-    pub(in crate::workbench::tracer) is_shared: bool,
+    pub(crate) is_shared: bool,
     /// Waiters with lower tickets have waited longer.
-    pub(in crate::workbench::tracer) ticket: u64,
+    pub(crate) ticket: u64,
 }
 
 /// The state of a call that takes several stops.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Progress {
+pub(crate) struct Progress {
     /// Whether the thread's next call is a repetition of this one.
-    pub(in crate::workbench::tracer) is_repeated: bool,
+    pub(crate) is_repeated: bool,
     /// The number of a call that has blocked, but that the filter does not stop.
-    pub(in crate::workbench::tracer) untraced: Option<i64>,
+    pub(crate) untraced: Option<i64>,
     /// Why the thread stops at the exit of the call.
-    pub(in crate::workbench::tracer) exit: Option<ExitStop>,
+    pub(crate) exit: Option<ExitStop>,
     /// The code with which the call was last [suspended](Thread::suspend).
-    pub(in crate::workbench::tracer) restart_code: Option<i64>,
+    pub(crate) restart_code: Option<i64>,
     /// Bytes that earlier attempts have sent or received.
-    pub(in crate::workbench::tracer) transferred: u64,
+    pub(crate) transferred: u64,
     /// Whether the call writes to a regular file.
-    pub(in crate::workbench::tracer) writes_file: bool,
+    pub(crate) writes_file: bool,
     /// The file whose text has to be replaced after the call.
-    pub(in crate::workbench::tracer) made_up: Option<MadeUp>,
-    pub(in crate::workbench::tracer) disk_call: Option<Unfinished>,
+    pub(crate) made_up: Option<MadeUp>,
+    pub(crate) disk_call: Option<Unfinished>,
     /// What can end the wait of a call that would block.
-    pub(in crate::workbench::tracer) watch: Watch,
+    pub(crate) watch: Watch,
     /// The number of [changes](super::blocked) at which the call could not succeed. 0 forces another check.
-    pub(in crate::workbench::tracer) checked: u64,
-    pub(in crate::workbench::tracer) fifo: FifoEnds,
+    pub(crate) checked: u64,
+    pub(crate) fifo: FifoEnds,
 }
 
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) enum ExitStop {
+pub(crate) enum ExitStop {
     /// The call is made without waiting. After its deadline, it returns this result.
     Try {
         timed_out: i64,
@@ -144,7 +144,7 @@ pub(in crate::workbench::tracer) enum ExitStop {
 
 /// Whether a signal may be pending for a thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum PendingSignal {
+pub(crate) enum PendingSignal {
     None,
     /// The tracer has to read the thread's pending signals from `/proc`.
     Unchecked,
@@ -154,23 +154,23 @@ pub(in crate::workbench::tracer) enum PendingSignal {
 
 /// Counts by which the tracer recognises a thread that never waits.
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Activity {
+pub(crate) struct Activity {
     /// Number of calls that polled, yielded or read the time, since the thread last waited.
     pub(super) spins: u32,
     /// Number of further such calls that do not count, because the node has new input.
     pub(super) free_spins: u32,
     /// Number of consecutive short sleeps.
-    pub(in crate::workbench::tracer) short_sleeps: u32,
+    pub(crate) short_sleeps: u32,
     /// The thread's CPU time at the latest tick that found it running, in nanoseconds.
-    pub(in crate::workbench::tracer) processor_time: u64,
+    pub(crate) processor_time: u64,
     /// The thread's CPU time at the first tick after its latest stop, in nanoseconds.
     pub(super) busy_since: Option<u64>,
     /// Why a tick interrupted the thread.
-    pub(in crate::workbench::tracer) interrupted: Option<Interrupted>,
+    pub(crate) interrupted: Option<Interrupted>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum Interrupted {
+pub(crate) enum Interrupted {
     /// The thread used much CPU time without a stop.
     Busy,
     /// The thread waits in the kernel, in the call with this number.
@@ -179,7 +179,7 @@ pub(in crate::workbench::tracer) enum Interrupted {
 
 impl Thread {
     /// Returns a running thread.
-    pub(in crate::workbench::tracer) fn new(tid: Pid, process: Pid, parent: Pid) -> Self {
+    pub(crate) fn new(tid: Pid, process: Pid, parent: Pid) -> Self {
         Self {
             tid,
             process,
@@ -201,7 +201,7 @@ impl Thread {
     }
 
     /// Returns this held thread with the ids of a copy, which is stopped at the entry of the same call.
-    pub(in crate::workbench::tracer) fn copied(&self, tid: Pid, process: Pid) -> Self {
+    pub(crate) fn copied(&self, tid: Pid, process: Pid) -> Self {
         Self {
             tid,
             process,
@@ -217,17 +217,17 @@ impl Thread {
         matches!(self.state, State::Running)
     }
 
-    pub(in crate::workbench::tracer) const fn is_held(&self) -> bool {
+    pub(crate) const fn is_held(&self) -> bool {
         matches!(self.state, State::Held(_))
     }
 
     /// The registers at the entry of the call in which the thread is stopped.
-    pub(in crate::workbench::tracer) const fn call(&self) -> Call {
+    pub(crate) const fn call(&self) -> Call {
         self.call.expect("the thread is in a call")
     }
 
     /// Notes the call at whose entry the thread has stopped.
-    pub(in crate::workbench::tracer) fn begin_call(&mut self, call: Call) {
+    pub(crate) fn begin_call(&mut self, call: Call) {
         let previous = self.call.replace(call);
         let is_same = previous.is_some_and(|previous| previous.number() == call.number());
         if !(is_same && self.progress.is_repeated) {
@@ -238,7 +238,7 @@ impl Thread {
     }
 
     /// Holds the thread until an event or the deadline.
-    pub(in crate::workbench::tracer) fn hold(&mut self, wait: Wait, deadline: u64, expiry: Resume) {
+    pub(crate) fn hold(&mut self, wait: Wait, deadline: u64, expiry: Resume) {
         self.state = State::Held(wait);
         self.deadline = deadline;
         self.expiry = expiry;

@@ -9,9 +9,9 @@ use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
 const BOOT_TIME: u64 = 10 * SECOND;
 
 #[derive(Clone, Copy, Default)]
-pub(in crate::workbench::tracer) struct Boot {
+pub(crate) struct Boot {
     /// The random bits of `boot_id`.
-    pub(in crate::workbench::tracer) id: u128,
+    pub(crate) id: u128,
     /// The epoch of the monotonic clock. In their first boot, all nodes have that of the test.
     monotonic: Option<i64>,
     /// What the monotonic clock has gained by drifts since the boot, in nanoseconds.
@@ -21,13 +21,13 @@ pub(in crate::workbench::tracer) struct Boot {
 }
 
 impl Boot {
-    pub(in crate::workbench::tracer) fn first(seed: u64) -> Self {
+    pub(crate) fn first(seed: u64) -> Self {
         // The generator of the node's faults has `seed` itself. The inverted seed gives other numbers.
         Self { id: Rng::with_seed(!seed).u128(..), ..Self::default() }
     }
 
     /// Returns the boot after this one, whose node starts at this time of the test.
-    pub(in crate::workbench::tracer) fn next(self, now: u64) -> Self {
+    pub(crate) fn next(self, now: u64) -> Self {
         let mut rng = Rng::with_seed(self.id as u64);
         // Many programs seed a generator from the time, so no two boots take exactly as long.
         let uptime = BOOT_TIME + rng.u64(..MILLISECOND);
@@ -40,7 +40,7 @@ impl Boot {
     }
 
     /// Returns the epochs of a node in this boot.
-    pub(in crate::workbench::tracer) fn epochs(self, of_test: Epochs) -> Epochs {
+    pub(crate) fn epochs(self, of_test: Epochs) -> Epochs {
         Epochs {
             realtime: of_test.realtime.saturating_add_signed(self.date_gain),
             monotonic: self.monotonic.unwrap_or(of_test.monotonic) + self.monotonic_gain,

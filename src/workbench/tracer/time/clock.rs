@@ -20,7 +20,7 @@ const SLOW_READ_TIME: u64 = 10 * READ_TIME;
 
 impl Node {
     /// Advances the node's clock by a read, and returns what this clock shows.
-    pub(in crate::workbench::tracer) const fn read_clock(&mut self, clock: Clock) -> u64 {
+    pub(crate) const fn read_clock(&mut self, clock: Clock) -> u64 {
         let time = if self.effort.count_read() { SLOW_READ_TIME } else { READ_TIME };
         self.clock += time;
         self.processor_clock += time;
@@ -32,7 +32,7 @@ impl Node {
     }
 
     /// Advances the node's clock by the reads of a stopped thread from its clock page.
-    pub(in crate::workbench::tracer) fn count_reads(&mut self, index: usize) {
+    pub(crate) fn count_reads(&mut self, index: usize) {
         let thread = &self.threads[index];
         if let Some(page) = self.pages.iter_mut().find(|page| page.process == thread.process) {
             let elapsed = page.take_elapsed(thread.tid);
@@ -42,7 +42,7 @@ impl Node {
     }
 
     /// Writes the time to the clock page of a thread's process.
-    pub(in crate::workbench::tracer) fn show_time(&mut self, index: usize) {
+    pub(crate) fn show_time(&mut self, index: usize) {
         let thread = &self.threads[index];
         if let Some(page) = self.pages.iter_mut().find(|page| page.process == thread.process) {
             let reads_max = if self.effort.has_slow_reads() { 0 } else { READS_MAX };
@@ -51,7 +51,7 @@ impl Node {
     }
 
     /// Handles a thread that has read the processor's clock. If it does so in a loop, it has to wait.
-    pub(in crate::workbench::tracer) fn handle_rdtsc(&mut self, index: usize) -> io::Result<()> {
+    pub(crate) fn handle_rdtsc(&mut self, index: usize) -> io::Result<()> {
         self.read_clock(Clock::Monotonic);
         self.show_time(index);
 
@@ -64,24 +64,19 @@ impl Node {
     }
 
     /// Converts a timeout to the time of the test.
-    pub(in crate::workbench::tracer) const fn deadline_after(&self, nanos: u64) -> u64 {
+    pub(crate) const fn deadline_after(&self, nanos: u64) -> u64 {
         self.clock.saturating_add(nanos)
     }
 
     /// Converts the timeout at an address to the time of the test. A null pointer means no timeout.
     ///
     /// Returns `None` if the `timespec` is invalid.
-    pub(in crate::workbench::tracer) fn deadline_after_timespec(&self, tid: Pid, addr: u64) -> Option<u64> {
+    pub(crate) fn deadline_after_timespec(&self, tid: Pid, addr: u64) -> Option<u64> {
         if addr == 0 { Some(NEVER) } else { Some(self.deadline_after(memory::read_timespec(tid, addr)?)) }
     }
 
     /// Converts the time of a clock at an address in the same way.
-    pub(in crate::workbench::tracer) fn deadline_at_timespec(
-        &self,
-        tid: Pid,
-        addr: u64,
-        clock: Clock,
-    ) -> Option<u64> {
+    pub(crate) fn deadline_at_timespec(&self, tid: Pid, addr: u64, clock: Clock) -> Option<u64> {
         if addr == 0 {
             Some(NEVER)
         } else {
@@ -90,7 +85,7 @@ impl Node {
     }
 
     /// Time of the node's next timeout, timer or turn. A paused node has no next time.
-    pub(in crate::workbench::tracer) fn next_due(&self) -> Option<u64> {
+    pub(crate) fn next_due(&self) -> Option<u64> {
         if self.is_paused {
             return None;
         }
@@ -99,13 +94,13 @@ impl Node {
     }
 
     /// The earliest deadline of the node, or [`NEVER`]. That of Go's monitor counts as later while it has no work.
-    pub(in crate::workbench::tracer) fn earliest_deadline(&self) -> u64 {
+    pub(crate) fn earliest_deadline(&self) -> u64 {
         let waits = self.threads.iter().filter(|thread| thread.is_held()).map(|thread| self.due(thread));
         waits.fold(self.timers.next_due(), u64::min)
     }
 
     /// Sets the time, and ends the waits and timers that are due.
-    pub(in crate::workbench::tracer) fn handle_timeout(&mut self, now: u64) {
+    pub(crate) fn handle_timeout(&mut self, now: u64) {
         // A thread that is held because it spins or computes would have used this time.
         if self.effort.is_busy() && !self.is_paused {
             self.processor_clock += now.saturating_sub(self.clock);
@@ -141,7 +136,7 @@ impl Node {
     }
 
     /// Expires the timers that are due before `now`.
-    pub(in crate::workbench::tracer) fn expire_timers(&mut self, now: u64) {
+    pub(crate) fn expire_timers(&mut self, now: u64) {
         // A timer of CPU time also expires at exactly its time, because that clock stands still while the node waits.
         let cpu_time = self.processor_clock + 1;
         while let Some(Timer { process, id, signal, .. }) = self.timers.pop_due(now, cpu_time) {

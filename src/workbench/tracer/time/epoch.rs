@@ -13,7 +13,7 @@ const UPTIME_MIN: u64 = 1_000 * SECOND;
 const SPREAD: u64 = 12 * 3_600 * SECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum Clock {
+pub(crate) enum Clock {
     Realtime,
     Monotonic,
     /// The CPU time of a process or thread.
@@ -22,7 +22,7 @@ pub(in crate::workbench::tracer) enum Clock {
 
 impl Clock {
     /// Returns the clock with a `clockid_t`, if Linux has one.
-    pub(in crate::workbench::tracer) const fn from_id(id: i32) -> Option<Self> {
+    pub(crate) const fn from_id(id: i32) -> Option<Self> {
         match id {
             libc::CLOCK_REALTIME
             | libc::CLOCK_REALTIME_COARSE
@@ -42,14 +42,14 @@ impl Clock {
 
 /// What the clocks of a node show at the start of the test.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct Epochs {
-    pub(in crate::workbench::tracer) realtime: u64,
+pub(crate) struct Epochs {
+    pub(crate) realtime: u64,
     /// It is negative if the machine has booted during the test.
     pub(super) monotonic: i64,
 }
 
 impl Epochs {
-    pub(in crate::workbench::tracer) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let offset = Rng::with_seed(seed).u64(..SPREAD);
         Self {
             realtime: FIRST_DATE.as_micros() * MICROSECOND + offset,
@@ -58,12 +58,12 @@ impl Epochs {
     }
 
     /// What the monotonic clock shows at a time of the test.
-    pub(in crate::workbench::tracer) const fn monotonic_at(self, now: u64) -> u64 {
+    pub(crate) const fn monotonic_at(self, now: u64) -> u64 {
         now.saturating_add_signed(self.monotonic)
     }
 
     /// Converts a time of a clock to the time since the start of the test. Earlier times become 0.
-    pub(in crate::workbench::tracer) const fn since_start(self, clock: Clock, nanos: u64) -> u64 {
+    pub(crate) const fn since_start(self, clock: Clock, nanos: u64) -> u64 {
         match clock {
             Clock::Realtime => nanos.saturating_sub(self.realtime),
             Clock::Monotonic => nanos.saturating_add_signed(-self.monotonic),

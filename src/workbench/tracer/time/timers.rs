@@ -10,31 +10,31 @@ use crate::workbench::tracer::threads::thread::NEVER;
 const TIMERS_MAX: usize = 65_536;
 
 #[derive(Default)]
-pub(in crate::workbench::tracer) struct Timers {
+pub(crate) struct Timers {
     timers: Vec<Timer>,
     /// The `timerfd`s that have expired, but that only a thread of their process can make readable.
-    pub(in crate::workbench::tracer) expired_files: Vec<(Pid, i32)>,
+    pub(crate) expired_files: Vec<(Pid, i32)>,
 }
 
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct Timer {
-    pub(in crate::workbench::tracer) process: Pid,
-    pub(in crate::workbench::tracer) id: TimerId,
-    pub(in crate::workbench::tracer) clock: Clock,
+pub(crate) struct Timer {
+    pub(crate) process: Pid,
+    pub(crate) id: TimerId,
+    pub(crate) clock: Clock,
     /// The signal that the timer sends, or 0.
-    pub(in crate::workbench::tracer) signal: i32,
+    pub(crate) signal: i32,
     /// The next expiry, or [`NEVER`].
-    pub(in crate::workbench::tracer) due: u64,
+    pub(crate) due: u64,
     /// 0 if the timer expires only once.
-    pub(in crate::workbench::tracer) period: u64,
+    pub(crate) period: u64,
     /// Number of expiries since the timer was set or read.
-    pub(in crate::workbench::tracer) expiries: u64,
-    pub(in crate::workbench::tracer) on_jump: OnJump,
+    pub(crate) expiries: u64,
+    pub(crate) on_jump: OnJump,
 }
 
 /// What a jump of the date does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum OnJump {
+pub(crate) enum OnJump {
     Nothing,
     /// The timer is a `timerfd` with `TFD_TIMER_CANCEL_ON_SET`.
     Cancel,
@@ -43,7 +43,7 @@ pub(in crate::workbench::tracer) enum OnJump {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workbench::tracer) enum TimerId {
+pub(crate) enum TimerId {
     /// A timer of `alarm` and `setitimer`, such as `ITIMER_REAL`.
     Interval(i32),
     /// A timer of `timer_create`, with its number.
@@ -53,22 +53,17 @@ pub(in crate::workbench::tracer) enum TimerId {
 }
 
 impl Timer {
-    pub(in crate::workbench::tracer) const fn stopped(
-        process: Pid,
-        id: TimerId,
-        clock: Clock,
-        signal: i32,
-    ) -> Self {
+    pub(crate) const fn stopped(process: Pid, id: TimerId, clock: Clock, signal: i32) -> Self {
         Self { process, id, clock, signal, due: NEVER, period: 0, expiries: 0, on_jump: OnJump::Nothing }
     }
 
     /// Selects the time that this timer follows.
-    pub(in crate::workbench::tracer) fn time_of(&self, now: u64, processor_time: u64) -> u64 {
+    pub(crate) fn time_of(&self, now: u64, processor_time: u64) -> u64 {
         if self.clock == Clock::Processor { processor_time } else { now }
     }
 
     /// The time until the next expiry. It is 0 only if the timer is stopped.
-    pub(in crate::workbench::tracer) fn time_left(&self, now: u64) -> u64 {
+    pub(crate) fn time_left(&self, now: u64) -> u64 {
         if self.due == NEVER { 0 } else { self.due.saturating_sub(now).max(1) }
     }
 
@@ -79,12 +74,12 @@ impl Timer {
 }
 
 impl Timers {
-    pub(in crate::workbench::tracer) fn find(&mut self, process: Pid, id: TimerId) -> Option<&mut Timer> {
+    pub(crate) fn find(&mut self, process: Pid, id: TimerId) -> Option<&mut Timer> {
         self.timers.iter_mut().find(|timer| timer.process == process && timer.id == id)
     }
 
     /// Adds a timer. Returns `None` at the limit of timers.
-    pub(in crate::workbench::tracer) fn add(&mut self, timer: Timer) -> Option<&mut Timer> {
+    pub(crate) fn add(&mut self, timer: Timer) -> Option<&mut Timer> {
         if self.timers.len() == TIMERS_MAX {
             return None;
         }
@@ -93,20 +88,20 @@ impl Timers {
     }
 
     /// Removes the timers of a process whose ids match.
-    pub(in crate::workbench::tracer) fn remove(&mut self, process: Pid, matches: impl Fn(TimerId) -> bool) {
+    pub(crate) fn remove(&mut self, process: Pid, matches: impl Fn(TimerId) -> bool) {
         self.timers.retain(|timer| timer.process != process || !matches(timer.id));
         self.expired_files.retain(|&(owner, fd)| owner != process || !matches(TimerId::File(fd)));
     }
 
     /// Returns the timers for a copy of the node's only process. The kernel has no part in them, except in a `timerfd`.
-    pub(in crate::workbench::tracer) fn copied(&self, process: Pid) -> Self {
+    pub(crate) fn copied(&self, process: Pid) -> Self {
         Self {
             timers: self.timers.iter().map(|&timer| Timer { process, ..timer }).collect(),
             expired_files: self.expired_files.iter().map(|&(_, fd)| (process, fd)).collect(),
         }
     }
 
-    pub(in crate::workbench::tracer) const fn has_expired_files(&self) -> bool {
+    pub(crate) const fn has_expired_files(&self) -> bool {
         !self.expired_files.is_empty()
     }
 
@@ -127,7 +122,7 @@ impl Timers {
         cancelled
     }
 
-    pub(in crate::workbench::tracer) fn next_due(&self) -> u64 {
+    pub(crate) fn next_due(&self) -> u64 {
         self.timers.iter().map(Timer::next_expiry).min().unwrap_or(NEVER)
     }
 

@@ -37,8 +37,8 @@ const IMAGE_MAX: usize = 32 * 1024;
 ///
 /// It has the time that reads have taken since it was written, the limit of that time, and a `timespec` for each clock.
 #[derive(Clone, Copy)]
-pub(in crate::workbench::tracer) struct ClockPage {
-    pub(in crate::workbench::tracer) process: Pid,
+pub(crate) struct ClockPage {
+    pub(crate) process: Pid,
     addr: u64,
     /// The time of the test that was written to the page, in nanoseconds. `None` for a new or invalidated page.
     shown: Option<u64>,
@@ -47,12 +47,12 @@ pub(in crate::workbench::tracer) struct ClockPage {
 }
 
 impl ClockPage {
-    pub(in crate::workbench::tracer) const fn new(process: Pid, addr: u64) -> Self {
+    pub(crate) const fn new(process: Pid, addr: u64) -> Self {
         Self { process, addr, shown: None, counted: 0 }
     }
 
     /// The copy of the page in a new process.
-    pub(in crate::workbench::tracer) const fn inherited(self, process: Pid) -> Self {
+    pub(crate) const fn inherited(self, process: Pid) -> Self {
         Self::new(process, self.addr)
     }
 
@@ -66,7 +66,7 @@ impl ClockPage {
     }
 
     /// Forgets what the page shows, because another process has written to it or the epochs have changed.
-    pub(in crate::workbench::tracer) const fn invalidate(&mut self) {
+    pub(crate) const fn invalidate(&mut self) {
         self.shown = None;
         // No reads count until the page is written again.
         self.counted = u64::MAX;
@@ -99,7 +99,7 @@ impl ClockPage {
 /// Maps the clock page into a process that has just loaded a program.
 ///
 /// Returns its address, or `None` if the vDSO is not as expected.
-pub(in crate::workbench::tracer) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
+pub(crate) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
     let mut image = vec![0; IMAGE_MAX];
     let length = memory::read(tid, vdso_addr, &mut image);
     let mut vdso = Vdso::open(tid, vdso_addr, &image[..length])?;
