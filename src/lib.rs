@@ -126,6 +126,11 @@
 //! | `workbench` | `workbench::TestCluster`, `workbench::simulate`, checkers, reports |
 //! | `cli` (default) | the command `messenger`; includes `args`, `serde` and `workbench` |
 #![forbid(unsafe_code)]
+// Only the command line with the tracer uses all private items, so only that build can find unused ones.
+#![cfg_attr(
+    not(all(feature = "cli", target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
+    allow(dead_code)
+)]
 #![cfg_attr(feature = "internals", warn(unreachable_pub))]
 
 #[cfg(feature = "args")]

@@ -20,7 +20,8 @@ use crate::workbench::report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::text_file;
 use crate::workbench::verdict::Judgement;
-use crate::workbench::workload::{self, ALL, Initial, Workload, properties};
+use crate::workbench::workload::properties::Initial;
+use crate::workbench::workload::{self, ALL, Workload, properties};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]

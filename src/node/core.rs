@@ -59,7 +59,6 @@ pub(crate) enum Date {
     /// The date advances with the node's time. This is its value at [`Instant::START`], as Unix time in microseconds.
     Since(u64),
     /// A function reads the date, which can jump at any time.
-    #[cfg_attr(not(unix), allow(dead_code, reason = "only the reactor has a real date"))]
     Read(fn() -> SystemTime),
 }
 

@@ -100,7 +100,6 @@ impl TxnListAppend {
     }
 
     /// Creates a node for `txn-rw-register`. See [`new`](Self::new).
-    #[cfg_attr(not(feature = "workbench"), allow(dead_code, reason = "only the workbench runs this node"))]
     pub(crate) fn for_registers(answer_within: Duration) -> Self {
         Self { kind: Kind::Registers, ..Self::new(answer_within) }
     }

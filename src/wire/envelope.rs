@@ -27,7 +27,6 @@ pub struct Envelope<'a> {
     /// The content.
     pub body: Body<'a>,
     /// Whether `src`, `dest` and `body` are the only keys of the message.
-    #[cfg_attr(not(feature = "workbench"), expect(dead_code, reason = "only the workbench reads it"))]
     pub(crate) is_bare: bool,
 }
 
@@ -55,10 +54,6 @@ pub struct UncheckedEnvelope<'a> {
 /// Values, indexed by [`Name`].
 type Parts = [Option<Entry>; Name::COUNT];
 
-#[cfg_attr(
-    not(feature = "cli"),
-    allow(dead_code, reason = "only the command line reads parts without checking the message")
-)]
 impl<'a> UncheckedEnvelope<'a> {
     /// Reads a line that is an object.
     ///

@@ -4,7 +4,6 @@
 ///
 /// The next long message then causes a page fault for each page, which takes longer than reading the message. So the
 /// reactor frees the memory less often.
-#[cfg_attr(not(unix), allow(dead_code, reason = "only the reactor has a clock"))]
 pub(crate) trait Shrink {
     /// Keeps the memory until [`shrink`](Self::shrink) is called.
     fn keep_memory(&mut self);

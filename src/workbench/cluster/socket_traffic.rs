@@ -1,8 +1,4 @@
 //! The TCP and UDP of nodes in transit.
-#![cfg_attr(
-    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
-    allow(dead_code, reason = "only the tracer sees the sockets of nodes")
-)]
 
 use std::collections::BTreeSet;
 

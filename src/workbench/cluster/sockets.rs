@@ -1,8 +1,4 @@
 //! Passes the TCP and UDP of nodes through the network of the cluster, and records them in the journal.
-#![cfg_attr(
-    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
-    allow(dead_code, reason = "only the tracer sees the sockets of nodes")
-)]
 
 use std::mem;
 

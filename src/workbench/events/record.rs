@@ -1,8 +1,4 @@
 //! The lines of `events.jsonl`. A line names a message by its `id` in `journal.jsonl`, which has the body.
-#![cfg_attr(
-    not(all(unix, feature = "cli")),
-    allow(dead_code, reason = "only `messenger logs` reads the file")
-)]
 
 use std::borrow::Cow;
 

@@ -4,8 +4,6 @@
 //! have limits on values in its `results.json`. A conversation has a script of input lines and expected output lines.
 //! [`guide::grade`](crate::guide::grade) describes the fields and the lines of a script.
 
-#![cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only `messenger grade` runs a suite"))]
-
 pub(crate) mod csv;
 pub(crate) mod page;
 mod pattern;

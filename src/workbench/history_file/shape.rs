@@ -6,7 +6,8 @@ use super::error::InvalidEvent;
 use super::event::whole_number;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Names, Operation};
-use crate::workbench::workload::{Form, Workload, properties};
+use crate::workbench::workload::properties::Form;
+use crate::workbench::workload::{Workload, properties};
 
 /// A value, with the key of its set or counter if a file has several sets or counters.
 pub(super) type Keyed<T> = (Option<i64>, T);

@@ -27,7 +27,6 @@ pub fn write_edn(history: &[Invocation], workload: &dyn Workload, out: &mut impl
 
 impl Recorded {
     /// Writes all histories as one, with the values of the file. Several sets or counters have values `[key value]`.
-    #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the command line converts files"))]
     pub(crate) fn write_edn(self, workload: &dyn Workload, out: &mut impl Write) -> io::Result<()> {
         let mut merged = Vec::new();
         for (key, mut history) in self.histories {

@@ -2,10 +2,6 @@
 //!
 //! Nothing here makes a system call. The tracer takes bytes from the sockets of nodes and passes them to others, and the
 //! cluster applies its network and faults to them.
-#![cfg_attr(
-    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
-    allow(dead_code, reason = "only the tracer sees the sockets of nodes")
-)]
 
 pub(crate) mod addresses;
 pub(crate) mod body;

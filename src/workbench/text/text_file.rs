@@ -14,7 +14,6 @@ type Input<'a> = Box<dyn BufRead + 'a>;
 ///
 /// # Errors
 /// If the file cannot be read.
-#[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the command line opens files"))]
 pub(crate) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     if path == Path::new("-") {
         return decoded(io::stdin().lock());

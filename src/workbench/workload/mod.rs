@@ -37,7 +37,7 @@ mod mutex;
 mod object;
 mod pictures;
 mod plain_client;
-mod properties;
+pub(crate) mod properties;
 pub mod queue;
 mod reads_and_writes;
 mod rpc;
@@ -51,7 +51,7 @@ pub use self::contract::{
     Step, Workload,
 };
 pub(crate) use self::contract::{CompletedTest, Foreign, UnknownCause};
-pub(crate) use self::properties::{Form, Initial, Properties};
+use self::properties::Properties;
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;
 pub use crate::workbench::history::{Invocation, Names, Operation, Outcome};

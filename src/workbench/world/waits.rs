@@ -15,16 +15,8 @@ pub(crate) struct Waits {
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
     /// Whether a node has changed a file outside its data folder, or has used a socket with an address.
-    #[cfg_attr(
-        not(all(target_os = "linux", feature = "cli")),
-        allow(dead_code, reason = "only a search reads it")
-    )]
     pub(crate) reaches_machine: bool,
     /// What nodes have changed outside their data folders under a name with a process id.
-    #[cfg_attr(
-        not(all(target_os = "linux", feature = "cli")),
-        allow(dead_code, reason = "only a search reads it")
-    )]
     pub(crate) files_named_by_ids: BTreeSet<PathBuf>,
 }
 
@@ -39,7 +31,6 @@ pub(crate) struct RealTimeWait {
 
 /// The sign that a wait ends in real time. Each text names what the thread waits for, and the call.
 #[derive(Debug)]
-#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only the tracer finds these waits"))]
 pub(crate) enum RealTimeCause {
     /// The peer of a socket is no process of the test.
     Peer(String),

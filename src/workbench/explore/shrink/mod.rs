@@ -12,7 +12,6 @@
 mod changes;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod hints;
-#[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only the command uses threads"))]
 pub(crate) mod trials;
 
 use std::collections::BTreeSet;

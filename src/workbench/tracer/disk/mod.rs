@@ -56,7 +56,7 @@ pub(super) struct Disk {
 }
 
 /// A call whose result the model needs.
-pub(super) enum Unfinished {
+pub(crate) enum Unfinished {
     Change(Box<Begun>),
     /// The result is the descriptor of a new file.
     Open,
