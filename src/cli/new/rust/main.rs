@@ -1,7 +1,6 @@
 //! A node for Maelstrom: echo and broadcast.
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 
 use messenger::{Context, Duration, Handler, OwnedValue, Policy, Request, RpcError};
 use serde::{Deserialize, Serialize};
@@ -67,7 +66,7 @@ impl Handler for Node {
     }
 }
 
-/// Without arguments, this program runs the node on stdin and stdout. `my-node test` and `my-node explore` test it.
-fn main() -> ExitCode {
-    messenger::main(Node::default)
+/// Runs the node on stdin and stdout.
+fn main() -> std::io::Result<()> {
+    messenger::run(Node::default())
 }
