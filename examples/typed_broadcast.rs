@@ -8,7 +8,7 @@ use messenger::{Context, Duration, Handler, Request, RpcError};
 
 /// The values, with the nodes that have acknowledged each.
 #[derive(Default)]
-struct Broadcast(BTreeMap<i64, BTreeSet<Rc<str>>>);
+pub struct Broadcast(BTreeMap<i64, BTreeSet<Rc<str>>>);
 
 impl Handler for Broadcast {
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
-use crate::support::{example, folder, installed, messenger, python, run};
+use crate::support::{SIM, example, folder, installed, messenger, python, run};
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
@@ -29,7 +29,7 @@ fn assert_passes(folder: &Path, program: &Path, retrying: &Path) {
     let output = run(grade, b"");
     assert!(output.status.success(), "{}", text(&output.stdout));
     let mut test = messenger(&["test", "--bin", retrying.to_str().unwrap(), "--seed", "1", "--store"]);
-    test.arg(folder).args(PARTITIONED.split(' '));
+    test.arg(folder).args(PARTITIONED.split(' ')).args(SIM);
     let output = run(test, b"");
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
 }
@@ -47,15 +47,15 @@ fn with_retries(program: &Path, setting: [&str; 2]) -> String {
 /// Runs the three commands of the new node's README: two tests are valid, the one with partitions is not.
 fn assert_readme_commands_work(folder: &Path, program: &Path) {
     thread::scope(|scope| {
-        for (words, status, store) in [
-            ("-w echo --time-limit 1", 0, "echo"),
-            ("-w broadcast --time-limit 2 --rate 20", 0, "broadcast"),
-            (PARTITIONED, 1, "partitioned"),
+        for (words, time, status, store) in [
+            ("-w echo --time-limit 1", &[][..], 0, "echo"),
+            ("-w broadcast --time-limit 2 --rate 20", SIM, 0, "broadcast"),
+            (PARTITIONED, SIM, 1, "partitioned"),
         ] {
             scope.spawn(move || {
                 let mut command =
                     messenger(&["test", "--bin", program.to_str().unwrap(), "--seed", "1", "--store"]);
-                command.arg(folder.join(store)).args(words.split(' '));
+                command.arg(folder.join(store)).args(words.split(' ')).args(time);
                 let output = run(command, b"");
                 let printed = format!("{words}: {}{}", text(&output.stdout), text(&output.stderr));
                 assert_eq!(output.status.code(), Some(status), "{printed}");
@@ -122,6 +122,9 @@ fn a_node_in_rust_is_valid() {
     let dependency = &manifest["dependencies"]["messenger"];
     assert_eq!(dependency["package"].as_str(), Some(env!("CARGO_PKG_NAME")));
     assert_eq!(dependency["path"].as_str(), Some(env!("CARGO_MANIFEST_DIR")));
+    assert_eq!(dependency["default-features"].as_bool(), Some(false));
+    assert_eq!(dependency["features"].as_array().unwrap(), &["serde".into()]);
+    assert_eq!(manifest["profile"]["release"]["lto"].as_str(), Some("fat"));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The README, the manual and the examples.
 
 mod course_page;
+mod examples;
 mod protocols;
 mod readme;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]

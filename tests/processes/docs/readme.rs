@@ -34,7 +34,11 @@ fn the_node_in_the_readme_is_the_compiled_one() {
 fn the_readme_is_short_and_its_links_lead_to_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     assert!(README.lines().count() <= 120, "{} lines", README.lines().count());
-    for (folder, text) in [("", README), ("packaging", include_str!("../../../packaging/README.md"))] {
+    for (folder, text) in [
+        ("", README),
+        ("examples", include_str!("../../../examples/README.md")),
+        ("packaging", include_str!("../../../packaging/README.md")),
+    ] {
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         let files: Vec<_> = links.filter(|link| !link.starts_with("http")).collect();
         assert!(!files.is_empty());

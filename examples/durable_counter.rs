@@ -1,0 +1,75 @@
+//! A counter that survives kills: `-w g-counter --nemesis kill`.
+//!
+//! Each node has the sum of its own additions on disk, and sends it to the other nodes.
+
+use std::collections::BTreeMap;
+
+use messenger::messages::counter;
+use messenger::store::{BadRecord, parse_record};
+use messenger::{Cluster, Context, Duration, Handler, Request, RpcError, at_init};
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum PeerMessage {
+    Sum { sum: i64 },
+}
+
+struct Counter {
+    /// The sum of this node's additions.
+    own: i64,
+    persisted: i64,
+    /// The last known sum of each other node.
+    others: BTreeMap<String, i64>,
+}
+
+impl Counter {
+    fn new(cluster: &Cluster) -> Self {
+        let others = cluster.peers().map(|peer| (peer.to_owned(), 0)).collect();
+        Self { own: 0, persisted: 0, others }
+    }
+}
+
+impl Handler for Counter {
+    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+        cx.every(Duration::from_millis(200), |this, cx| {
+            cx.broadcast_with(&PeerMessage::Sum { sum: this.own }).expect("the message is valid");
+        });
+    }
+
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        if let Some(PeerMessage::Sum { sum }) = request.try_parse()? {
+            if let Some(known) = self.others.get_mut(request.src()) {
+                *known = sum.max(*known);
+            }
+            return Ok(());
+        }
+        match request.parse()? {
+            counter::Request::Add { delta } => {
+                self.own += delta;
+                cx.reply_with(request, &counter::Reply::AddOk)
+            }
+            counter::Request::Read => {
+                let value = self.own + self.others.values().sum::<i64>();
+                cx.reply_with(request, &counter::Reply::ReadOk { value })
+            }
+        }
+    }
+
+    fn on_turn_end(&mut self, cx: &mut Context<'_, Self>) {
+        if self.persisted != self.own {
+            self.persisted = self.own;
+            cx.snapshot_with(&self.own).expect("a number is JSON");
+        }
+    }
+
+    fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
+        self.own = parse_record(record)?;
+        self.persisted = self.own;
+        Ok(())
+    }
+}
+
+fn main() -> std::io::Result<()> {
+    messenger::run(at_init(Counter::new))
+}

@@ -1,0 +1,67 @@
+//! Each program of `examples` runs with the command that its README gives.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use crate::support::{SIM, example, folder, messenger, run_text};
+
+const README: &str = include_str!("../../../examples/README.md");
+
+/// Returns the name and the last column of each row in the README's tables.
+fn rows() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let rows = README.lines().filter_map(|line| line.strip_prefix("| [`")?.strip_suffix("` |"));
+    rows.map(|row| (row.split('`').next().unwrap(), row.rsplit('`').next().unwrap()))
+}
+
+#[test]
+fn the_readme_has_each_example() {
+    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/examples")).unwrap();
+    let paths = folder.map(|entry| entry.unwrap().path());
+    let programs =
+        paths.filter(|path| path.extension() == Some("rs".as_ref()) || path.join("main.rs").exists());
+    let names: BTreeSet<_> =
+        programs.map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned()).collect();
+    assert_eq!(names, rows().map(|(name, _)| name.to_owned()).collect());
+}
+
+#[test]
+fn each_node_is_valid() {
+    for (name, flags) in rows().filter(|(_, flags)| flags.starts_with("-w ")) {
+        let mut test = messenger(&["test", "--seed", "1", "--time-limit", "6", "--nemesis-interval", "1"]);
+        test.args(flags.split(' ')).args(SIM).arg("--store").arg(folder(name));
+        test.arg("--bin").arg(example(name).get_program());
+
+        let (status, stdout, stderr) = run_text(test, b"");
+        assert_eq!(status, Some(0), "{name}: {stdout}{stderr}");
+        if let Some((_, fault)) = flags.split_once("--nemesis ") {
+            assert!(stdout.contains(&format!("\n    {fault} (")), "{name}: {stdout}");
+        }
+    }
+}
+
+#[test]
+fn only_the_programs_with_a_bug_fail_their_tests() {
+    for (name, line) in rows().filter(|(_, line)| line.starts_with("cargo ")) {
+        let arguments = line.strip_prefix(&format!("cargo run --example {name}")).unwrap();
+        let mut program = example(name);
+        program.args(arguments.split_whitespace().skip(1)).current_dir(folder(name));
+
+        let (status, stdout, stderr) = run_text(program, b"");
+        let has_bug = matches!(name, "lease" | "lock");
+        assert_eq!(status, Some(i32::from(has_bug)), "{name}: {stdout}{stderr}");
+    }
+}
+
+#[test]
+fn the_manual_has_the_code_of_the_counters() {
+    let unindented = |text: &str| text.lines().map(str::trim_start).collect::<Vec<_>>().join("\n");
+    let between = |text: &str, from: &str, to: &str| {
+        unindented(text.split_once(from).unwrap().1.split_once(to).unwrap().0)
+    };
+
+    let handler = between(include_str!("../../../examples/counter.rs"), "messenger::run(", "}))");
+    assert!(unindented(include_str!("../../../docs/exercises/counter.md")).contains(&handler), "{handler}");
+
+    let methods = between(include_str!("../../../docs/library.md"), "```rs\n", "```");
+    assert!(unindented(include_str!("../../../examples/durable_counter.rs")).contains(&methods), "{methods}");
+}
