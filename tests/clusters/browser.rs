@@ -4,9 +4,7 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::process::Command;
 
 use messenger::nodes::own;
 use messenger::workbench::report::{Report, runs};
@@ -18,10 +16,8 @@ use messenger::workbench::workload::lin_kv::LinKv;
 use messenger::workbench::world::World;
 
 use crate::isolation::broken_nodes::{swapped_elements, write_skew};
-use crate::support::{folder, installed, messenger, run_text};
+use crate::support::{folder, installed, messenger, run, run_text};
 use crate::why::lost_message;
-
-const BROWSER_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CHROMIUM_FLAGS: &str = "--headless --no-sandbox --disable-gpu --disable-dev-shm-usage --no-first-run --disable-quic \
     --disable-background-networking --disable-component-update --disable-sync \
@@ -89,26 +85,13 @@ impl Page {
 
     fn open_file(&self, file: &str, address: &str) -> String {
         let profile = self.folder.join("profile");
-        let mut child = Command::new(&self.browser)
-            .args(CHROMIUM_FLAGS.split(' '))
-            .arg(format!("--user-data-dir={}", profile.display()))
-            .arg(format!("file://{}{address}", self.folder.join(file).display()))
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let (out, errors) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
-        let [out, errors] = [Box::new(out) as Box<dyn std::io::Read + Send>, Box::new(errors)]
-            .map(|pipe| thread::spawn(move || std::io::read_to_string(pipe).unwrap_or_default()));
-        let began = Instant::now();
-        while child.try_wait().unwrap().is_none() {
-            if began.elapsed() > BROWSER_TIMEOUT {
-                child.kill().unwrap();
-                panic!("the browser did not end within {BROWSER_TIMEOUT:?}");
-            }
-            thread::sleep(Duration::from_millis(20));
-        }
-        let (html, log) = (out.join().unwrap(), errors.join().unwrap());
+        let mut browser = Command::new(&self.browser);
+        browser.args(CHROMIUM_FLAGS.split(' ')).arg(format!("--user-data-dir={}", profile.display()));
+        browser.arg(format!("file://{}{address}", self.folder.join(file).display()));
+        let output = run(browser, b"");
+
+        let [html, log] =
+            [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let errors: Vec<_> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
         assert!(errors.is_empty(), "{file}{address}: {errors:#?}");
         assert!(html.contains("</html>"), "{file}{address}: no page: {log}");

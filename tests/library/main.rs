@@ -15,4 +15,5 @@ mod observing;
 mod raft;
 mod recovery;
 mod upgrades;
+mod watchdog;
 mod workloads;

@@ -263,7 +263,7 @@ fn an_idle_node_has_written_its_trace() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+#[cfg(target_os = "linux")]
 fn trace_lines_that_cannot_be_written_are_counted() {
     let (mut node, errors) = spawn(&["--trace", "/dev/full"]);
     for n in 0..50 {

@@ -1,8 +1,10 @@
 //! A node as a process, over real pipes.
-#![allow(dead_code, reason = "each test program uses a part of this")]
+#![allow(dead_code, unused_imports, reason = "each test program uses a part of this")]
 
 mod sample;
+pub mod watchdog;
 
+use std::collections::BTreeSet;
 use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -10,17 +12,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Output, Stdio};
-use std::sync::LazyLock;
-use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::mpsc::Sender;
+use std::sync::{LazyLock, Mutex};
 use std::thread;
-use std::time::Duration;
 
 use serde_json::Value;
 
 pub use self::sample::{is_ci, sample};
-
-/// Time after which a process is killed, so that its test fails.
-const PROCESS_TIMEOUT: Duration = Duration::from_secs(120);
+pub use self::watchdog::watch;
 
 pub const INIT: &str = r#"{"id":0,"src":"c0","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1","n2"]}}"#;
 pub const INIT_OK: &str = r#"{"src":"n1","dest":"c0","body":{"type":"init_ok","in_reply_to":1,"msg_id":0}}"#;
@@ -30,6 +29,13 @@ pub fn messenger(args: &[&str]) -> Command {
     command.args(args);
     command
 }
+
+/// Whether programs can run in virtual time on this system.
+pub const HAS_TRACER: bool =
+    cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
+
+/// The flag for a test of a program in virtual time, if this system has it. A busy machine does not change such a test.
+pub const SIM: &[&str] = if HAS_TRACER { &["--sim"] } else { &[] };
 
 /// Runs the command with `input` as its stdin until it ends.
 pub fn run(mut command: Command, input: &[u8]) -> Output {
@@ -81,7 +87,7 @@ pub fn message(line: &str) -> Value {
     message
 }
 
-/// A running node. It is killed on drop or after `PROCESS_TIMEOUT`.
+/// A running node. It is killed on drop, or by the [watchdog].
 pub struct Node {
     pub child: Child,
     pub stdin: Option<ChildStdin>,
@@ -154,20 +160,22 @@ impl Drop for Node {
     }
 }
 
-/// The command for a node of `tests/nodes`. Builds the node.
+/// The command for a program of `examples` or `tests/nodes`. Builds it, because `cargo test --test NAME` does not.
 pub fn example(name: &str) -> Command {
-    let build = Command::new(env!("CARGO"))
-        .args(["build", "--quiet", "--profile", "test", "--example", name])
-        .status()
-        .unwrap();
-    assert!(build.success());
+    static BUILT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut built = BUILT.lock().unwrap();
+    if built.insert(name.to_owned()) {
+        let build = ["build", "--quiet", "--profile", "test", "--example", name];
+        assert!(Command::new(env!("CARGO")).args(build).status().unwrap().success());
+    }
     Command::new(Path::new(env!("CARGO_BIN_EXE_messenger")).with_file_name("examples").join(name))
 }
 
 /// Writes a Python program. Returns `None` if Python is [missing].
 pub fn python(program: &Path, text: &str) -> Option<()> {
     let (_, code) = text.split_once('\n').unwrap();
-    fs::write(program, format!("#!{}\n{code}", interpreter()?)).unwrap();
+    // Without the module `site`, installed packages cannot slow down each start.
+    fs::write(program, format!("#!{} -S\n{code}", interpreter()?)).unwrap();
     fs::set_permissions(program, PermissionsExt::from_mode(0o755)).unwrap();
     Some(())
 }
@@ -210,19 +218,6 @@ fn missing<T>(program: &str) -> Option<T> {
 /// Reports what is skipped. The test harness captures `eprintln!`, but not this.
 fn skip(reason: &str) {
     let _ = writeln!(io::stderr(), "skipped in {}: {reason}", thread::current().name().unwrap_or("a test"));
-}
-
-/// Kills the process after `PROCESS_TIMEOUT`, unless the returned sender is dropped earlier.
-pub fn watch(child: &Child) -> Sender<()> {
-    let pid = child.id();
-    let (alive, expired) = mpsc::channel();
-    thread::spawn(move || {
-        if expired.recv_timeout(PROCESS_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-            eprintln!("process {pid} is killed after {PROCESS_TIMEOUT:?}");
-            kill(pid, "KILL");
-        }
-    });
-    alive
 }
 
 pub fn kill(pid: u32, signal: &str) {

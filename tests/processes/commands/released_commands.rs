@@ -301,7 +301,7 @@ fn shell(folder: &Path, script: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+#[cfg(target_os = "linux")]
 fn exit_statuses_are_right_with_a_closed_stdout_and_a_full_disk() {
     let folder = folder("full");
     let invalid = "(sleep 0.2; $0 test -w broadcast --sim --planted --seed 1 --time-limit 5 --rate 50 \
@@ -328,10 +328,11 @@ fn exit_statuses_are_right_with_a_closed_stdout_and_a_full_disk() {
 #[test]
 fn an_ignored_sighup_does_not_end_a_test() {
     let folder = folder("nohup");
+    let signal = "while kill -HUP $!; do sleep 0.1; done";
     for command in
         ["test -w echo --node-count 1", "explore -w echo --bin $0 --seeds 1 --node-count 1 --rate 5"]
     {
-        let script = format!("trap '' HUP; $0 {command} --time-limit 2 & sleep 1; kill -HUP $!; wait $!");
+        let script = format!("trap '' HUP; $0 {command} --time-limit 2 & {signal}; wait $!");
         let (status, output) = shell(&folder, &script);
         assert_eq!(status, Some(0), "{command}: {output}");
     }

@@ -8,9 +8,8 @@ use crate::support::{example, folder, run_text, sample};
 #[track_caller]
 fn explore(mut command: Command, name: &str, flags: &str) -> (Option<i32>, String) {
     command.args(["explore", "--shrink", "1"]).args(flags.split(' ')).arg("--store").arg(folder(name));
-    // A search can take longer than the limit of `run_text`.
-    let output = command.output().unwrap();
-    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    let (status, stdout, _) = run_text(command, b"");
+    (status, stdout)
 }
 
 fn assert_only_the_planted_bug_fails(name: &str, workload: &str, anomaly: &str) {
@@ -51,7 +50,7 @@ fn a_lease_on_the_date_fails_with_wrong_clocks() {
 #[test]
 fn the_manual_has_the_code_of_the_tested_paxos() {
     let page = include_str!("../../../docs/replication.md");
-    let code = page.split_once("```rust,ignore\n").unwrap().1.split_once("```").unwrap().0;
+    let code = page.split_once("```rs\n").unwrap().1.split_once("```").unwrap().0;
     assert!(code.contains("fn propose"));
     for part in code.split("// …\n") {
         assert!(include_str!("../../../examples/paxos.rs").contains(part.trim()), "{part}");

@@ -2,7 +2,7 @@
 
 use std::thread;
 
-use crate::support::{example, folder, message, messenger, run, run_text};
+use crate::support::{SIM, example, folder, message, messenger, run, run_text};
 use serde_json::{Value, json};
 
 /// The typed examples, with their maximum numbers of lines.
@@ -56,7 +56,8 @@ fn typed_nodes_are_valid_in_the_workbench() {
                     .arg(folder(name))
                     .arg("--bin")
                     .arg(example(name).get_program())
-                    .args(words.split(' '));
+                    .args(words.split(' '))
+                    .args(SIM);
                 let (status, stdout, stderr) = run_text(command, b"");
                 assert_eq!(status, Some(0), "{name}: {stdout}{stderr}");
             });

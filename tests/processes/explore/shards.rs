@@ -66,7 +66,7 @@ fn shards_of_gnu_parallel_give_the_result_of_one_search() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+#[cfg(target_os = "linux")]
 fn a_search_with_a_missing_or_unfinished_shard_is_unknown() {
     let folder = folder("missing");
     let explore = |part: u32, more: &str, status| {
@@ -152,8 +152,7 @@ fn an_evicted_pod_ends_and_keeps_its_counts() {
     fs::write(folder.join("pod"), script.split_once("- sh\n").unwrap().0).unwrap();
 
     let pod = "JOB_COMPLETION_INDEX=0 SHARDS=1 FOLDER=night JOBS=1 sh pod -w echo --for 100";
-    let wait =
-        r#"for _ in $(seq 900); do grep -qs '^  "seeds": [1-9]' night/1.json && break; sleep 0.1; done"#;
+    let wait = r#"until grep -qs '^  "seeds": [1-9]' night/1.json; do sleep 0.1; done"#;
     shell(&folder, &format!("{pod} & {wait}; kill $!; wait $!"), 143);
     assert!(merge(&folder, "night", 2)["seeds"].as_u64() > Some(0));
 }

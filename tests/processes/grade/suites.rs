@@ -280,7 +280,7 @@ fn a_signal_ends_the_programs_of_a_grade() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
+#[cfg(target_os = "linux")]
 fn a_full_disk_is_an_error() {
     let full = || fs::OpenOptions::new().write(true).open("/dev/full").ok();
     let folder = folder("full");

@@ -90,7 +90,7 @@ fn an_echo_of_8_mib_is_answered() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+#[cfg(target_os = "linux")]
 fn the_memory_of_long_messages_is_freed_without_a_further_message() {
     // Otherwise glibc keeps freed memory: see the limits in docs/performance.md.
     let mut node = Node::spawn(messenger(&[]).env("MALLOC_MMAP_THRESHOLD_", "131072"));
@@ -111,16 +111,15 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
         }
         assert!(node.memory("VmHWM") > before + (40 << 20));
 
-        let is_freed = (0..600).any(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(100));
-            node.memory("RssAnon") < before + (4 << 20)
-        });
-        assert!(is_freed, "{before} bytes before, {} after", node.memory("RssAnon"));
+        // Otherwise the watchdog ends the node, and its memory cannot be read.
+        while node.memory("RssAnon") >= before + (4 << 20) {
+            thread::sleep(Duration::from_millis(100));
+        }
     }
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+#[cfg(target_os = "linux")]
 fn memory_is_limited_by_the_maximum_length_of_a_line() {
     for (args, bound) in [(&[][..], 80 << 20), (&["--max-line", "1MiB"][..], 8 << 20)] {
         let mut node = Node::spawn(&mut messenger(args));
@@ -142,7 +141,7 @@ fn memory_is_limited_by_the_maximum_length_of_a_line() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+#[cfg(target_os = "linux")]
 fn with_a_full_stdout_a_node_stops_reading() {
     const COUNT: u64 = 400_000;
     let mut node = Node::initialised();
@@ -180,7 +179,7 @@ fn wait_until_it_stops_reading(node: &Node) {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+#[cfg(target_os = "linux")]
 fn a_waiting_node_takes_no_processor_time() {
     let ticks = |node: &Node| -> u64 {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.child.id())).unwrap();

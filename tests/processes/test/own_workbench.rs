@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{echo, example, folder, messenger, run_text};
+use crate::support::{SIM, echo, example, folder, messenger, run_text};
 use serde_json::Value;
 
 /// Runs an example with arguments split at spaces. Returns the exit status, stdout and stderr.
@@ -70,7 +70,7 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
         assert_eq!(status, Some(1), "{stdout}{stderr}");
         assert!(stdout.contains(broken), "{stdout}");
     }
-    let (status, stdout, stderr) = call("asserting", "explore -w echo --jobs 1", &store);
+    let (status, stdout, stderr) = call("asserting", "explore -w echo --jobs 1 --shrink 600", &store);
     assert_eq!(status, Some(1), "{stdout}{stderr}");
     assert!(stdout.contains(broken) && stdout.contains(", 5 operations, 0 faults"), "{stdout}");
     let (status, stdout, stderr) =
@@ -99,8 +99,7 @@ fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
 fn a_panic_of_a_process_ends_its_test() {
     let store = folder("panicking");
     let node = example("panicking");
-    let is_traceable = cfg!(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")));
-    for sim in [None, is_traceable.then_some("--sim")] {
+    for sim in [&[], SIM] {
         let mut test = messenger(&["test", "-w", "echo", "--node-count", "1", "--time-limit", "5"]);
         test.args(sim).arg("--bin").arg(node.get_program()).arg("--store").arg(&store);
         let (status, stdout, stderr) = run_text(test, b"");

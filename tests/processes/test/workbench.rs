@@ -245,7 +245,7 @@ fn stderr_is_read_until_a_node_exits() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
+#[cfg(target_os = "linux")]
 fn an_interrupted_test_ends_its_nodes_and_their_children() {
     let folder = folder("interrupted");
     let marker = format!("{}", 86_400 + std::process::id());

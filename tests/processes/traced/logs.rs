@@ -166,7 +166,7 @@ fn a_node_in_the_process_of_the_test_has_its_log_as_stderr() {
         tested.run(command)
     };
 
-    let (status, _, stderr) = run("explore -w unique-ids --nemesis kill --jobs 1 --shrink 2");
+    let (status, _, stderr) = run("explore -w unique-ids --nemesis kill --jobs 1 --shrink 600");
     assert!(status == Some(1) && !stderr.contains("generated"), "{stderr}");
     let events = tested.events("--op wrong");
     let last = &events[events.len() - 4..];
