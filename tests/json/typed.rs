@@ -862,7 +862,7 @@ fn messages_can_be_sent_in_a_loop_over_peers() {
     let sent: Vec<_> = driven.sent().into_iter().map(|(_, message)| message).collect();
     let note = |dest, mut body: serde_json::Value, id: u64| {
         body["msg_id"] = json!(id);
-        message(dest, body)
+        message(dest, &body)
     };
     let op = json!({"type": "note", "op": ["append", 9, 1]});
     let value = |value: u64| json!({"type": "note", "value": value});
@@ -901,7 +901,7 @@ fn background_tasks_run_without_a_request_and_are_limited() {
     driven.pass_ms(100);
     let ticks: Vec<_> =
         driven.sent().into_iter().map(|(at, message)| (at, message["body"]["n"].clone())).collect();
-    let both = |at: f64, n: u64| [(at, json!(n)), (at, json!(n))];
+    let both = |at: u64, n: u64| [(at, json!(n)), (at, json!(n))];
     assert_eq!(ticks, [both(10, 1), both(20, 2), both(30, 3)].concat());
     assert!(driven.node.is_idle());
     // The third task exceeds the limit.
