@@ -63,7 +63,7 @@ pub(crate) enum Unfinished {
 }
 
 /// A change that has begun, with what it may destroy.
-pub(super) struct Begun {
+pub(crate) struct Begun {
     change: Change,
     /// The length of the file.
     length: u64,
