@@ -1,0 +1,27 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      # .ci/run installs packages of Debian as root. The counts in perf/instructions.txt depend on the compiler.
+      image: rust:1.95-bookworm
+      # Tests kill processes and wait until they are gone, and virtual time needs all system calls.
+      options: --init --security-opt seccomp=unconfined
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The comparison with released versions needs their commits.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt
+      - run: .ci/run
