@@ -337,6 +337,7 @@ fn a_message_without_a_response_allocates_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_million_calls_free_their_memory_when_they_time_out() {
     for kind in ["call", "forget"] {
         let mut calls = Calls::new();

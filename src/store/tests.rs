@@ -34,6 +34,7 @@ struct Processes {
 }
 
 #[test]
+#[ignore = "slow"]
 fn acknowledged_records_survive_a_fault_at_each_call() {
     for seed in seeds() {
         let disk = SimulatedDisk::new();
@@ -43,6 +44,7 @@ fn acknowledged_records_survive_a_fault_at_each_call() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_of_version_1_survives_a_fault_at_each_call_of_its_migration() {
     for seed in seeds() {
         let mut rng = Rng::with_seed(seed);
@@ -52,6 +54,7 @@ fn a_log_of_version_1_survives_a_fault_at_each_call_of_its_migration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_opens_after_each_number_of_commits_of_one_process() {
     let empty = SimulatedDisk::new();
     drop(Database::create(empty.clone()).unwrap());

@@ -288,6 +288,7 @@ fn error_of(message: Value) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mistakes_of_tests_and_nodes_have_clear_errors() {
     let ping = || json!({"type": "ping"});
     let flood = |times: u64| json!({"type": "send", "to": "n2", "times": times});

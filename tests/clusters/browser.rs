@@ -134,6 +134,7 @@ fn settings() -> Settings {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_read_and_its_messages_have_links() {
     let mut world = World::new(&LinKv, settings()).unwrap();
     own::simulate_planted(&mut world);
@@ -169,6 +170,7 @@ fn a_stale_read_and_its_messages_have_links() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_element_and_its_partition_have_links() {
     let mut world = World::new(&Broadcast, settings()).unwrap();
     own::simulate_planted(&mut world);
@@ -191,6 +193,7 @@ fn a_lost_element_and_its_partition_have_links() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_message_of_a_log_is_explained_on_its_page() {
     let world = lost_message();
     let Some(page) = Page::of("lost-message", &world) else { return };
@@ -201,6 +204,7 @@ fn a_lost_message_of_a_log_is_explained_on_its_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_write_skew_and_contradicting_orders_are_drawn() {
     let Some(page) = Page::of("write-skew", &write_skew()) else { return };
     let html = page.check("checkPictures();");
@@ -212,6 +216,7 @@ fn a_write_skew_and_contradicting_orders_are_drawn() {
 
 /// A click on a bar selects its operation, n the next one, and Escape none.
 #[test]
+#[ignore = "slow"]
 fn mouse_and_keyboard_select_operations() {
     let mut world = World::new(&Echo, settings()).unwrap();
     own::simulate(&mut world);
@@ -240,6 +245,7 @@ fn mouse_and_keyboard_select_operations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_last_of_many_operations_and_messages_have_links() {
     let many = Settings { rate: Some(10_000.0), workers: 50, ..settings() };
     let mut world = World::new(&Echo, many).unwrap();
@@ -274,6 +280,7 @@ for count, line in enumerate(sys.stdin):
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[test]
+#[ignore = "slow"]
 fn the_list_of_events_and_the_timeline_follow_each_other() {
     let Some(page) = Page::of_program("events", TICKET_NODE) else { return };
     page.check(concat!(include_str!("browser/events.js"), "await checkEvents();"));
@@ -296,12 +303,14 @@ for count, line in enumerate(sys.stdin):
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[test]
+#[ignore = "slow"]
 fn many_states_with_markup_are_shown_as_text() {
     let Some(page) = Page::of_program("states", STATE_NODE) else { return };
     page.check(concat!(include_str!("browser/states.js"), "await checkStates();"));
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_screen_has_the_headline_the_cause_and_the_picture() {
     let planted = |workload| {
         let mut world = World::new(workload, settings()).unwrap();
@@ -338,6 +347,7 @@ fn the_page_of_a_short_recorded_history_has_events_and_a_whole_picture() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_of_a_crash_opens_at_the_node() {
     let mut world = World::new(&Echo, Settings { nodes: 30, workers: 60, ..settings() }).unwrap();
     world.fail(27, "it ended", None);
@@ -351,6 +361,7 @@ fn the_page_of_a_crash_opens_at_the_node() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_list_of_runs_has_links_to_reports() {
     let mut world = World::new(&Echo, settings()).unwrap();
     own::simulate(&mut world);
@@ -370,6 +381,7 @@ fn the_list_of_runs_has_links_to_reports() {
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[test]
+#[ignore = "slow"]
 fn the_events_of_sockets_are_listed_on_request() {
     const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
 

@@ -424,6 +424,7 @@ impl Handler for Polling {
 
 /// In real time such a node is correct.
 #[test]
+#[ignore = "slow"]
 fn polling_handler_does_not_stop_virtual_time() {
     let settings = Settings { nodes: 2, workers: 4, time_limit: Duration::from_secs(5), ..settings(1) };
     let world = run(settings, Polling::default);

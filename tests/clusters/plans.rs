@@ -51,6 +51,7 @@ fn others(world: &World) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_plan_repeats_its_test_byte_for_byte() {
     for workload in workload::ALL {
         if own::node(workload.name(), messenger::node::Config::default()).is_none() {

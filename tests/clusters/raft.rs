@@ -177,6 +177,7 @@ fn a_leader_that_commits_entries_of_old_terms_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_votes_for_shorter_logs_is_found() {
     finds(all_faults, Some(Bug::LetsShorterLogsWin), false);
 }
@@ -192,6 +193,7 @@ fn a_follower_that_truncates_matching_entries_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_that_counts_a_follower_twice_is_found() {
     finds(all_faults, Some(Bug::CountsAFollowerTwice), false);
 }

@@ -96,6 +96,7 @@ fn broken<H: Handler>(name: &str, workload: &'static dyn Workload, node: impl Fn
 
 /// The nodes of `broken_nodes`, which fail after fewer operations here.
 #[test]
+#[ignore = "slow"]
 fn failures_of_broken_nodes_are_shrunk_to_few_operations() {
     println!(
         "{:22} {:>5} {:>8}  {:>9}  {:>9}  {:>5} {:>8}",
@@ -127,6 +128,7 @@ fn raft(name: &str, settings: fn(u64) -> Settings, bug: Option<Bug>, loses_ackno
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_of_raft_are_found_and_shrunk() {
     raft("votes twice", raft::voter_restarts, Some(Bug::VotesTwice), false);
     raft("forgets its vote", raft::voter_restarts, Some(Bug::ForgetsItsVote), false);

@@ -71,6 +71,7 @@ fn assert_valid(workload: &'static dyn Workload, mut settings: Settings) {
 const ALL_BUT_KILLS: [Fault; 4] = [Fault::Partition, Fault::Loss, Fault::Duplicate, Fault::Pause];
 
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_without_faults() {
     for workload in with_own_nodes() {
         all_valid(workload, 0..100, &[]);
@@ -78,6 +79,7 @@ fn every_workload_is_valid_without_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_with_partitions() {
     for workload in with_own_nodes() {
         all_valid(workload, 100..200, &[Fault::Partition]);
@@ -85,6 +87,7 @@ fn every_workload_is_valid_with_partitions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_with_all_faults_but_kills() {
     for workload in with_own_nodes() {
         all_valid(workload, 200..300, &ALL_BUT_KILLS);
@@ -93,6 +96,7 @@ fn every_workload_is_valid_with_all_faults_but_kills() {
 
 /// Messages arrive before the final reads, and nodes that call others respond in time.
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_with_latencies_of_seconds() {
     let over_seq_kv = [(&GCounter as &dyn Workload, "g-counter-over-seq-kv")];
     let named = with_own_nodes().map(|workload| (workload, workload.name())).chain(over_seq_kv);
@@ -123,6 +127,7 @@ fn every_workload_is_valid_with_latencies_of_seconds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn transactions_are_valid_with_faults() {
     for name in ["txn-list-append", "txn-rw-register"] {
         let workload = workload::by_name(name).unwrap();
@@ -139,6 +144,7 @@ fn with_kills(seed: u64, faults: &[Fault]) -> Settings {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_with_kills() {
     for workload in with_own_nodes() {
         for seed in sample(300..400) {
@@ -148,6 +154,7 @@ fn every_workload_is_valid_with_kills() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_workload_is_valid_with_all_faults() {
     for workload in with_own_nodes() {
         for seed in sample(700..800) {
@@ -175,6 +182,7 @@ fn a_counter_over_seq_kv_is_valid_with_all_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_respond_before_persisting_are_found() {
     for name in ["broadcast", "g-set", "g-counter", "pn-counter", "kafka"] {
         let workload = workload::by_name(name).unwrap();

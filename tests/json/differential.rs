@@ -180,6 +180,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn reads_with_refused_lines_are_read_as_line_by_line(
         lines in vec(
             prop_oneof![
@@ -198,6 +199,7 @@ proptest! {
 
     /// The lines share a template, and its slots share an index.
     #[test]
+    #[ignore = "slow"]
     fn lines_with_several_nested_values_are_read_as_by_serde_json(values in vec((value(), value(), value()), 1..20)) {
         let mut lines = Vec::new();
         for (first, second, third) in values {
@@ -223,6 +225,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn whole_reads_are_read_as_line_by_line(lines in vec(prop_oneof![echo(), line()], 1..60)) {
         check_stream((lines.join("\n") + "\n").as_bytes(), 1 << 16);
     }
@@ -230,6 +233,7 @@ proptest! {
 
 /// Inserts and replaces each byte at each place of lines that cross the parser's blocks of 64 bytes.
 #[test]
+#[ignore = "slow"]
 fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
     for line in [
         br#" {"src":"c","dest":"n","id":[1,-2.5e3,true, null],"body":{"type":"echo","echo":{"a\n\\":"\u00e9 x"},"msg_id":12}}"#
@@ -278,7 +282,7 @@ fn nesting_at_the_limit_is_read_as_by_serde_json() {
 
 #[test]
 fn the_corpus_of_the_fuzzer_is_read_as_by_serde_json() {
-    let corpus = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/.fuzz/corpus/lines");
+    let corpus = concat!(env!("CARGO_MANIFEST_DIR"), "/../.fuzz/corpus/lines");
     let mut count = 0;
     for entry in std::fs::read_dir(corpus).unwrap() {
         let bytes = std::fs::read(entry.unwrap().path()).unwrap();

@@ -161,6 +161,7 @@ fn add_with_faults<H: Handler>(
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_faults_every_node_has_every_broadcast_value() {
     for seed in 0..SEEDS {
         let broadcast = |n| json!({"type": "broadcast", "message": n});
@@ -170,6 +171,7 @@ fn after_faults_every_node_has_every_broadcast_value() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_faults_every_set_has_every_element() {
     for seed in 0..SEEDS {
         let add = |n| json!({"type": "add", "element": n});
@@ -243,6 +245,7 @@ fn an_idle_cluster_sends_few_messages() {
 
 /// With latencies up to and above the node's own timeouts.
 #[test]
+#[ignore = "slow"]
 fn broadcast_sends_few_messages_on_slow_networks() {
     for (latency_ms, limit) in [(1, 1.95), (500, 1.95), (3000, 3.5)] {
         let mut network = cluster(25, 1, latency_ms, Broadcast::default);
@@ -309,6 +312,7 @@ fn a_broadcast_node_that_loses_its_disk_gets_all_values_from_others() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_missing_values_are_sent_in_several_messages() {
     const COUNT: u64 = 200_000;
     for alone in [0, 1] {

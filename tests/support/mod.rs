@@ -12,6 +12,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Output, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{LazyLock, Mutex};
 use std::thread;
@@ -67,6 +68,13 @@ pub fn folder(name: &str) -> PathBuf {
     let _ = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).unwrap();
     folder
+}
+
+/// Returns another empty folder at each call. Tests do not conflict, also if each has its own process.
+pub fn new_folder() -> PathBuf {
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    let test = thread::current().name().unwrap_or_default().replace("::", "-");
+    folder(&format!("{test}-{}", COUNT.fetch_add(1, Ordering::Relaxed)))
 }
 
 /// Runs a default node with these lines. Returns the messages on its stdout, and its stderr.

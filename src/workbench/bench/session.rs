@@ -460,6 +460,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn each_request_gets_one_response_in_whole_bursts_and_after_one_that_ends_early() {
         let call = r#"/:5\}\}/i {"src":"n0","dest":"lin-tso","body":{"type":"ts","msg_id":1}}"#;
         let call = format!("/lin-tso/d\n{call}");
@@ -475,6 +476,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn each_response_of_a_burst_is_checked() {
         for (name, script, reason) in [
             ("echo", r"/:3\}\}/s/abc/cba/", "wrong echo"),

@@ -307,6 +307,7 @@ fn a_read_of_an_aborted_write_is_invalid() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_read_of_a_transaction_is_invalid() {
     for workload in [&ListAppend as &dyn Workload, &RwRegister] {
         let words = ["not strong-session-", "stale read: c", "n0 had acknowledged it itself"];

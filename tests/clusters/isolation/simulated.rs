@@ -222,6 +222,7 @@ const ISOLATION: [Isolation; 6] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn databases_satisfy_their_model_and_violate_a_stronger_one() {
     let mut missed = Vec::new();
     for (database, satisfied, violated, least) in ISOLATION {

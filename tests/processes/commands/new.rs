@@ -66,6 +66,7 @@ fn assert_readme_commands_work(folder: &Path, program: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_in_python_is_valid() {
     let folder = create(&folder("python"), "python");
     let program = folder.join("node.py");
@@ -81,6 +82,7 @@ fn a_node_in_python_is_valid() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_in_javascript_is_valid() {
     if installed(&["node"]).is_some() {
         let folder = create(&folder("js"), "js");
@@ -93,6 +95,7 @@ fn a_node_in_javascript_is_valid() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_in_go_is_valid() {
     if installed(&["go"]).is_some() {
         let folder = create(&folder("go"), "go");

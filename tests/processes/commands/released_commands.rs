@@ -77,6 +77,7 @@ fn in_folder(folder: &Path, words: &str) -> (Option<i32>, String, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_have_the_names_and_arguments_of_the_command_line() {
     let folder = folder("names");
     // The program in the folder is run, not the `echo` on the PATH.

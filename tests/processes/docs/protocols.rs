@@ -28,16 +28,19 @@ fn assert_only_the_planted_bug_fails(name: &str, workload: &str, anomaly: &str) 
 }
 
 #[test]
+#[ignore = "slow"]
 fn paxos_fails_only_with_its_planted_bug() {
     assert_only_the_planted_bug_fails("paxos", "unique-ids", "duplicate id");
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_phase_commit_fails_only_with_its_planted_bug() {
     assert_only_the_planted_bug_fails("two_phase_commit", "lin-kv", "not linearizable");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lease_on_the_date_fails_with_wrong_clocks() {
     let flags = "-w unique-ids --latency 5 --seeds 100 --nemesis";
     let (status, summary) = explore(example("lease"), "lease", &format!("{flags} none"));

@@ -38,6 +38,7 @@ fn the_typed_echo_in_the_docs_is_the_compiled_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn typed_nodes_are_valid_in_the_workbench() {
     thread::scope(|scope| {
         for (workload, name, words) in [

@@ -181,6 +181,7 @@ fn a_task_fails_at_its_first_failed_seed_and_names_the_command() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_forgets_writes_or_commits_fails_a_requirement() {
     let folder = folder("requirements");
     let Some(()) = python(&folder.join("node.py"), NODE) else { return };

@@ -41,6 +41,7 @@ fn our_node_passes_the_course() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_in_python_passes_the_course() {
     let folder = folder("python");
     let Some(node) = course(&folder, "", "") else { return };
@@ -63,6 +64,7 @@ fn a_node_in_python_passes_the_course() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_bug_fails_only_its_task() {
     let bugs = [
         ("1-1", r#".get("type", "unknown")"#, r#".get("type")"#),

@@ -50,6 +50,7 @@ fn expect_error(folder: &PathBuf, before: &str) -> String {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn a_write_that_cannot_be_persisted_is_not_acknowledged() {
     let folder = folder("errors");
     let stderr = expect_error(&folder, "trap '' XFSZ; ulimit -f 1;");

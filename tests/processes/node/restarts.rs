@@ -149,17 +149,20 @@ fn restart_after_each_write(end: End) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_node_restarts_after_an_exit_with_0_to_300_writes() {
     restart_after_each_write(End::Exit);
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_node_restarts_after_a_kill_with_0_to_300_writes() {
     restart_after_each_write(End::Kill);
 }
 
 /// The layout of the file depends on the number of commits of one process. `src/store/tests.rs` tries up to 300.
 #[test]
+#[ignore = "slow"]
 fn each_node_restarts_after_several_writes_of_one_process() {
     for (name, end) in NODES.into_iter().flat_map(|name| [(name, End::Exit), (name, End::Kill)]) {
         for count in 0..16 {

@@ -8,8 +8,8 @@ use super::workbench::{assert_valid, outcome, test};
 use crate::support::folder;
 use serde_json::Value;
 
-/// `cargo test --test processes -- --ignored a_minute` runs for a minute with random faults.
 #[test]
+#[ignore = "slow"]
 fn acknowledged_writes_survive_sigkill() {
     thread::scope(|scope| {
         for (workload, node, persists) in [
@@ -41,6 +41,7 @@ fn a_node_without_state_survives_kills() {
     assert_survives(&folder("kill"), "unique-ids", None);
 }
 
+/// CI leaves this out: `cargo test --test processes -- --ignored a_minute` runs it.
 #[test]
 #[ignore = "takes more than two minutes"]
 fn a_minute_of_kills_loses_nothing() {

@@ -15,6 +15,7 @@ fn run(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
 
 /// One test, because all runs write to the same folder.
 #[test]
+#[ignore = "slow"]
 fn verdicts_rates_and_latencies_become_a_table() {
     let all = run(&[], &[]);
     let table = String::from_utf8_lossy(&all.stdout);

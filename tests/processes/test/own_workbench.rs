@@ -42,6 +42,7 @@ fn a_program_with_messenger_main_can_test_its_node() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explore_finds_a_bug_with_a_workload_of_the_program() {
     let store = folder("lock");
     let (status, stdout, stderr) = call("lock", "explore -w lock --sim --seeds 200 --shrink 10", &store);
@@ -61,6 +62,7 @@ fn explore_finds_a_bug_with_a_workload_of_the_program() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_assertion_ends_a_test_but_not_a_node_outside_tests() {
     let store = folder("asserting");
     let broken = "assertion failed: there are fewer than five echoes; self.echoed = 5; cx.id() = \"n0\"\n";

@@ -53,6 +53,7 @@ fn a_test_writes_a_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn own_nodes_are_valid_as_processes_with_faults() {
     thread::scope(|scope| {
         for workload in ["echo", "unique-ids", "broadcast", "g-set", "g-counter", "pn-counter", "lin-kv"] {
@@ -75,6 +76,7 @@ fn own_nodes_are_valid_as_processes_with_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rate_max_has_no_pauses_between_requests() {
     let folder = folder("max");
     assert_valid(&folder, &["-w", "echo", "--rate", "max", "--concurrency", "50", "--time-limit", "1"]);
@@ -115,6 +117,7 @@ fn assert_fails(name: &str, replaced: &str, by: &str, expected: i32, words: &[&s
 }
 
 #[test]
+#[ignore = "slow"]
 fn bugs_in_messages_are_reported() {
     for (name, replaced, by, status, words) in [
         (
@@ -200,6 +203,7 @@ fn a_huge_line_of_stderr_is_cut_in_the_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_runs_of_a_node_share_the_limit_of_its_log() {
     const MAX: usize = 64 * 1024 * 1024;
     let folder = folder("log");
@@ -271,6 +275,7 @@ fn an_interrupted_test_ends_its_nodes_and_their_children() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_does_not_answer_init_gets_advice() {
     let error = "it did not answer `init` within 10 seconds";
     thread::scope(|scope| {

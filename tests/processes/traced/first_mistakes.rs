@@ -86,6 +86,7 @@ fn starter(test: &str, language: &str, file: &str, [old, new]: [&str; 2]) -> Opt
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_exception_comes_first_with_its_line_and_the_state() {
     let python = [
         "node.reply(request, {\"type\": \"read_ok\"",

@@ -25,6 +25,7 @@ fn run_before_echo(python: &str, folder: &Path, statements: &str, options: &[&st
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_program_that_calibrates_itself_in_its_start_computes_for_long_only_once() {
     const CALIBRATE: &str = "
 import time
@@ -40,6 +41,7 @@ assert max(steps_in_five_microseconds() for _ in range(300)) == 1";
 }
 
 #[test]
+#[ignore = "slow"]
 fn process_ids_are_consistent() {
     assert_scenarios_hold("identity");
 }

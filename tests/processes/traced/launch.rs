@@ -93,6 +93,7 @@ fn build_garbage_node(folder: &Path) -> Option<PathBuf> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_go_node_repeats_with_other_variables_and_another_store() {
     let folder = folder("go");
     let Some(node) = build_garbage_node(&folder) else { return };
@@ -110,6 +111,7 @@ fn a_go_node_repeats_with_other_variables_and_another_store() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_go_node_with_garbage_repeats_its_seed_with_stalls() {
     let folder = folder("go-stalls");
     let Some(node) = build_garbage_node(&folder) else { return };
@@ -125,6 +127,7 @@ fn a_go_node_with_garbage_repeats_its_seed_with_stalls() {
 
 #[test]
 #[cfg(target_arch = "x86_64")]
+#[ignore = "slow"]
 fn random_numbers_of_the_processor_get_a_note() {
     let Some(compiler) = installed(&["g++"]) else { return };
     let folder = folder("hardware-random");

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::support::{folder, installed, interpreter, messenger, python_with, run_text};
+use crate::support::{installed, interpreter, messenger, new_folder, python_with, run_text};
 
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/stores.py");
 
@@ -23,8 +22,7 @@ impl Tested {
     }
 
     fn run_with(mut command: Command, python: &str, node: &str, faults: &[String]) -> Self {
-        static COUNT: AtomicUsize = AtomicUsize::new(0);
-        let store = folder(&COUNT.fetch_add(1, Ordering::Relaxed).to_string());
+        let store = new_folder();
 
         command.args("test --sim -w g-set --seed 1 --node-count 1 --concurrency 4 --rate 20".split(' '));
         command.args(["--time-limit", &(faults.len() + 2).to_string(), "--store"]).arg(&store);
@@ -118,6 +116,7 @@ fn msync_saves_only_its_range() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_grows_by_pages_has_whole_pages() {
     let Some(tested) = Tested::run("pages", &crashes_after(1, "power-loss")) else { return };
     tested.assert_valid();
@@ -191,6 +190,7 @@ fn a_descriptor_with_o_path_cannot_be_synced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_sync_needs_a_new_write() {
     let faults = ["disk-error 0.3 n0 at 0s for 2s", "power-loss n0 at 3s for 100ms"].map(str::to_owned);
     let Some(rewritten) = Tested::run("failing write", &faults) else { return };

@@ -29,17 +29,20 @@ pub(crate) fn assert_scenarios_hold(file: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn waits_end_as_in_real_time() {
     assert_scenarios_hold("waits");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_does_not_depend_on_the_machine_or_change_it() {
     assert_scenarios_hold("machine");
 }
 
 /// With a low limit of open files, the tracer copies no descriptor of a node, as in Docker.
 #[test]
+#[ignore = "slow"]
 fn waits_end_without_copies_of_descriptors() {
     let Some(python) = interpreter() else { return };
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/waits.py");

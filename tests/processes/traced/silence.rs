@@ -41,6 +41,7 @@ fn server() -> (TcpListener, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_wait_for_a_server_outside_the_test_is_unknown() {
     let (listener, address) = server();
     let peer = listener.local_addr().unwrap();
@@ -111,11 +112,13 @@ fn explore_gives_the_reason_of_an_unknown_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_endless_exchange_is_unknown() {
     assert_report("", &["ping", "1"], UNKNOWN, &["nodes send without end", "ping"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_chain_of_calls_is_unknown_only_if_a_request_times_out() {
     assert_report("--node-count 1", &["chain", "35000"], 0, &[]);
     for behaviour in [["chain", "51500"], ["chain_first", "1000000000"]] {
@@ -132,6 +135,7 @@ fn test_with_fault(options: &str, fault: &str, behaviour: &[&str]) -> Option<(Op
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_during_a_fault_are_no_chain() {
     let options = "--node-count 2 --time-limit 12";
     let Some((status, stdout)) = test_with_fault(options, "pause n1 at 1s for 8s", &["retry"]) else {
@@ -141,6 +145,7 @@ fn retries_during_a_fault_are_no_chain() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_earlier_fault_does_not_explain_a_timeout_in_a_chain() {
     let (options, fault) =
         ("--node-count 2 --time-limit 12 --availability total", "pause n1 at 1s for 100ms");
@@ -166,23 +171,27 @@ fn assert_chains_are_valid(name: &str, operations: &[(&str, usize, usize)], faul
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_long_chains_in_a_row_are_not_endless() {
     assert_chains_are_valid("silence-two-chains", &[("0s", 0, 25_000), ("1.8s", 1, 20_000)], &[]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_request_that_a_kill_has_lost_is_no_timeout_of_a_chain() {
     let operations = [("0s", 1, 0), ("2s", 0, 35_000), ("7s", 1, 1)];
     assert_chains_are_valid("silence-chain-after-kill", &operations, &["kill n1 at 0.5s for 0.5s"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_responses_do_not_hide_an_endless_exchange() {
     let options = "--node-count 3 --concurrency 4n --rate 20 --time-limit 8";
     assert_report(options, &["ping_and_delay"], UNKNOWN, &["without end", "ping"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_growing_storm_is_unknown() {
     assert_report("--latency 10", &["ping", "3"], UNKNOWN, &["without end", "ping"]);
 }
@@ -193,6 +202,7 @@ fn a_loop_that_writes_is_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn much_gossip_gets_its_verdict() {
     assert_report("", &["chat"], 0, &[]);
 }

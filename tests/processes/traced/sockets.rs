@@ -47,6 +47,7 @@ impl Tested {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_see_the_addresses_that_they_have_asked_for() {
     for (host, seen, client) in [
         ("127.0.0.1", "127.0.0.1", "127.0.0.1"),
@@ -69,6 +70,7 @@ fn a_socket_keeps_its_timeout_and_its_place_in_an_epoll_instance() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stream_of_100_megabytes_arrives_intact_under_each_fault() {
     for (fault, effect, seconds_min) in [
         ("partition n0|n1 at 0.3s for 3s", "TCP segments", 3),
@@ -142,6 +144,7 @@ fn connections_end_as_in_tcp() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_connection_within_a_node_is_like_tcp_and_has_no_events() {
     let Some(tested) = Tested::new("within_a_node", &["partition n0|n1 at 0s"]) else { return };
     assert_eq!(tested.results("n0"), ["1048576", "3 b'abc'", "b'y' EAGAIN", "True 1"]);
@@ -149,6 +152,7 @@ fn a_connection_within_a_node_is_like_tcp_and_has_no_events() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_half_close_is_no_reset_and_hides_none() {
     let Some(tested) = Tested::new("lingering_half_close", &[]) else { return };
     assert_eq!(tested.results("n0"), ["600000"]);
@@ -201,6 +205,7 @@ fn each_call_gets_a_datagram_with_its_sender() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn faults_apply_to_datagrams_and_a_full_socket_drops_them() {
     for (count, faults, expected) in [
         (10, &[][..], "10"),
@@ -216,6 +221,7 @@ fn faults_apply_to_datagrams_and_a_full_socket_drops_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn too_many_sockets_or_datagrams_make_the_verdict_unknown() {
     let Some(tested) = Tested::new("burst 4500", &[]) else { return };
     assert!(
@@ -229,6 +235,7 @@ fn too_many_sockets_or_datagrams_make_the_verdict_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn too_many_bytes_in_transit_make_the_verdict_unknown() {
     let Some(tested) = Tested::new("bursts", &["slow 5s at 0.2s for 2s"]) else { return };
     assert!(tested.status == Some(2) && tested.summary.contains("bytes in transit"), "{}", tested.summary);

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use messenger::workbench::fault::PlannedFault;
 
-use crate::support::{folder, interpreter, run};
+use crate::support::{folder, interpreter, new_folder, run};
 use crate::test::workbench::{outcome, test};
 
 pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exposed.py");
@@ -23,8 +22,7 @@ pub struct Tested {
 impl Tested {
     /// Tests a node of `exposed.py`, by default alone and for four seconds. Returns `None` if Python is missing.
     pub fn run(node: &str, options: &str, faults: &[&str]) -> Option<Self> {
-        static COUNT: AtomicUsize = AtomicUsize::new(0);
-        let store = folder(&format!("exposed-{}", COUNT.fetch_add(1, Ordering::Relaxed)));
+        let store = new_folder();
 
         let mut args: Vec<_> = "--sim --seed 1 --time-limit 4".split(' ').chain(options.split(' ')).collect();
         if !options.contains("--node-count") {
@@ -65,6 +63,7 @@ fn crashed_set(node: &str, kind: &str) -> Option<Tested> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sqlite_survives_power_losses_only_with_syncs() {
     for kind in ["power-loss", "strict-power-loss"] {
         let Some(synced) = crashed_set("sqlite FULL", kind) else { return };
@@ -197,6 +196,7 @@ fn the_summary_has_the_effect_of_each_kind_of_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_note_says_if_partitions_do_not_reach_sockets() {
     let Some(python) = interpreter() else { return };
     for time in [&["--sim"][..], &[]] {

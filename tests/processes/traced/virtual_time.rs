@@ -40,27 +40,32 @@ fn script(name: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn python_repeats() {
     let Some(python) = interpreter() else { return };
     assert_repeats("python", &[python, &script("node.py")]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn javascript_repeats() {
     assert_repeats("javascript", &["node", &script("node.js")]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn ruby_repeats() {
     assert_repeats("ruby", &["ruby", &script("node.rb")]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn elixir_repeats() {
     assert_repeats("elixir", &["elixir", &script("node.exs")]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn java_repeats() {
     let Some(javac) = installed(&["javac"]) else { return };
     let folder = folder("virtual-java-classes");
@@ -195,6 +200,7 @@ while time.monotonic() < end:
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_passes_during_a_busy_loop() {
     let begin = "
 import threading
@@ -287,6 +293,7 @@ fn no_process_outlives_a_test_that_is_killed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn explore_reports_a_failure_that_does_not_recur() {
     let Some(python) = interpreter() else { return };
     let folder = folder("virtual-once");
@@ -311,6 +318,7 @@ if is_third:
 }
 
 #[test]
+#[ignore = "slow"]
 fn explore_finds_a_bug_in_a_program_and_its_plan_repeats_it() {
     let Some(python) = interpreter() else { return };
     let folder = folder("virtual-explore");

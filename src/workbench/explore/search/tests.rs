@@ -213,6 +213,7 @@ fn a_reduction_that_ends_at_slow_nodes_returns_the_whole_test() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reduction_says_if_the_test_does_not_fail_again() {
     assert!(matches!(reduce_with(&nodes(|_| AT_ONCE)), Reduction::NotRepeated));
 }

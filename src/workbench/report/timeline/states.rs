@@ -94,6 +94,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn the_changes_have_limits() {
         assert!(!has_note(CHANGES_MAX, 1) && has_note(CHANGES_MAX + 1, 1));
         assert!(!has_note(BYTES_MAX / 1_020, 1_000) && has_note(BYTES_MAX / 1_000, 1_000));

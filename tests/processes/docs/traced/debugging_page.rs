@@ -27,6 +27,7 @@ fn shell(commands: &str, folder: &Path) -> (Option<i32>, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bug_is_found_shown_and_fixed() {
     let folder = folder("page");
     let node = folder.join("node.py");

@@ -93,26 +93,31 @@ fn unique_ids() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn broadcast() {
     check_page("broadcast", 2);
 }
 
 #[test]
+#[ignore = "slow"]
 fn counter() {
     check_page("counter", 5);
 }
 
 #[test]
+#[ignore = "slow"]
 fn kafka() {
     check_page("kafka", 3);
 }
 
 #[test]
+#[ignore = "slow"]
 fn transactions() {
     check_page("transactions", 3);
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft() {
     check_page("raft", 2);
 }

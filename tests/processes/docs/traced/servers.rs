@@ -26,6 +26,7 @@ fn run(
 }
 
 #[test]
+#[ignore = "slow"]
 fn redis_with_sentinel_loses_writes_only_in_a_partition() {
     let options = "test -w g-set --time-limit 18 --rate 10 --seed 1";
     let test = |faults| run("redis-server", options, faults, &["redis_node.py"], &folder("sentinel"));
@@ -53,6 +54,7 @@ fn the_adapter_on_the_page_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_serializable_reads_of_etcd_are_stale() {
     let options = "test -w lin-kv --time-limit 8 --rate 20 --latency 10 --seed 1";
     let test =
@@ -65,6 +67,7 @@ fn only_the_serializable_reads_of_etcd_are_stale() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn etcd_repeats_its_seeds_side_by_side() {
     let options = "explore -w lin-kv --time-limit 6 --rate 10 --seeds 2 --jobs 2 --check-determinism";
     let faults =

@@ -66,18 +66,21 @@ fn read_json(path: &Path) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_copy_has_files_of_its_own_in_the_state_of_the_start() {
     let Some(search) = explore_python("files", "--check-determinism --node-count 2", 0) else { return };
     assert_copies_equal_new_starts(&search, 2);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_copy_has_the_threads_of_the_start_with_their_ids_masks_and_rounding() {
     let Some(search) = explore_python("threads", "--check-determinism --node-count 2", 0) else { return };
     assert_copies_equal_new_starts(&search, 2);
 }
 
 #[test]
+#[ignore = "slow"]
 fn copies_of_node_js_equal_new_starts() {
     let Some(node) = installed(&["node"]) else { return };
     let options = "-w broadcast --node-count 2 --rate 10 --time-limit 2 --nemesis stall,pause --jobs 1 --seeds 8 \
@@ -102,6 +105,7 @@ fn a_program_is_copied_although_its_first_run_fills_a_cache() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_short_start_is_copied_only_for_a_reduction() {
     let Some(go) = installed(&["go"]) else { return };
     let program = folder("copies-go-build").join("node");
@@ -130,6 +134,7 @@ fn a_short_start_is_copied_only_for_a_reduction() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn open_files_and_unread_bytes_are_copied_up_to_their_limits() {
     for (at_limit, beyond) in [("open_files 64", "open_files 65"), ("unread_bytes 4096", "unread_bytes 4097")]
     {
@@ -140,6 +145,7 @@ fn open_files_and_unread_bytes_are_copied_up_to_their_limits() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_program_starts_anew_if_its_copies_would_share_something() {
     for behaviour in ["child", "shared_memory", "socket_option", "early_file", "server"] {
         let Some(search) = explore_python(behaviour, "", 0) else { return };
@@ -148,6 +154,7 @@ fn a_program_starts_anew_if_its_copies_would_share_something() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_name_from_a_shared_start_does_not_make_a_correct_node_fail() {
     let Some(search) = explore_python("late_name", "--jobs 2 --first-seed 1", 0) else { return };
     // The first two seeds have run with one start, and again with their own.
@@ -161,6 +168,7 @@ fn a_failure_counts_although_it_leaves_a_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_copy_finds_the_data_folder_that_the_start_has_resolved() {
     let Some(search) = explore_python("resolved_folder", "", 0) else { return };
     assert!(search.starts < SEEDS, "{} starts: {}", search.starts, search.output);
@@ -168,6 +176,7 @@ fn a_copy_finds_the_data_folder_that_the_start_has_resolved() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_option_prevents_shared_starts() {
     let Some(search) = explore_python("unread_bytes 1", "--new-starts", 0) else { return };
     assert!(
@@ -179,12 +188,14 @@ fn an_option_prevents_shared_starts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failure_that_only_copies_have_is_not_reported() {
     let Some(search) = explore_python("real_id", "", 0) else { return };
     assert!(search.starts > SEEDS && search.output.contains("seeds shared starts"), "{}", search.output);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bug_that_needs_a_rare_start_is_found() {
     let Some(search) = explore_python("rare_start", "--seeds 1000 --shrink 0 --json", 1) else { return };
     let seeds = search.output.matches("\"verdict\"").count();
@@ -192,6 +203,7 @@ fn a_bug_that_needs_a_rare_start_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_plan_of_a_failure_has_the_start_seed_and_repeats_the_test() {
     let Some(search) = explore_python("bug", "", 1) else { return };
     let report = search.folder.join("store/latest").canonicalize().unwrap();

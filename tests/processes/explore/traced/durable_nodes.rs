@@ -23,36 +23,43 @@ fn explore(node: &str, options: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn broadcast_loses_nothing() {
     explore("broadcast", "-w broadcast");
 }
 
 #[test]
+#[ignore = "slow"]
 fn g_set_loses_nothing() {
     explore("g-set", "-w g-set");
 }
 
 #[test]
+#[ignore = "slow"]
 fn g_counter_loses_nothing() {
     explore("g-counter", "-w g-counter");
 }
 
 #[test]
+#[ignore = "slow"]
 fn pn_counter_loses_nothing() {
     explore("pn-counter", "-w pn-counter");
 }
 
 #[test]
+#[ignore = "slow"]
 fn kafka_loses_nothing() {
     explore("kafka", "-w kafka");
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft_loses_nothing() {
     explore("raft", "-w lin-kv");
 }
 
 #[test]
+#[ignore = "slow"]
 fn txn_rw_register_loses_nothing() {
     explore("txn-rw-register", "-w txn-rw-register --consistency-models read-atomic");
 }

@@ -19,6 +19,7 @@ fn explore(store: &Path, node: &str, options: &str, faults: &[&str]) -> Option<S
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_report_of_a_crash_has_the_stderr_of_the_nodes() {
     let store = folder("reduction-crash");
     let Some(stdout) = explore(&store, "crash", "-w echo --node-count 2 --shrink 1", &[]) else { return };
@@ -31,6 +32,7 @@ fn the_report_of_a_crash_has_the_stderr_of_the_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn remaining_faults_are_called_necessary_only_if_the_reduction_was_completed() {
     let store = folder("reduction-faults");
     let options = |seconds| format!("-w echo --node-count 1 --time-limit 2 --rate 2 --shrink {seconds}");

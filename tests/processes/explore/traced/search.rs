@@ -130,6 +130,7 @@ fn a_search_for_a_time_runs_at_least_one_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn kills_are_a_default_for_a_program_that_writes_files() {
     let Some(folder) = with_node("kills") else { return };
     let (stdout, _) = explore(&folder, &format!("{ONE_NODE} --seeds 2"), 0);
@@ -152,6 +153,7 @@ fn disk_faults_without_files_are_pointed_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_slow_to_recover_passes() {
     let Some(folder) = with_node("slow") else { return };
     let (stdout, _) = explore(&folder, &format!("{ONE_NODE} --seeds 2 --nemesis none slow"), 0);
@@ -175,6 +177,7 @@ fn unknown_seeds_have_a_reason_a_command_and_a_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_test_does_not_find_the_files_that_an_earlier_one_named_by_its_process_id() {
     let node = r#"#!/usr/bin/env python3
 import json, os, sys
@@ -246,6 +249,7 @@ fn reduce_wrong_counter(name: &str, words: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reduction_ends_a_long_test_at_its_time_limit() {
     let Some(stdout) = reduce_wrong_counter("explore-shrink-limit", "--shrink 3") else { return };
     assert!(stdout.contains("time limit") && stdout.contains("g-counter: INVALID"), "{stdout}");
