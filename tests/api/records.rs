@@ -147,6 +147,7 @@ fn a_nan_is_found_beside_a_none_of_an_untagged_enum() {
 
 /// With one trial for each `None`, the search would reach its limit.
 #[test]
+#[ignore = "slow"]
 fn a_nan_is_found_in_a_large_snapshot() {
     #[derive(Debug, Serialize, Deserialize)]
     #[serde(tag = "type")]

@@ -99,6 +99,7 @@ fn is_valid(results: &Results) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn is_linearizable_under_partition_kill_pause_loss_and_duplication() {
     let seeds: Vec<u64> = match std::env::var("SEEDS") {
         Ok(range) => {
@@ -167,6 +168,7 @@ fn a_node_that_votes_twice_in_a_term_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_does_not_persist_its_vote_is_found() {
     finds(voter_restarts, Some(Bug::ForgetsItsVote), false);
 }

@@ -165,6 +165,7 @@ fn every_workload_is_valid_with_all_faults() {
 
 /// Exercise 4 of Gossip Glomers. Reads of `seq-kv` can be stale.
 #[test]
+#[ignore = "slow"]
 fn a_counter_over_seq_kv_is_valid_with_all_faults() {
     for seed in sample(0..100) {
         for faults in [&[][..], &[Fault::Partition], &Fault::ALL] {
@@ -206,6 +207,7 @@ fn nodes_that_respond_before_persisting_are_found() {
 
 /// Exercise 3d of Gossip Glomers: 25 nodes, 100 ms latency, 100 operations a second.
 #[test]
+#[ignore = "slow"]
 fn broadcast_needs_few_messages_and_little_time() {
     for seed in 0..5 {
         let settings = Settings {

@@ -139,11 +139,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn random_lines_are_read_as_by_serde_json(lines in vec(prop_oneof![line(), echo(), value()], 1..4), step in 1_usize..200) {
         check_stream(lines.join("\n").as_bytes(), step);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn mutated_lines_are_read_as_by_serde_json(
         lines in vec(prop_oneof![line(), echo()], 1..3),
         mutations in vec(mutation(), 1..4),

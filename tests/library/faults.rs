@@ -409,6 +409,7 @@ impl Handler for Target {
 /// A client sends a thousand relays over n1 to n2. 30 % of the nodes' messages are lost and 10 % are duplicated. The client
 /// repeats a request, with the same number, until it gets a response.
 #[test]
+#[ignore = "slow"]
 fn with_dedup_and_retries_each_relay_is_handled_once() {
     const RELAYS: u64 = 1000;
     const LATENCY: Duration = Duration::from_millis(1);

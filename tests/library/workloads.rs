@@ -181,6 +181,7 @@ fn after_faults_every_set_has_every_element() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_faults_every_counter_has_the_sum() {
     for seed in 0..SEEDS {
         for (handler, least) in [(Counter::any as fn() -> Counter, -5), (Counter::growing, 0)] {

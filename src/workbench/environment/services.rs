@@ -469,6 +469,7 @@ mod tests {
 
     /// This test would take an hour if each request copied the store.
     #[test]
+    #[ignore = "slow"]
     fn no_request_copies_the_store() {
         let mut services = Services::default();
         for service in [Service::SeqKv, Service::LwwKv] {

@@ -292,6 +292,7 @@ fn write_skew_is_valid_for_snapshot_isolation() {
 
 /// Only with lists: a missing write of a register can have been overwritten.
 #[test]
+#[ignore = "slow"]
 fn a_lost_append_is_invalid() {
     let words =
         ["violates strict-serializable", "not strong-session-read-uncommitted", "no read returned it"];

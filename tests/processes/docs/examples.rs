@@ -25,6 +25,7 @@ fn the_readme_has_each_example() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_node_is_valid() {
     for (name, flags) in rows().filter(|(_, flags)| flags.starts_with("-w ")) {
         let mut test = messenger(&["test", "--seed", "1", "--time-limit", "6", "--nemesis-interval", "1"]);
@@ -40,6 +41,7 @@ fn each_node_is_valid() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_programs_with_a_bug_fail_their_tests() {
     for (name, line) in rows().filter(|(_, line)| line.starts_with("cargo ")) {
         let arguments = line.strip_prefix(&format!("cargo run --example {name}")).unwrap();

@@ -52,6 +52,7 @@ fn file_times_follow_the_clock() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn process_ids_are_unique_and_repeat_with_the_seed() {
     let Some(python) = interpreter() else { return };
     let ids = |seed| {

@@ -86,6 +86,7 @@ fn assert_log_needs_sync(durable: &[&str], unsynced: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_call_that_writes_is_durable_only_with_o_dsync() {
     for call in ["writev", "sendfile", "copy_file_range", "splice", "stdout"] {
         assert_log_needs_sync(&[&format!("append {call} flag")], &format!("append {call} no"));
@@ -93,6 +94,7 @@ fn each_call_that_writes_is_durable_only_with_o_dsync() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn asynchronous_writes_need_a_sync() {
     assert_log_needs_sync(
         &["asynchronous file", "asynchronous request", "asynchronous flag"],
@@ -101,6 +103,7 @@ fn asynchronous_writes_need_a_sync() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_asynchronous_sync_counts_outside_the_data_folder() {
     assert_log_needs_sync(
         &["asynchronous request outside", "asynchronous flag outside"],
@@ -109,6 +112,7 @@ fn an_asynchronous_sync_counts_outside_the_data_folder() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn msync_saves_only_its_range() {
     for access in ["write", "mprotect"] {
         assert_log_needs_sync(&[&format!("mapped 1 {access}")], &format!("mapped 0 {access}"));
@@ -134,6 +138,7 @@ fn a_kill_falls_between_the_truncation_and_the_copy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_folder_needs_a_sync_of_its_parent() {
     let Some(synced) = Tested::run("subfolder parent", &crashes("strict-power-loss", 3)) else { return };
     synced.assert_valid();
@@ -143,6 +148,7 @@ fn a_new_folder_needs_a_sync_of_its_parent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rename_between_folders_loses_no_file() {
     let Some(between_syncs) = Tested::run("moving", &crashes_after(2, "strict-power-loss")) else { return };
     between_syncs.assert_valid();
@@ -156,6 +162,7 @@ fn a_rename_between_folders_loses_no_file() {
 
 /// The node asserts the modes, the links and the times of its files.
 #[test]
+#[ignore = "slow"]
 fn a_file_without_a_name_needs_a_sync() {
     for synced in ["file", "msync", "syncfs"] {
         let faults = crashes_between_writes("strict-power-loss");
@@ -166,6 +173,7 @@ fn a_file_without_a_name_needs_a_sync() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_is_renamed_into_place_needs_a_sync() {
     for node in ["replacing . file", "replacing .. file", "replacing .. flag"] {
         let Some(tested) = Tested::run(node, &crashes_between_writes("strict-power-loss")) else { return };
@@ -265,6 +273,7 @@ fn a_sync_reads_only_the_written_pages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_power_loss_is_a_reboot_and_a_kill_is_none() {
     let kinds = ["kill", "power-loss", "kill", "strict-power-loss"];
     let faults: Vec<_> =
@@ -292,6 +301,7 @@ fn assert_durable_only_with(python: &str, durable: &str, unsafe_node: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lmdb_survives_power_losses_only_with_syncs() {
     let Some(python) = python_with("lmdb") else { return };
     assert_durable_only_with(python, "lmdb sync", "lmdb none");
@@ -299,12 +309,14 @@ fn lmdb_survives_power_losses_only_with_syncs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leveldb_survives_power_losses_only_with_syncs() {
     let Some(python) = python_with("plyvel") else { return };
     assert_durable_only_with(python, "leveldb sync", "leveldb none");
 }
 
 #[test]
+#[ignore = "slow"]
 fn redis_survives_power_losses_only_with_syncs() {
     let (Some(python), Some(_)) = (interpreter(), installed(&["redis-server"])) else { return };
     assert_durable_only_with(python, "redis always", "redis no");

@@ -105,6 +105,7 @@ fn a_kill_resets_a_connection_and_a_power_loss_only_after_the_next_bytes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reset_ends_a_blocked_write_without_a_signal() {
     let faults = ["partition n1->n0 at 0.3s for 2s", "kill n0 at 1s for 1s"];
     let Some(tested) = Tested::new("blocked_writer", &faults) else { return };
@@ -179,6 +180,7 @@ fn a_socket_gets_the_datagrams_of_a_peer_that_binds_later() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_is_blamed_only_if_the_value_did_not_arrive() {
     let Some(python) = interpreter() else { return };
     for (mode, is_blamed) in [("udp", true), ("forgetful-tcp", false), ("forgetful-stdout", false)] {

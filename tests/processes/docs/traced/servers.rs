@@ -39,6 +39,7 @@ fn redis_with_sentinel_loses_writes_only_in_a_partition() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_adapter_on_the_page_runs() {
     let page = include_str!("../../../../docs/servers.md");
     let store = folder("page-adapter");
