@@ -54,8 +54,10 @@ impl<H: Handler> Driven<H> {
 
     /// Takes the messages of the node, with their times in milliseconds.
     pub fn sent(&mut self) -> Vec<(u64, Value)> {
-        let parse =
-            |(at, line): (Instant, String)| (at.as_micros() / 1000, serde_json::from_str(&line).unwrap());
+        let parse = |(at, line): (Instant, String)| {
+            assert_eq!(at.as_micros() % 1000, 0, "not at a whole millisecond: {line}");
+            (at.as_micros() / 1000, serde_json::from_str(&line).unwrap())
+        };
         mem::take(&mut self.written).into_iter().map(parse).collect()
     }
 

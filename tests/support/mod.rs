@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{LazyLock, Mutex};
+use std::sync::{LazyLock, Mutex, PoisonError};
 use std::thread;
 
 use serde_json::Value;
@@ -171,10 +171,12 @@ impl Drop for Node {
 /// The command for a program of `examples` or `tests/nodes`. Builds it, because `cargo test --test NAME` does not.
 pub fn example(name: &str) -> Command {
     static BUILT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut built = BUILT.lock().unwrap();
-    if built.insert(name.to_owned()) {
-        let build = ["build", "--quiet", "--profile", "test", "--example", name];
-        assert!(Command::new(env!("CARGO")).args(build).status().unwrap().success());
+    // A failed build of one program fails no test of another.
+    let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
+    if !built.contains(name) {
+        let args = ["build", "--quiet", "--profile", "test", "--example", name];
+        assert!(Command::new(env!("CARGO")).args(args).status().unwrap().success());
+        built.insert(name.to_owned());
     }
     Command::new(Path::new(env!("CARGO_BIN_EXE_messenger")).with_file_name("examples").join(name))
 }

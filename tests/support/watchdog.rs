@@ -1,13 +1,15 @@
 //! Kills a process that makes no progress, so that its test fails and does not hang.
 //!
 //! The time in which a process waits for a processor or a disk does not count, so a busy machine fails no test. Only Linux
-//! shows that time. On other systems, a process is idle for as long as it runs.
+//! shows that time. On other systems, all elapsed time counts as idle.
 
 use std::fs;
 use std::process::Child;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
 
 /// The watchdog ends a process at either of these times, which include its descendants.
 #[derive(Clone, Copy)]
@@ -42,7 +44,7 @@ pub fn watch_with(child: &Child, limits: Limits) -> Sender<()> {
             }
             if idle >= limits.idle || family.cpu >= limits.cpu {
                 eprintln!("process {pid} is killed after {idle:?} of sleep and {:?} of CPU time", family.cpu);
-                super::kill(pid, "KILL");
+                family.kill();
                 return;
             }
         }
@@ -53,6 +55,7 @@ pub fn watch_with(child: &Child, limits: Limits) -> Sender<()> {
 /// The state of a process and its descendants.
 #[derive(Default)]
 struct Family {
+    members: Vec<Pid>,
     /// Whether a thread runs, or waits for a processor or a disk.
     is_working: bool,
     cpu: Duration,
@@ -65,8 +68,18 @@ impl Family {
         family
     }
 
+    /// Includes the descendants, because they can hold pipes that the test reads to their end.
+    fn kill(&self) {
+        for &member in &self.members {
+            // The process may have ended.
+            let _ = kill_process(member, Signal::KILL);
+        }
+    }
+
     /// Ignores the processes and threads that end meanwhile.
     fn add(&mut self, pid: &str) {
+        self.members.extend(pid.parse().ok().and_then(Pid::from_raw));
+
         // The times of the process and of its ended children: utime, stime, cutime and cstime in proc_pid_stat(5).
         let ticks = stat(&format!("/proc/{pid}")).into_iter().skip(11).take(4);
         self.cpu += TICK * ticks.filter_map(|ticks| ticks.parse::<u32>().ok()).sum();

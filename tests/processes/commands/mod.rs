@@ -1,4 +1,4 @@
-//! The other subcommands, and what all have in common.
+//! The subcommands apart from `node`, `test`, `explore` and `grade`, and what all subcommands have in common.
 
 mod bench;
 mod check;

@@ -111,7 +111,7 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
         }
         assert!(node.memory("VmHWM") > before + (40 << 20));
 
-        // Otherwise the watchdog ends the node, and its memory cannot be read.
+        // If the memory is never freed, the watchdog kills the node, and `memory` panics.
         while node.memory("RssAnon") >= before + (4 << 20) {
             thread::sleep(Duration::from_millis(100));
         }
@@ -164,6 +164,7 @@ fn with_a_full_stdout_a_node_stops_reading() {
     node.end();
 }
 
+#[cfg(target_os = "linux")]
 fn wait_until_it_stops_reading(node: &Node) {
     let (mut seen, mut times) = (0, 0);
     while times < 5 {

@@ -325,8 +325,7 @@ fn explore_finds_a_bug_in_a_program_and_its_plan_repeats_it() {
     let path = PathBuf::from(script("../broadcast_once.py"));
     let store = folder.to_str().unwrap();
     let mut explore = messenger(&["explore", "--store", store]);
-    let words =
-        "-w broadcast --seeds 20 --jobs 1 --check-determinism --node-count 5 --nemesis partition --bin";
+    let words = "-w broadcast --seeds 20 --jobs 1 --shrink 600 --check-determinism --node-count 5 --nemesis partition --bin";
     explore.args(words.split(' ')).args([python, "--"]).arg(&path);
     let (status, stdout) = outcome(&run(explore, b""));
     assert_eq!(status, Some(1), "{stdout}");
