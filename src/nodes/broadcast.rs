@@ -9,8 +9,8 @@ use crate::wire::error::RpcError;
 ///
 /// With 25 nodes, a latency of 100 ms and 100 operations a second, half of them reads, the nodes exchange 1.9 messages per
 /// operation. A value reaches all nodes after 0.3 s in the median and 0.4 s at most. `cargo test --test library workloads
-/// -- --nocapture` prints these figures. One node is the hub, which sends new values to all others in batches. Maelstrom's
-/// topology is ignored. Without the hub, nodes exchange missing values about every second.
+/// -- --ignored --nocapture` prints these figures. One node is the hub, which sends new values to all others in batches.
+/// Maelstrom's topology is ignored. Without the hub, nodes exchange missing values about every second.
 ///
 /// A value can be any JSON. Values are equal if their JSON texts are equal. A value that was sent several times is returned
 /// once.

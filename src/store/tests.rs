@@ -74,7 +74,7 @@ fn a_log_opens_after_each_number_of_commits_of_one_process() {
     }
 }
 
-/// `STORE_SEEDS=1000 cargo test --lib store::tests` searches longer.
+/// `STORE_SEEDS=1000 cargo test --lib store::tests -- --include-ignored` searches longer.
 fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("STORE_SEEDS").map_or(8, |count| count.parse().unwrap())
 }

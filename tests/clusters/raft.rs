@@ -1,6 +1,6 @@
 //! The Raft node in virtual time: it is linearizable with all faults, and each planted bug is found.
 //!
-//! `SEEDS=0..10000 cargo test --release --test clusters raft::is_linearizable -- --nocapture` runs more seeds.
+//! `SEEDS=0..10000 cargo test --release --test clusters raft::is_linearizable -- --include-ignored --nocapture` runs more seeds.
 
 use messenger::Duration;
 use messenger::node::{Config, Node};

@@ -1,6 +1,6 @@
 //! Exploration finds each broken node, and shrinks the failed test to few operations.
 //!
-//! `cargo test --test clusters shrinking -- --nocapture` prints a table.
+//! `cargo test --test clusters shrinking -- --ignored --nocapture` prints a table.
 
 use std::time::Instant;
 

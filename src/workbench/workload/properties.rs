@@ -1,4 +1,4 @@
-//! What the readers of histories and the verdicts need of a workload, apart from its checker.
+//! Properties of a workload for history files and verdicts.
 
 use crate::workbench::environment::settings::Settings;
 
@@ -39,7 +39,7 @@ pub(crate) enum Form {
     },
     /// The balances of accounts.
     Bank,
-    /// The workload's own form `[key, value]`. A file can have the key in a separate member.
+    /// The workload's own form `[key, value]`. A file can have the key in a separate field.
     OwnWithKey,
     /// Only the workload's own form.
     #[default]
