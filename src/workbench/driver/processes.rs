@@ -180,8 +180,9 @@ impl<'a> Processes<'a> {
             }
 
             if arrived - sockets_checked > SOCKETS_EVERY.into() {
-                sockets_checked = arrived;
                 self.check_sockets(world);
+                // On a busy machine the check can take longer than its interval. It must not delay each turn.
+                sockets_checked = now();
             }
 
             let now = now();

@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, SocketAddr};
+use std::os::unix::fs::FileTypeExt as _;
+use std::path::PathBuf;
 use std::{fmt, fs};
 
 use nix::libc;
@@ -188,10 +190,24 @@ impl OwnAddresses {
 pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     let read =
         |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
-    let nodes: Vec<_> = nodes.iter().map(read).collect();
+    // Each read of a table of TCP takes milliseconds.
+    let needs_tables =
+        |processes: &&Vec<i32>| processes.iter().any(|&process| may_use_ip(Pid::from_raw(process)));
+    let nodes: Vec<_> = nodes.iter().filter(needs_tables).map(read).collect();
     nodes.iter().any(|node| {
         let peers = node.tables.ports(REMOTE_ADDRESS);
         peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))
+    })
+}
+
+/// Whether a process has a socket that is not known to be a Unix socket.
+fn may_use_ip(process: Pid) -> bool {
+    let is_socket = |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.file_type().is_socket());
+    let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
+    descriptors.map(|descriptor| descriptor.path()).filter(is_socket).any(|socket| {
+        let mut protocol = [0; 32];
+        let length = rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol).unwrap_or(0);
+        !protocol[..length].starts_with(b"UNIX")
     })
 }
 
@@ -272,6 +288,11 @@ fn last_component(path: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read as _;
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixDatagram;
+    use std::process::{Command, Stdio};
+
     use super::*;
 
     #[test]
@@ -297,6 +318,22 @@ mod tests {
         let address = socket.local_addr().unwrap();
         assert!(has_udp_socket(address));
         assert!(!has_udp_socket(([127, 0, 0, 8], address.port()).into()));
+    }
+
+    #[test]
+    fn a_process_with_only_a_unix_socket_does_not_use_ip() {
+        let uses_ip = |socket: OwnedFd| {
+            let mut command = Command::new("sh");
+            command.args(["-c", "echo; exec sleep 1000"]).stdin(socket);
+            let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+            // Until the program runs, the process can have the sockets of other tests.
+            child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+            let result = may_use_ip(Pid::from_raw(child.id().cast_signed()));
+            child.kill().and_then(|()| child.wait()).unwrap();
+            result
+        };
+        assert!(!uses_ip(UnixDatagram::unbound().unwrap().into()));
+        assert!(uses_ip(std::net::UdpSocket::bind("127.0.0.1:0").unwrap().into()));
     }
 
     #[test]
