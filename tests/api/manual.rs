@@ -32,7 +32,7 @@ macro_rules! again {
 }
 
 /// Sends a request with these fields. Returns the fields of the response.
-fn answer(handler: HandlerFn, fields: &str) -> String {
+fn response(handler: HandlerFn, fields: &str) -> String {
     let mut cluster = n1(handler, Config::default());
     cluster.tell_line("n1", &format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":7,{fields}}}}}"#));
     let lines = cluster.lines();
@@ -47,9 +47,9 @@ fn check(workload: &str, request: fn() -> HandlerFn, reply: fn() -> HandlerFn) {
         for (kind, fields, again) in
             [(rpc.request, rpc.fields, request), (rpc.reply, rpc.reply_fields, reply)]
         {
-            let member = |field: &Field| format!(",{:?}:{}", field.name, field.example);
-            let text = format!("\"type\":\"{kind}\"{}", fields.iter().map(member).collect::<String>());
-            assert_eq!(value(&answer(again(), &text)), value(&text), "{workload}");
+            let as_json = |field: &Field| format!(",{:?}:{}", field.name, field.example);
+            let text = format!("\"type\":\"{kind}\"{}", fields.iter().map(as_json).collect::<String>());
+            assert_eq!(value(&response(again(), &text)), value(&text), "{workload}");
         }
     }
 }

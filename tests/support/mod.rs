@@ -71,7 +71,8 @@ pub fn folder(name: &str) -> PathBuf {
 }
 
 /// Returns another empty folder at each call. Tests do not conflict, also if each has its own process.
-pub fn new_folder() -> PathBuf {
+#[track_caller]
+pub fn numbered_folder() -> PathBuf {
     static COUNT: AtomicUsize = AtomicUsize::new(0);
     let test = thread::current().name().unwrap_or_default().replace("::", "-");
     folder(&format!("{test}-{}", COUNT.fetch_add(1, Ordering::Relaxed)))

@@ -106,7 +106,9 @@ fn a_node_in_python_is_valid() {
 fn assert_fails(name: &str, replaced: &str, by: &str, expected: i32, words: &[&str]) {
     let folder = folder(name);
     let Some(node) = python(&folder, replaced, by) else { return };
-    let args = ["-w", "echo", "--bin", &node, "--node-count", "1", "--time-limit", "3", "--rate", "20"];
+    // With status 255 the mistake ends the test, however slow the machine is.
+    let seconds = if expected == 255 { "100" } else { "3" };
+    let args = ["-w", "echo", "--bin", &node, "--node-count", "1", "--time-limit", seconds, "--rate", "20"];
     let (status, stdout) = outcome(&test(&folder, &args));
     assert_eq!(status, Some(expected), "{name}: {stdout}");
     let verdict = if expected == 2 { "UNKNOWN" } else { "INVALID" };

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{installed, interpreter, messenger, new_folder, python_with, run_text};
+use crate::support::{installed, interpreter, messenger, numbered_folder, python_with, run_text};
 
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/stores.py");
 
@@ -22,7 +22,7 @@ impl Tested {
     }
 
     fn run_with(mut command: Command, python: &str, node: &str, faults: &[String]) -> Self {
-        let store = new_folder();
+        let store = numbered_folder();
 
         command.args("test --sim -w g-set --seed 1 --node-count 1 --concurrency 4 --rate 20".split(' '));
         command.args(["--time-limit", &(faults.len() + 2).to_string(), "--store"]).arg(&store);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use messenger::workbench::fault::PlannedFault;
 
-use crate::support::{folder, interpreter, new_folder, run};
+use crate::support::{folder, interpreter, numbered_folder, run};
 use crate::test::workbench::{outcome, test};
 
 pub const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/exposed.py");
@@ -22,7 +22,7 @@ pub struct Tested {
 impl Tested {
     /// Tests a node of `exposed.py`, by default alone and for four seconds. Returns `None` if Python is missing.
     pub fn run(node: &str, options: &str, faults: &[&str]) -> Option<Self> {
-        let store = new_folder();
+        let store = numbered_folder();
 
         let mut args: Vec<_> = "--sim --seed 1 --time-limit 4".split(' ').chain(options.split(' ')).collect();
         if !options.contains("--node-count") {
