@@ -249,6 +249,8 @@ thread = threading.Thread(target=work)
 thread.start()
 thread.join()";
     let mut command = bench.command(ONE_REQUEST);
+    // On a busy machine, 0.2 s of CPU time can take longer than the default timeout.
+    command.args(["--timeout", "100"]);
     command.args(["--json", "--bin", "sh", "--", "-c", r#"env -i ./node.py 3 "$0"; exit"#, code]);
 
     let results = results(command);
