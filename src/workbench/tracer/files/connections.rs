@@ -4,8 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::fs::FileTypeExt as _;
-use std::path::PathBuf;
 use std::{fmt, fs};
 
 use nix::libc;
@@ -13,7 +11,7 @@ use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
+use crate::workbench::tracer::ptrace::procfs::{may_use_ip, socket_inode, socket_inodes};
 use crate::workbench::tracer::sockets::{Sockets, sockaddr};
 
 /// Maximum number of connections that are kept for a node. The oldest is dropped first.
@@ -200,17 +198,6 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     })
 }
 
-/// Whether a process has a socket that is not known to be a Unix socket.
-fn may_use_ip(process: Pid) -> bool {
-    let is_socket = |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.file_type().is_socket());
-    let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-    descriptors.map(|descriptor| descriptor.path()).filter(is_socket).any(|socket| {
-        let mut protocol = [0; 32];
-        let length = rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol).unwrap_or(0);
-        !protocol[..length].starts_with(b"UNIX")
-    })
-}
-
 /// Whether a program of the machine has a UDP socket that covers an address.
 pub(crate) fn has_udp_socket(address: SocketAddr) -> bool {
     let covers = |local: &str| {
@@ -288,11 +275,6 @@ fn last_component(path: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read as _;
-    use std::os::fd::OwnedFd;
-    use std::os::unix::net::UnixDatagram;
-    use std::process::{Command, Stdio};
-
     use super::*;
 
     #[test]
@@ -318,22 +300,6 @@ mod tests {
         let address = socket.local_addr().unwrap();
         assert!(has_udp_socket(address));
         assert!(!has_udp_socket(([127, 0, 0, 8], address.port()).into()));
-    }
-
-    #[test]
-    fn a_process_with_only_a_unix_socket_does_not_use_ip() {
-        let uses_ip = |socket: OwnedFd| {
-            let mut command = Command::new("sh");
-            command.args(["-c", "echo; exec sleep 1000"]).stdin(socket);
-            let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-            // Until the program runs, the process can have the sockets of other tests.
-            child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
-            let result = may_use_ip(Pid::from_raw(child.id().cast_signed()));
-            child.kill().and_then(|()| child.wait()).unwrap();
-            result
-        };
-        assert!(!uses_ip(UnixDatagram::unbound().unwrap().into()));
-        assert!(uses_ip(std::net::UdpSocket::bind("127.0.0.1:0").unwrap().into()));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use nix::libc;
 use nix::unistd::Pid;
+use rustix::fs::getxattr;
 
 use crate::workbench::tracer::arch::EPOLL_DATA_OFFSET;
 
@@ -54,6 +55,15 @@ pub(crate) fn socket_inodes(tid: Pid) -> impl Iterator<Item = u64> {
 
 pub(crate) fn socket_inode(tid: Pid, fd: i32) -> Option<u64> {
     file_name(tid, fd).to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+}
+
+/// Whether a process has a socket that is not known to be a Unix socket.
+pub(crate) fn may_use_ip(tid: Pid) -> bool {
+    descriptors(tid).filter(|&fd| socket_inode(tid, fd).is_some()).any(|fd| {
+        let mut protocol = [0; 32];
+        let length = getxattr(format!("/proc/{tid}/fd/{fd}"), "system.sockprotoname", &mut protocol);
+        !protocol[..length.unwrap_or(0)].starts_with(b"UNIX")
+    })
 }
 
 /// A descriptor that is registered with an epoll instance.
@@ -234,5 +244,30 @@ pub(crate) fn signals(tid: Pid) -> Signals {
         blocked: mask("SigBlk:"),
         caught: mask("SigCgt:"),
         ignored: mask("SigIgn:"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixDatagram;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_process_with_only_a_unix_socket_does_not_use_ip() {
+        let uses_ip = |socket: OwnedFd| {
+            let mut command = Command::new("sh");
+            command.args(["-c", "echo; exec sleep 1000"]).stdin(socket);
+            let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+            // Until the program runs, the process can have the sockets of other tests.
+            child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+            let result = may_use_ip(Pid::from_raw(child.id().cast_signed()));
+            child.kill().and_then(|()| child.wait()).unwrap();
+            result
+        };
+        assert!(!uses_ip(UnixDatagram::unbound().unwrap().into()));
+        assert!(uses_ip(std::net::UdpSocket::bind("127.0.0.1:0").unwrap().into()));
     }
 }
