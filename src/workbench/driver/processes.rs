@@ -174,14 +174,13 @@ impl<'a> Processes<'a> {
 
             let arrived = now();
             self.read(world, arrived)?;
+            // On a busy machine a check can take longer than its interval, so the interval begins at its end.
             if arrived - checked > CHECK_EVERY.into() {
-                checked = arrived;
                 self.check(world)?;
+                checked = now();
             }
-
             if arrived - sockets_checked > SOCKETS_EVERY.into() {
                 self.check_sockets(world);
-                // On a busy machine the check can take longer than its interval. It must not delay each turn.
                 sockets_checked = now();
             }
 
