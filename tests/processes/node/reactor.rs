@@ -112,10 +112,7 @@ fn the_memory_of_long_messages_is_freed_without_a_further_message() {
         assert!(node.memory("VmHWM") > before + (40 << 20));
 
         // If the memory is never freed, the watchdog kills the node, and `memory` panics.
-        while let used = node.memory("RssAnon")
-            && used >= before + (4 << 20)
-        {
-            println!("{used} bytes are in use; before the long line: {before}");
+        while node.memory("RssAnon") >= before + (4 << 20) {
             thread::sleep(Duration::from_millis(100));
         }
     }
