@@ -1,7 +1,7 @@
 //! The state of a node that does not depend on its handler's type.
 
 use std::fmt;
-use std::time::SystemTime;
+use std::rc::Rc;
 
 use fastrand::Rng;
 
@@ -10,6 +10,7 @@ use super::config::Config;
 use super::durability::TurnLog;
 use super::spare::{CAPACITY_KEPT, Spare};
 use super::timers::TimerEvent;
+use super::view::View;
 use super::workers::Workers;
 use super::writer::MessageWriter;
 use crate::boundary::Boundary;
@@ -36,14 +37,14 @@ pub(super) struct Core {
     pub(super) arrived: Option<Instant>,
     /// The clock for measurements. All other code uses `now`.
     pub(super) clock: Option<Box<dyn Fn() -> Instant>>,
-    pub(super) date: Date,
+    pub(super) view: Rc<View>,
     /// The nodes of the cluster and the services, which this node can call.
     pub(super) peers: Vec<Peer>,
     /// The timers of the handler and the timeouts of calls.
     pub(super) wheel: Wheel<TimerEvent>,
+    /// Whether the timers of a turn start with [`Node::start_timers`](super::Node::start_timers).
+    pub(super) holds_timers: bool,
     pub(super) workers: Workers,
-    /// The text of the latest panic, for the requests that it dropped.
-    pub(super) last_panic: String,
     pub(super) is_shut_down: bool,
     /// Whether code of the handler has run in this turn.
     pub(super) has_run_handler: bool,
@@ -51,15 +52,6 @@ pub(super) struct Core {
     pub(super) bad_record: Option<(u64, BadRecord)>,
     buffers: Spare<Vec<u8>>,
     pub(super) retries: Spare<Box<Retries>>,
-}
-
-/// The source of [`Context::date`](super::Context::date).
-#[derive(Clone, Copy)]
-pub(crate) enum Date {
-    /// The date advances with the node's time. This is its value at [`Instant::START`], as Unix time in microseconds.
-    Since(u64),
-    /// A function reads the date, which can jump at any time.
-    Read(fn() -> SystemTime),
 }
 
 pub(super) struct Peer {
@@ -78,11 +70,11 @@ impl Core {
             boundary: Boundary::new(config.chaos.clone(), config.dedup),
             arrived: None,
             clock: None,
-            date: Date::Since(0),
+            view: Rc::new(View::new()),
             peers: Vec::new(),
             wheel: Wheel::new(),
+            holds_timers: false,
             workers: Workers::new(config.seed),
-            last_panic: String::new(),
             is_shut_down: false,
             has_run_handler: false,
             bad_record: None,

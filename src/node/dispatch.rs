@@ -149,7 +149,7 @@ fn run_timers<H: Handler>(handler: &mut H, cx: &mut Context<'_, H>) {
     {
         match event {
             TimerEvent::Attempt(key) => {
-                if let Some((callback, error)) = cx.handle_attempt_timeout(key) {
+                if let Some((callback, error)) = cx.handle_attempt_timeout(key, due) {
                     run_callback(handler, callback, Err(error), cx);
                 }
             }

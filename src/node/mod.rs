@@ -1,11 +1,13 @@
 //! The sans-IO core: bytes and the time go in, bytes come out.
 //!
 //! A [`Node`] uses no file descriptor and no clock. Its caller passes lines to [`handle_lines`](Node::handle_lines), and
-//! writes the [`OutBuffer`]. The [`reactor`](crate::reactor) does this on stdin and stdout.
+//! writes the [`OutBuffer`]. The [`reactor`](crate::reactor) does this on stdin and stdout, and
+//! [`handle_bytes`](Node::handle_bytes) in memory.
 //!
 //! | file | contents |
 //! | --- | --- |
 //! | `handler`, `context`, `request` | the interface of a handler |
+//! | `bytes` | turns on bytes in memory, for benchmarks |
 //! | `at_init` | a handler that is created when the node has its id |
 //! | `dispatch`, `admission` | from an input to the code that handles it |
 //! | `failures`, `boxed_error` | bad lines and failed handlers |
@@ -13,7 +15,7 @@
 //! | `writer` | the header and the `msg_id` of each message, and its entry in the trace |
 //! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
 //! | `quorum`, `votes` | a call to several nodes, and its result |
-//! | `handle`, `tasks`, `oneshot` | async code |
+//! | `handle`, `tasks`, `oneshot`, `view` | async code |
 //! | `task`, `timeout`, `blocking`, `workers` | the handle of a task, a time limit, and closures on other threads |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
 //! | `spare` | memory that later calls and responses reuse |
@@ -23,6 +25,7 @@ mod answer;
 mod at_init;
 mod blocking;
 mod boxed_error;
+mod bytes;
 mod call;
 mod cluster;
 mod config;
@@ -51,6 +54,7 @@ mod tasks;
 mod timeout;
 mod timers;
 mod typed;
+mod view;
 mod votes;
 mod workers;
 mod writer;
@@ -59,13 +63,13 @@ use std::sync::Arc;
 
 pub use self::answer::Answer;
 pub use self::at_init::{AtInit, at_init};
+use self::bytes::Buffers;
 pub use self::call::{Call, CallId};
 pub use self::cluster::Cluster;
 pub use self::config::Config;
 pub use self::context::Context;
 use self::context::{Backlog, Continuations};
 use self::core::Core;
-pub(crate) use self::core::Date;
 pub use self::deferred::Deferred;
 use self::dispatch::{TakeLine, dispatch, recover, take_line};
 #[cfg(unix)]
@@ -83,6 +87,7 @@ pub use self::request::Request;
 pub use self::task::Task;
 pub use self::timeout::TimedOut;
 pub use self::timers::TimerId;
+pub(crate) use self::view::Date;
 pub use self::votes::{NoQuorum, Votes};
 #[cfg(unix)]
 pub(crate) use self::workers::Job;
@@ -90,7 +95,7 @@ pub(crate) use self::workers::Job;
 pub use self::{handler::Handler as Workload, outcome::CallOutcome as Outcome};
 use crate::store::{BadRecord, Records};
 use crate::telemetry::metrics::Counters;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::wire::lines::{Line, LineBuffer};
 use crate::wire::out::{HIGH_WATER, OutBuffer};
 use crate::wire::reader::Reader;
@@ -102,13 +107,15 @@ pub struct Node<H> {
     core: Core,
     continuations: Continuations<H>,
     handler: H,
+    /// The buffers of [`handle_bytes`](Self::handle_bytes).
+    buffers: Option<Box<Buffers>>,
 }
 
 impl<H: Handler> Node<H> {
     /// Creates a node that has not received `init`.
     pub fn new(handler: H, config: Config) -> Self {
         let continuations = Continuations::new(config.max_pending);
-        Self { reader: Reader::new(), core: Core::new(config), continuations, handler }
+        Self { reader: Reader::new(), core: Core::new(config), continuations, handler, buffers: None }
     }
 
     /// Sets the clock for measurements within a turn, and the Unix time at [`Instant::START`] in microseconds. Without a
@@ -119,8 +126,8 @@ impl<H: Handler> Node<H> {
         self.set_date(Date::Since(start_unix_us));
     }
 
-    pub(crate) const fn set_date(&mut self, date: Date) {
-        self.core.date = date;
+    pub(crate) fn set_date(&self, date: Date) {
+        self.core.view.date.set(date);
     }
 
     /// Sets the time of the trace at [`Instant::START`].
@@ -136,6 +143,11 @@ impl<H: Handler> Node<H> {
         writer.first_call_id = config.first_call_id.unwrap_or(first);
     }
 
+    /// Reads each further line with simd-json, without templates. This changes only the speed.
+    pub fn disable_templates(&mut self) {
+        self.reader.disable_templates();
+    }
+
     /// Runs a turn. Holds the output of the turn if there are records that are not durable.
     #[inline(always)]
     fn turn<T>(
@@ -144,8 +156,9 @@ impl<H: Handler> Node<H> {
         out: &mut OutBuffer,
         run: impl FnOnce(&mut Reader, &mut H, &mut Context<'_, H>) -> T,
     ) -> T {
-        let Self { reader, core, continuations, handler } = self;
+        let Self { reader, core, continuations, handler, .. } = self;
         core.now = now;
+        core.view.now.set(now);
         core.writer.now = now;
         core.writer.metrics.start_turn(core.arrived());
         let start = out.end();
@@ -156,6 +169,9 @@ impl<H: Handler> Node<H> {
             dispatch(handler, Input::TurnEnd, &mut cx);
         }
         core.has_run_handler = false;
+        if !core.holds_timers {
+            core.wheel.release(Duration::ZERO);
+        }
 
         if core.log.is_busy() && !core.config.loses_acknowledged_writes {
             core.log.hold(start, out);
@@ -175,6 +191,8 @@ impl<H: Handler> Node<H> {
     }
 
     /// Handles one line. If the line is not a message, logs its number and the error, and counts it.
+    ///
+    /// A [`Line::new`] is read without templates. To measure a node, use [`handle_bytes`](Self::handle_bytes).
     pub fn handle_line(&mut self, now: Instant, line: Line<'_>, out: &mut OutBuffer) {
         self.turn(now, out, |reader, handler, cx| {
             reader.read_line(line, &mut take_line(handler, cx) as TakeLine<'_>);
@@ -245,6 +263,18 @@ impl<H: Handler> Node<H> {
     /// Sets the arrival time of the next turn's input, if the input arrived before the turn. Service times start at this time.
     pub fn set_arrival(&mut self, arrived: Instant) {
         self.core.arrived = Some(arrived);
+    }
+
+    /// Makes new timers and timeouts wait for [`start_timers`](Self::start_timers), for turns that take time. Without this
+    /// call, they count from the start of their turn.
+    pub const fn hold_timers(&mut self) {
+        self.core.holds_timers = true;
+    }
+
+    /// Starts the [held](Self::hold_timers) timers and timeouts: they count from `now`. Call this when the output of a turn is
+    /// released, and before a turn with a later time.
+    pub fn start_timers(&mut self, now: Instant) {
+        self.core.wheel.release(now - self.core.now);
     }
 
     /// Records that all output is written. Service times end at `now`.

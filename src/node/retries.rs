@@ -10,6 +10,7 @@ use super::spare::CAPACITY_KEPT;
 use super::timers::{TimerEvent, no_earlier_than_next_tick};
 use crate::rpc::pending::{self, CallKey, PeerId, Retries};
 use crate::rpc::retry::Policy;
+use crate::time::Instant;
 use crate::wire::envelope::{Body, Envelope};
 use crate::wire::error::{ErrorCode, RpcError};
 
@@ -37,17 +38,15 @@ impl<H> Context<'_, H> {
             return Err(RpcError::temporarily_unavailable(text));
         }
 
+        let waits = policy.wait.wait(0, &mut core.rng).min(policy.deadline);
+        let due = no_earlier_than_next_tick(core.now, waits);
         let msg_id = core.writer.next_call_id();
-        let retries =
-            if policy.attempts > 1 { Some(core.new_retries(policy, &out.line()[members..])) } else { None };
+        let retries = (policy.attempts > 1).then(|| core.new_retries(policy, due, &out.line()[members..]));
         core.writer.end(out, b"");
         core.writer.counters.calls += 1;
 
-        let waits = policy.wait.wait(0, &mut core.rng).min(policy.deadline);
-        let due = no_earlier_than_next_tick(core.now, waits);
         let key = calls.next_key(msg_id);
-        let timer = core.wheel.insert(due, TimerEvent::Attempt(key));
-
+        let timer = core.wheel.hold(due, TimerEvent::Attempt(key));
         let call = pending::Call { peer, msg_id, waits, timer, retries, callback, is_foreground };
         calls.insert(call, core.now);
         Ok(key)
@@ -72,7 +71,7 @@ impl<H> Context<'_, H> {
         let attempts = call.attempts();
         let waits = call.waits;
         let outcome = if envelope.body.kind == "error" {
-            let error = core.handle_error(call.peer, msg_id, call.retries.as_deref_mut(), &envelope.body)?;
+            let error = core.handle_error(call, msg_id, &envelope.body)?;
             Err(final_error(call, error))
         } else {
             core.record_success(call.peer);
@@ -81,8 +80,13 @@ impl<H> Context<'_, H> {
         Some((self.end_call(key)?, outcome))
     }
 
-    /// Handles the timeout of an attempt. Starts the next attempt, or ends the call and returns its callback and error.
-    pub(super) fn handle_attempt_timeout(&mut self, key: CallKey) -> Option<(Callback<H>, CallError)> {
+    /// Handles the timeout of an attempt at `due`. Starts the next attempt, or ends the call and returns its callback and
+    /// error.
+    pub(super) fn handle_attempt_timeout(
+        &mut self,
+        key: CallKey,
+        due: Instant,
+    ) -> Option<(Callback<H>, CallError)> {
         let core = &mut *self.core;
         let calls = &mut self.continuations.calls;
         let now = core.now;
@@ -91,9 +95,9 @@ impl<H> Context<'_, H> {
         let attempts = call.attempts();
 
         let refusal = call.retries.as_mut().and_then(|retries| retries.refusal.take());
-        let retries = call.retries.as_ref().filter(|retries| {
+        let retries = call.retries.as_mut().filter(|retries| {
             let allows_retry = retries.policy.may_retry_timeout() || refusal.is_some();
-            allows_retry && retries.has_attempts_left(now)
+            allows_retry && retries.has_attempts_left(now, due)
         });
 
         // A call without a callback may get no reply, so its timeout does not mean that the peer is unresponsive.
@@ -110,9 +114,12 @@ impl<H> Context<'_, H> {
             return Some((self.end_call(key)?, error));
         };
 
-        let wait = retries.policy.wait.wait(attempts, &mut core.rng).min(retries.deadline - now);
+        let deadline = due + retries.time_left;
+        let wait = retries.policy.wait.wait(attempts, &mut core.rng).min(deadline - now);
+        let next_due = no_earlier_than_next_tick(now, wait);
+        retries.time_left = deadline - next_due;
         call.waits += wait;
-        call.timer = core.wheel.insert(no_earlier_than_next_tick(now, wait), TimerEvent::Attempt(key));
+        call.timer = core.wheel.hold(next_due, TimerEvent::Attempt(key));
 
         let msg_id = core.writer.next_call_id();
         let name = core.peers[peer.0].name.as_str();
@@ -139,12 +146,12 @@ impl<H> Context<'_, H> {
 }
 
 impl Core {
-    /// Returns the state for the retries of a call whose body has these members.
+    /// Returns the state for the retries of a call. Its first attempt times out at `due`, and its body has these members.
     #[inline(always)]
-    fn new_retries(&mut self, policy: &Policy, members: &[u8]) -> Box<Retries> {
+    fn new_retries(&mut self, policy: &Policy, due: Instant, members: &[u8]) -> Box<Retries> {
         let mut retries = self.retries.take().unwrap_or_default();
         retries.policy = *policy;
-        retries.deadline = self.now + policy.deadline;
+        retries.time_left = self.now + policy.deadline - due;
         retries.body.extend_from_slice(members);
         retries
     }
@@ -157,16 +164,16 @@ impl Core {
     }
 
     /// Handles a reply of type `error` to the attempt `msg_id`. Returns the error if it ends the call.
-    fn handle_error(
+    fn handle_error<C>(
         &mut self,
-        peer: PeerId,
+        call: &mut pending::Call<C>,
         msg_id: u64,
-        retries: Option<&mut Retries>,
         body: &Body<'_>,
     ) -> Option<RpcError> {
+        let peer = call.peer;
         let error = remote_error(body);
         let is_refusal = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE || !error.code.is_definite();
-        let Some(retries) = retries else {
+        let Some(retries) = &mut call.retries else {
             self.record_error(peer, is_refusal);
             return Some(error);
         };
@@ -181,7 +188,8 @@ impl Core {
         if !is_refusal || retries.refusal.is_none() {
             self.record_error(peer, is_refusal);
         }
-        if allows_retry && retries.has_attempts_left(self.now) {
+        let due = self.wheel.deadline(call.timer).expect("a pending call has a timer");
+        if allows_retry && retries.has_attempts_left(self.now, due) {
             // The next attempt starts when this attempt times out.
             retries.refusal = Some(error);
             return None;

@@ -64,7 +64,7 @@ impl<C> Timers<C> {
         self.started += 1;
         self.foreground += usize::from(is_foreground);
 
-        let key = wheel.insert(due, TimerEvent::Handler(id));
+        let key = wheel.hold(due, TimerEvent::Handler(id));
         self.running.insert(Timer { id, key, period, is_foreground, callback: Some(callback) });
         id
     }

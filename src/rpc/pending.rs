@@ -43,8 +43,8 @@ pub struct Call<C> {
 #[derive(Debug, Default)]
 pub struct Retries {
     pub(crate) policy: Policy,
-    /// The end of the call's timeout. No attempt lasts longer.
-    pub(crate) deadline: Instant,
+    /// The time from the timeout of the current attempt to the deadline of the call.
+    pub(crate) time_left: Duration,
     /// The `msg_id` of each retry.
     msg_ids: SmallVec<[u64; 2]>,
     /// The members of the body.
@@ -98,9 +98,9 @@ impl Retries {
         u32::try_from(1 + self.msg_ids.len()).unwrap_or(u32::MAX)
     }
 
-    /// Whether the policy allows another attempt at `now`.
-    pub(crate) fn has_attempts_left(&self, now: Instant) -> bool {
-        self.attempts() < self.policy.attempts.min(Policy::ATTEMPTS_MAX) && now < self.deadline
+    /// Whether the policy allows another attempt at `now`. The current attempt times out at `due`.
+    pub(crate) fn has_attempts_left(&self, now: Instant, due: Instant) -> bool {
+        self.attempts() < self.policy.attempts.min(Policy::ATTEMPTS_MAX) && now < due + self.time_left
     }
 }
 
@@ -245,7 +245,7 @@ mod tests {
     fn retries_after(attempts: u32) -> Retries {
         Retries {
             policy: Policy::repeat(3, Duration::from_secs(1)),
-            deadline: at(100),
+            time_left: Duration::from_micros(40),
             msg_ids: (2..=u64::from(attempts)).collect(),
             ..Retries::default()
         }
@@ -378,7 +378,7 @@ mod tests {
     #[test]
     fn retries_end_at_the_policys_limit() {
         assert_eq!(
-            [2, 3, 4].map(|attempts| retries_after(attempts).has_attempts_left(at(0))),
+            [2, 3, 4].map(|attempts| retries_after(attempts).has_attempts_left(at(0), at(60))),
             [true, false, false]
         );
     }
@@ -386,7 +386,7 @@ mod tests {
     #[test]
     fn retries_end_at_the_deadline() {
         assert_eq!(
-            [99, 100, 101].map(|now| retries_after(1).has_attempts_left(at(now))),
+            [99, 100, 101].map(|now| retries_after(1).has_attempts_left(at(now), at(60))),
             [true, false, false]
         );
     }
@@ -394,8 +394,10 @@ mod tests {
     #[test]
     fn no_policy_allows_more_than_the_maximum_attempts() {
         let policy = Policy::repeat(u32::MAX, Duration::from_secs(1));
-        assert!(Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX - 1) }.has_attempts_left(at(0)));
-        assert!(!Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX) }.has_attempts_left(at(0)));
+        assert!(
+            Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX - 1) }.has_attempts_left(at(0), at(60))
+        );
+        assert!(!Retries { policy, ..retries_after(Policy::ATTEMPTS_MAX) }.has_attempts_left(at(0), at(60)));
     }
 
     #[test]

@@ -7,6 +7,9 @@
 //! timer is cancelled. Here, the first scan melds the list into a pairing heap (Fredman, Sedgewick, Sleator and Tarjan,
 //! 1986), whose root is the earliest timer of the slot. So a slot is a list of heaps, and most heaps have one entry. A
 //! million timers in one slot cost as much as in a heap, and timers of later turns are not visited.
+//!
+//! A timer can be [held](Wheel::hold): it has an entry and a key, but no slot until its [release](Wheel::release). So a node
+//! starts all timers of a turn with one reading of the clock.
 
 mod tree;
 
@@ -16,7 +19,7 @@ use std::num::NonZeroU64;
 use slab::Slab;
 
 use self::tree::BoundTree;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 
 /// A tick is 2^10 µs, about a millisecond. A power of two needs a shift instead of a division.
 const TICK_BITS: u32 = 10;
@@ -37,6 +40,9 @@ const CAPACITY_KEPT: usize = 4096;
 /// The end of a list.
 const NIL: usize = usize::MAX;
 
+/// The predecessor of an entry that is held.
+const HELD: usize = NIL - 1;
+
 /// A timer wheel: values with deadlines.
 ///
 /// The wheel reads no clock. [`next_deadline`](Self::next_deadline) returns the time of the next call of
@@ -53,6 +59,10 @@ pub struct Wheel<T> {
     earliest: Bound,
     /// The sequence number of the next entry.
     sequence: NonZeroU64,
+    /// The timers that were held since the last release, also the cancelled ones.
+    held: Vec<TimerKey>,
+    /// Number of entries in the slots.
+    running: usize,
     /// Number of entries removed since memory was last freed.
     removed: usize,
 }
@@ -74,7 +84,7 @@ struct Entry<T> {
     child: usize,
     /// The next sibling.
     next: usize,
-    /// The previous sibling, or the parent of a first child. Undefined in the first entry of a slot.
+    /// The previous sibling, or the parent of a first child, or [`HELD`]. Unused in the first entry of a slot.
     previous: usize,
     value: T,
 }
@@ -106,6 +116,8 @@ impl<T> Wheel<T> {
             tree: BoundTree::new(),
             earliest: Bound::NONE,
             sequence: NonZeroU64::MIN,
+            held: Vec::new(),
+            running: 0,
             removed: 0,
         }
     }
@@ -122,18 +134,66 @@ impl<T> Wheel<T> {
 
     /// Starts a timer, in constant time. If its deadline has passed, it is due at once.
     pub fn insert(&mut self, deadline: Instant, value: T) -> TimerKey {
+        let next = self.put_in_slot(deadline, self.entries.vacant_key());
+        self.add_entry(deadline, next, NIL, value)
+    }
+
+    /// Adds a timer that starts at the next [`release`](Self::release). Until then, it can be cancelled but is never due.
+    #[inline]
+    pub(crate) fn hold(&mut self, deadline: Instant, value: T) -> TimerKey {
+        let key = self.add_entry(deadline, NIL, HELD, value);
+        self.held.push(key);
+        key
+    }
+
+    /// Starts the held timers, with deadlines that are later by `delay`.
+    #[inline]
+    pub(crate) fn release(&mut self, delay: Duration) {
+        if !self.held.is_empty() {
+            self.start_held(delay);
+        }
+    }
+
+    #[inline(never)]
+    fn start_held(&mut self, delay: Duration) {
+        while let Some(key) = self.held.pop() {
+            let Some(deadline) = self.deadline(key) else { continue };
+            let deadline = deadline + delay;
+            let next = self.put_in_slot(deadline, key.index);
+            let entry = &mut self.entries[key.index];
+            (entry.deadline, entry.next, entry.previous) = (deadline, next, NIL);
+        }
+        self.held.shrink_to(CAPACITY_KEPT);
+    }
+
+    #[inline(always)]
+    fn add_entry(&mut self, deadline: Instant, next: usize, previous: usize, value: T) -> TimerKey {
         let sequence = self.sequence;
         self.sequence = sequence.saturating_add(1);
+        let index = self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous, value });
+        TimerKey { index, sequence }
+    }
 
+    /// Makes `index` the first entry in the slot of its deadline. Returns the entry that has to follow it, or `NIL`.
+    #[inline(always)]
+    fn put_in_slot(&mut self, deadline: Instant, index: usize) -> usize {
         let slot = slot_of(deadline);
-        let index = self.entries.vacant_key();
-        let next = self.put_first(slot, index);
-        self.entries.insert(Entry { deadline, sequence, child: NIL, next, previous: NIL, value });
-
+        self.running += 1;
         self.slots[slot].earliest.insert(deadline);
         self.tree.insert(slot, deadline);
         self.earliest.insert(deadline);
-        TimerKey { index, sequence }
+        self.put_first(slot, index)
+    }
+
+    /// The deadline of a timer, or `None` if the timer has fired or was cancelled.
+    #[inline]
+    pub(crate) fn deadline(&self, key: TimerKey) -> Option<Instant> {
+        self.entry(key).map(|entry| entry.deadline)
+    }
+
+    #[inline(always)]
+    fn entry(&self, key: TimerKey) -> Option<&Entry<T>> {
+        self.entries.get(key.index).filter(|entry| entry.sequence == key.sequence)
     }
 
     /// Cancels a timer and returns its value. Returns `None` if the timer has fired or was cancelled.
@@ -141,11 +201,12 @@ impl<T> Wheel<T> {
     /// This takes constant time until the slot has had the earliest deadline of the wheel. After that, it takes logarithmic
     /// time in the number of the slot's timers, amortized.
     pub fn cancel(&mut self, key: TimerKey) -> Option<T> {
-        let entry = self.entries.get(key.index)?;
-        if entry.sequence != key.sequence {
-            return None;
+        if self.entry(key)?.previous != HELD {
+            return Some(self.remove(key.index).value);
         }
-        Some(self.remove(key.index).value)
+        let entry = self.entries.remove(key.index);
+        self.shrink_after_burst();
+        Some(entry.value)
     }
 
     /// Removes the next timer that is due at `now`, and returns it with its deadline.
@@ -172,13 +233,13 @@ impl<T> Wheel<T> {
         self.remove(root).value
     }
 
-    /// The earliest deadline, or `None` if no timer is pending.
+    /// The earliest deadline, or `None` if no timer runs.
     ///
     /// The deadline is stored until the earliest timer is removed. Then this method usually visits one slot, and otherwise
     /// a tree of four levels.
     #[inline]
     pub fn next_deadline(&mut self) -> Option<Instant> {
-        if self.is_empty() {
+        if self.running == 0 {
             return None;
         }
         if !self.earliest.exact {
@@ -187,7 +248,7 @@ impl<T> Wheel<T> {
         Some(self.earliest.deadline)
     }
 
-    /// Makes the wheel's bound exact. The wheel must not be empty.
+    /// Makes the wheel's bound exact. A timer must run.
     #[inline(never)]
     fn find_earliest(&mut self) {
         while !self.earliest.exact {
@@ -207,7 +268,7 @@ impl<T> Wheel<T> {
         self.slots[self.tree.earliest(|slot| self.slots[slot].earliest.deadline)].earliest
     }
 
-    /// Returns the first occupied slot in the turn that starts at `first`. The wheel must not be empty.
+    /// Returns the first occupied slot in the turn that starts at `first`. A timer must run.
     fn next_occupied(&self, first: usize) -> usize {
         let mut word = first / WORD;
         let mut occupied = self.occupied[word] & (u64::MAX << (first % WORD));
@@ -247,7 +308,8 @@ impl<T> Wheel<T> {
             self.slots[slot].earliest = Bound::NONE;
             self.occupied[slot / WORD] &= !(1 << (slot % WORD));
         }
-        if self.is_empty() {
+        self.running -= 1;
+        if self.running == 0 {
             self.earliest = Bound::NONE;
         }
 

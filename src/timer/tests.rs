@@ -6,7 +6,6 @@ use std::iter;
 use fastrand::Rng;
 
 use super::*;
-use crate::time::Duration;
 
 const TICK: u64 = 1 << TICK_BITS;
 const TURN: u64 = TICK * SLOTS as u64;
@@ -64,6 +63,34 @@ fn equal_deadlines_fire_in_the_order_of_their_inserts() {
     wheel.cancel(keys[0]);
     wheel.insert(at(7), 5);
     assert_eq!(expired(&mut wheel, 7), [1, 2, 3, 4, 5]);
+}
+
+#[test]
+fn a_held_timer_is_due_only_after_its_release_and_later_by_the_delay() {
+    let (mut wheel, _) = wheel_with(&[20]);
+    wheel.hold(at(5), 1);
+    wheel.hold(at(5), 2);
+    assert_eq!(expired(&mut wheel, 20), [0]);
+    assert_eq!((wheel.len(), wheel.next_deadline()), (2, None));
+
+    wheel.release(Duration::from_micros(TURN));
+    assert_eq!(wheel.pop_expired(at(TURN + 4)), None);
+    assert_eq!(expired(&mut wheel, TURN + 5), [1, 2]);
+}
+
+#[test]
+fn a_held_timer_can_be_cancelled_before_and_after_its_release() {
+    let mut wheel = Wheel::new();
+    let keys = [0, 1].map(|value| wheel.hold(at(5), value));
+    assert_eq!(wheel.cancel(keys[0]), Some(0));
+    // This timer reuses the index of the cancelled one.
+    wheel.insert(at(6), 2);
+
+    wheel.release(Duration::from_micros(10));
+    assert_eq!(keys.map(|key| wheel.deadline(key)), [None, Some(at(15))]);
+    assert_eq!(wheel.cancel(keys[1]), Some(1));
+    assert_eq!(expired(&mut wheel, 6), [2]);
+    assert!(wheel.is_empty());
 }
 
 #[test]

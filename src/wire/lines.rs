@@ -10,6 +10,9 @@ use crate::json::text::Text;
 /// Maximum bytes of a read, and the size of the buffer if there is no long line.
 pub const READ_SIZE: usize = 64 * 1024;
 
+/// The default limit for the length of a line, in bytes.
+pub(crate) const LINE_MAX: usize = 64 * 1024 * 1024;
+
 /// Size in bytes. After a long line, a buffer larger than this is freed.
 const CAPACITY_KEPT: usize = 1024 * 1024;
 

@@ -17,6 +17,8 @@ pub(crate) struct Reader {
     parser: Parser,
     /// Whether only [`shrink`](Self::shrink) frees the memory of the templates.
     keeps_memory: bool,
+    /// Whether no template is learned, so that each line is parsed whole.
+    parses_all: bool,
 }
 
 /// The result of reading a line. A separate tag (`repr`) takes fewer instructions to test.
@@ -37,6 +39,12 @@ impl Reader {
     /// A reader without templates.
     pub(crate) fn new() -> Self {
         Self::default()
+    }
+
+    /// Removes the templates, and learns no further ones.
+    pub(crate) fn disable_templates(&mut self) {
+        self.templates = Templates::new();
+        self.parses_all = true;
     }
 
     /// Passes each complete line to `take`, until that returns `false`. Returns whether all lines were taken.
@@ -102,7 +110,9 @@ impl Reader {
 
         match &unchecked.check() {
             Ok(envelope) => {
-                self.templates.learn_parsed(line, unchecked.text, message);
+                if !self.parses_all {
+                    self.templates.learn_parsed(line, unchecked.text, message);
+                }
                 take(Read::Message(envelope))
             }
             Err(error) => take(Read::NotMessage(&unchecked, error.clone())),
@@ -194,6 +204,16 @@ mod tests {
         read(&mut reader, &mut buffer(&[&message("c1"), &message("c2")]), usize::MAX);
         assert_eq!(reader.templates.known.len(), 1);
         assert_eq!(reader.templates.credit, CREDIT_MAX - TEMPLATE_COST);
+    }
+
+    #[test]
+    fn disabled_templates_are_removed_and_not_learned_again() {
+        let mut reader = Reader::new();
+        read(&mut reader, &mut buffer(&[&message("c1")]), usize::MAX);
+        reader.disable_templates();
+        let (results, _) = read(&mut reader, &mut buffer(&[&message("c2"), &message("c3")]), usize::MAX);
+        assert_eq!(results, ["message from c2", "message from c3"]);
+        assert!(reader.templates.known.is_empty());
     }
 
     #[test]

@@ -38,9 +38,11 @@ pub fn check_similar_lines(input: &[u8]) {
     check_stream(&stream, stream.len());
 }
 
-/// Checks all lines of `input`, which arrive in reads of `step` bytes.
+/// Checks all lines of `input`, which arrive in reads of `step` bytes, with and without templates.
 pub fn check_stream(input: &[u8], step: usize) {
     let (mut node, mut out) = node();
+    let (mut without_templates, _) = self::node();
+    without_templates.disable_templates();
     let mut path = LinePath::new();
     let mut lines = LineBuffer::new(1 << 20);
     let mut expected = input.split(|&x| x == b'\n');
@@ -57,6 +59,9 @@ pub fn check_stream(input: &[u8], step: usize) {
             assert_eq!(Some(line.bytes()), expected.next());
             answers.append(&mut path.check(line));
         }
+        let output = without_templates.handle_bytes(Instant::START, chunk);
+        assert_eq!(String::from_utf8_lossy(output), String::from_utf8_lossy(&answers));
+
         // The node reads all lines together. Templates find their ends.
         let mut is_done = false;
         while !is_done {
