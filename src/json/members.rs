@@ -7,7 +7,7 @@ use super::text::Text;
 use super::unescape::{is_named, name_at};
 
 /// Maximum number of slots of a template, and of members in its body.
-pub(crate) const SLOTS_MAX: usize = 31;
+pub(crate) const SLOTS_MAX: usize = 63;
 
 /// Number of boundaries: the start of the line, and the end of each slot.
 pub(crate) const BOUNDARIES: usize = SLOTS_MAX + 1;
@@ -25,7 +25,7 @@ pub(crate) enum Members<'a> {
 }
 
 /// The values that a template has found in a line.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Slots {
     pub(crate) boundaries: Boundaries,
     /// For each boundary after an array or object, the index of this value in `tape`.
@@ -173,6 +173,12 @@ impl Layout {
             let quoted = field.name.as_bytes();
             quoted.len() == name.len() + 2 && quoted[1..=name.len()] == *name.as_bytes()
         })
+    }
+}
+
+impl Default for Slots {
+    fn default() -> Self {
+        Self { boundaries: [0; BOUNDARIES], roots: [0; BOUNDARIES], tape: Tape::default() }
     }
 }
 

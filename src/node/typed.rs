@@ -15,6 +15,7 @@ use super::handle::{Handle, OwnedReply, WaitingCall};
 use super::message::Message;
 use super::outcome::{CallError, Reply};
 use super::request::Request;
+use crate::json::error::SchemaError;
 use crate::json::typed::{lacks_variant, variant_of, write_body, write_record, write_variant};
 use crate::store::check_readable;
 use crate::wire::error::{ErrorCode, RpcError};
@@ -29,13 +30,19 @@ impl Request<'_> {
     /// variant for the request's `type`.
     ///
     /// [`Body::parse`]: crate::wire::Body::parse
+    #[inline]
     pub fn parse<'de, T: Deserialize<'de>>(&'de self) -> Result<T, RpcError> {
         let body: &crate::wire::Body<'_> = self;
-        body.parse().map_err(|error| match &*error.field {
+        body.parse().map_err(|error| self.refusal(error))
+    }
+
+    #[cold]
+    fn refusal(&self, error: SchemaError) -> RpcError {
+        match &*error.field {
             // The `type` of the request is a string, so the error means that the enum has no such variant.
             "body.type" => RpcError::not_supported(self.kind()),
             _ => error.into(),
-        })
+        }
     }
 
     /// Reads the request as an enum, or returns `None` if the enum has no variant for the request's `type`.

@@ -27,6 +27,8 @@ mod variants;
 mod write;
 mod write_body;
 
+use std::ops::ControlFlow;
+
 use serde_core::de::Deserialize;
 
 use self::error::Error;
@@ -134,14 +136,29 @@ pub(crate) fn from_body<'de, T: Deserialize<'de>>(
     loop {
         let source = Source { text: *line, superseded: &superseded, nans: None };
         let body = BodyReader { source: &source, members, kind };
-        let error = match T::deserialize(body) {
+        match T::deserialize(body) {
             Ok(value) => return Ok(value),
-            Err(error) => error,
-        };
-        if let Some(value) = read_untagged(body) {
-            return Ok(value);
+            Err(error) => match after_error(body, error) {
+                ControlFlow::Break(result) => return result,
+                ControlFlow::Continue(keys) => superseded = keys,
+            },
         }
-        superseded = keys_to_skip(&source, members.body(), "body", Some(kind), error)?;
+    }
+}
+
+/// Returns the result for a body that `T` has refused, or the keys that a second attempt has to skip.
+#[cold]
+#[inline(never)]
+fn after_error<'de, T: Deserialize<'de>>(
+    body: BodyReader<'de, '_>,
+    error: Error,
+) -> ControlFlow<Result<T, SchemaError>, Vec<usize>> {
+    if let Some(value) = read_untagged(body) {
+        return ControlFlow::Break(Ok(value));
+    }
+    match keys_to_skip(body.source, body.members.body(), "body", Some(body.kind), error) {
+        Ok(keys) => ControlFlow::Continue(keys),
+        Err(error) => ControlFlow::Break(Err(error)),
     }
 }
 
