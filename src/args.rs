@@ -91,6 +91,12 @@ pub struct NodeArgs {
     /// What to log to stderr: off, error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL", default_value = "info")]
     pub log_level: LevelFilter,
+    /// Write the log in batches, as with `MESSENGER_BUFFER_LOG=1`: faster under load, but a kill loses the lines of a turn
+    #[arg(long)]
+    pub buffer_log: bool,
+    /// Read each line with simd-json, without the faster templates of earlier lines
+    #[arg(long)]
+    pub no_templates: bool,
 }
 
 impl NodeArgs {
@@ -113,6 +119,7 @@ impl NodeArgs {
     #[cfg(unix)]
     pub fn options(&self) -> Options {
         let is_quiet = self.stats_interval == Duration::ZERO;
+        let default = Options::default();
         Options {
             max_line: self.max_line,
             drain_timeout: self.drain_timeout,
@@ -120,7 +127,9 @@ impl NodeArgs {
             trace: self.trace.clone(),
             data: self.data.clone().or_else(reactor::data_folder),
             log_level: Some(self.log_level),
-            ..Options::default()
+            buffer_log: self.buffer_log || default.buffer_log,
+            templates: !self.no_templates,
+            ..default
         }
     }
 }

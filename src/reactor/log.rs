@@ -1,19 +1,29 @@
-//! The log on stderr, which must not block the node.
+//! The logger and the panic hook of a node.
 
-use std::borrow::Cow;
-use std::io::{self, Write};
-use std::os::fd::OwnedFd;
-use std::panic;
+use std::backtrace::Backtrace;
+use std::cell::{Cell, RefCell};
+use std::fmt::Write as _;
+use std::sync::Once;
+use std::{env, panic, thread};
 
-use ::log::{LevelFilter, error, info};
-use rustix::fs::{FileType, OFlags, fstat};
-use rustix::io::Errno;
+use ::log::{Level, LevelFilter, Log, Metadata, Record, error, info};
 
-use super::fd::{PIPE_BUF, open_again};
+use super::fd::PIPE_BUF;
+use super::stderr::Stderr;
 use crate::node::panic_text;
 
 /// The target of log records that are lines of JSON. These records are written without a prefix.
 const REPORT: &str = "messenger::report";
+
+/// The target of the lines of a backtrace, which also have no prefix.
+const BACKTRACE: &str = "messenger::backtrace";
+
+thread_local! {
+    /// The memory of the last record.
+    static LINE: Cell<String> = const { Cell::new(String::new()) };
+    /// The records that wait for a flush. `None` if this thread has no [`BufferedLog`].
+    static BATCH: RefCell<Option<Batch>> = const { RefCell::new(None) };
+}
 
 /// Sends a report to the log, at level info.
 pub(super) fn report(json: &str) {
@@ -31,16 +41,9 @@ pub fn log_to_stderr(level: LevelFilter) {
 
 /// Installs the logger of [`log_to_stderr`], without the panic hook.
 pub(crate) fn install_logger(level: LevelFilter) {
-    let _ = env_logger::Builder::new()
-        .filter_level(level)
-        .format(|line, record| {
-            if record.target() == REPORT {
-                return writeln!(line, "{}", record.args());
-            }
-            writeln!(line, "messenger: {}: {}", record.level().as_str().to_lowercase(), record.args())
-        })
-        .target(env_logger::Target::Pipe(Box::new(Stderr::open())))
-        .try_init();
+    if ::log::set_boxed_logger(Box::new(Logger { level, stderr: Stderr::open() })).is_ok() {
+        ::log::set_max_level(level);
+    }
 }
 
 /// Replaces the panic hook by a hook that logs the panic. The default hook can block on a full stderr.
@@ -48,58 +51,163 @@ pub(crate) fn log_panics() {
     panic::set_hook(Box::new(|panic| {
         let location = panic.location().map(ToString::to_string).unwrap_or_default();
         error!("a panic at {location}: {}", panic_text(panic.payload()));
+
+        if let Some(style) = env::var_os("RUST_BACKTRACE").filter(|style| style != "0") {
+            let frames = Backtrace::force_capture().to_string();
+            let frames = if style == "full" { &frames } else { short_backtrace(&frames) };
+            frames.lines().for_each(|line| error!(target: BACKTRACE, "{line}"));
+        }
     }));
 }
 
-/// Writes to stderr. A pipe is opened again, to get a private, non-blocking description.
-struct Stderr {
-    pipe: Option<OwnedFd>,
-    /// Number of records dropped since the last notice.
-    dropped: u64,
+/// Returns the frames between the two markers of the standard library: without those of the panic and of the runtime.
+fn short_backtrace(frames: &str) -> &str {
+    let frames = frames.split_once("__rust_end_short_backtrace").map_or(frames, |(_, after)| {
+        let mut lines = after.split_inclusive('\n');
+        let rest_of_name = lines.next().unwrap_or_default();
+        let place = lines.next().filter(|line| line.trim_start().starts_with("at ")).unwrap_or_default();
+        &after[rest_of_name.len() + place.len()..]
+    });
+    let before =
+        frames.split_once("__rust_begin_short_backtrace").and_then(|(before, _)| before.rsplit_once('\n'));
+    before.map_or(frames, |(frames, _)| frames)
 }
 
-impl Stderr {
-    fn open() -> Self {
-        let stderr = rustix::stdio::stderr();
-        let is_pipe = fstat(stderr).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) == FileType::Fifo);
-        let pipe = if is_pipe { open_again(stderr, OFlags::WRONLY) } else { None };
-        Self { pipe, dropped: 0 }
+/// While this value exists, the records of its thread are written at a flush of the logger, or when they fill a batch.
+pub(super) struct BufferedLog(());
+
+impl BufferedLog {
+    pub(super) fn start() -> Self {
+        static HOOK: Once = Once::new();
+
+        // A panic can abort the process, and the hook of the program need not log it.
+        HOOK.call_once(|| {
+            let hook = panic::take_hook();
+            panic::set_hook(Box::new(move |panic| {
+                ::log::logger().flush();
+                hook(panic);
+            }));
+        });
+        BATCH.set(Some(Batch { text: String::with_capacity(PIPE_BUF), count: 0 }));
+        Self(())
     }
 }
 
-impl Write for Stderr {
-    /// Writes a record, or drops it if the pipe is full. Records of more than [`PIPE_BUF`] bytes are truncated.
-    fn write(&mut self, record: &[u8]) -> io::Result<usize> {
-        let length = record.len();
-        let mut record = Cow::Borrowed(record);
-        if length > PIPE_BUF {
-            record.to_mut().truncate(PIPE_BUF - 1);
-            record.to_mut().push(b'\n');
-        }
+impl Drop for BufferedLog {
+    fn drop(&mut self) {
+        ::log::logger().flush();
+        BATCH.set(None);
+    }
+}
 
-        // A panic can end the process before the workbench reads the captured lines.
+/// Records that fit into one atomic write.
+struct Batch {
+    text: String,
+    count: u64,
+}
+
+impl Batch {
+    fn write_to(&mut self, stderr: &Stderr) {
+        if self.count > 0 {
+            stderr.write(&self.text, self.count);
+            self.text.clear();
+            self.count = 0;
+        }
+    }
+}
+
+/// Calls `change` with the batch of this thread. Returns `false` if there is none.
+fn with_batch(change: impl FnOnce(&mut Batch)) -> bool {
+    // The access fails while the thread ends.
+    BATCH.try_with(|batch| batch.borrow_mut().as_mut().map(change).is_some()).unwrap_or(false)
+}
+
+struct Logger {
+    level: LevelFilter,
+    stderr: Stderr,
+}
+
+impl Logger {
+    fn write(&self, line: &str) {
+        // A panic can end the process before the lines are flushed, or before the workbench reads them.
+        let may_wait = !thread::panicking();
         #[cfg(feature = "workbench")]
-        if crate::telemetry::capture::take_record(&record) && !std::thread::panicking() {
-            return Ok(length);
+        if crate::telemetry::capture::take_record(line.as_bytes()) && may_wait {
+            return;
         }
 
-        let Some(pipe) = &self.pipe else {
-            return io::stderr().write_all(&record).map(|()| length);
-        };
+        let is_in_batch = may_wait
+            && with_batch(|batch| {
+                if batch.text.len() + line.len() > PIPE_BUF {
+                    batch.write_to(&self.stderr);
+                }
+                batch.text.push_str(line);
+                batch.count += 1;
+            });
+        if !is_in_batch {
+            self.stderr.write(line, 1);
+        }
+    }
+}
 
-        if self.dropped > 0 {
-            let notice = format!("messenger: warn: {} log lines lost: stderr was full\n", self.dropped);
-            if rustix::io::write(pipe, notice.as_bytes()).is_ok() {
-                self.dropped = 0;
-            }
-        }
-        if let Err(Errno::AGAIN) = rustix::io::write(pipe, &record) {
-            self.dropped += 1;
-        }
-        Ok(length)
+impl Log for Logger {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.level() <= self.level
     }
 
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+    /// Writes a record. A record of more than [`PIPE_BUF`] bytes is truncated.
+    fn log(&self, record: &Record<'_>) {
+        if !self.enabled(record.metadata()) {
+            return;
+        }
+
+        // Formatting can log too, so the line is not borrowed.
+        let mut line = LINE.try_with(Cell::take).unwrap_or_default();
+        line.clear();
+        line.push_str(prefix(record));
+        let _ = line.write_fmt(*record.args());
+        if line.len() >= PIPE_BUF {
+            line.truncate((0..PIPE_BUF).rfind(|&end| line.is_char_boundary(end)).unwrap_or(0));
+            line.shrink_to(PIPE_BUF);
+        }
+        line.push('\n');
+
+        self.write(&line);
+        let _ = LINE.try_with(|memory| memory.set(line));
+    }
+
+    fn flush(&self) {
+        with_batch(|batch| batch.write_to(&self.stderr));
+    }
+}
+
+fn prefix(record: &Record<'_>) -> &'static str {
+    match record.level() {
+        _ if matches!(record.target(), REPORT | BACKTRACE) => "",
+        Level::Error => "messenger: error: ",
+        Level::Warn => "messenger: warn: ",
+        Level::Info => "messenger: info: ",
+        Level::Debug => "messenger: debug: ",
+        Level::Trace => "messenger: trace: ",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_backtrace_has_the_frames_between_the_markers() {
+        let (end, begin) = ("  1: std::__rust_end_short_backtrace", "  3: std::__rust_begin_short_backtrace");
+        for place in ["", "\n     at a.rs:1"] {
+            let frames =
+                format!("  0: hook{place}\n{end}{place}\n  2: handler{place}\n{begin}{place}\n  4: main\n");
+            assert_eq!(short_backtrace(&frames), format!("  2: handler{place}"));
+        }
+    }
+
+    #[test]
+    fn a_backtrace_without_symbols_stays_whole() {
+        assert_eq!(short_backtrace("  0: <unknown>\n  1: <unknown>\n"), "  0: <unknown>\n  1: <unknown>\n");
     }
 }

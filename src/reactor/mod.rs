@@ -7,31 +7,36 @@
 mod alarm;
 mod fd;
 mod log;
+mod options;
 mod pool;
+mod signals;
 mod spin;
+mod stderr;
 mod trace_file;
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, IsTerminal};
-use std::path::PathBuf;
 use std::sync::Once;
 use std::time::{Instant as Clock, SystemTime, UNIX_EPOCH};
 
-use ::log::{LevelFilter, debug, info, warn};
+use ::log::{debug, info, warn};
 use mio::{Events, Interest, Poll, Token, Waker};
 use rustix::io::Errno;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGUSR1};
-use signal_hook_mio::v1_0::Signals;
+use signal_hook::consts::SIGUSR1;
 
 use self::alarm::Alarm;
 use self::fd::Descriptor;
 pub use self::log::log_to_stderr;
-use self::log::report;
+use self::log::{BufferedLog, report};
 pub(crate) use self::log::{install_logger, log_panics};
+pub use self::options::{Options, data_folder};
 use self::pool::Pool;
+use self::signals::Signals;
+#[cfg(feature = "workbench")]
+pub(crate) use self::signals::ending_signals;
 use self::spin::Spin;
 use self::trace_file::TraceFile;
-use crate::assertions::locate_panics;
+use crate::assertions::{is_tested_process, locate_panics};
 use crate::node::{Date, Handler, Node};
 use crate::store::{Folder, Store as _};
 use crate::time::{Duration, Instant};
@@ -48,53 +53,8 @@ const ALARM: Token = Token(4);
 /// Time for which the buffers keep the memory of a long message, for the next one.
 const MEMORY_KEPT: Duration = Duration::from_secs(1);
 
-/// Reactor options. Later versions can add fields, so end a literal with `..Options::default()`.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
-    /// length in memory while it is handled. The memory for a line of over 1 MiB is freed a second after the last such line.
-    pub max_line: usize,
-    /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
-    /// the output is written.
-    ///
-    /// At the end, requests that are still deferred get error 13, unless their clients have
-    /// [timed out](crate::Config::answer_within). With zero they get no response.
-    pub drain_timeout: Duration,
-    /// Interval between logs of the metrics while messages arrive. [`Duration::MAX`] disables these logs. The metrics are
-    /// also logged at the end and on SIGUSR1.
-    pub stats_interval: Duration,
-    /// A file for all messages received and sent, one line of JSON each. `{node}` in its name becomes the node's id, because
-    /// Maelstrom passes the same options to all nodes.
-    pub trace: Option<PathBuf>,
-    /// The folder for the records that the handler [persists](crate::Context::persist). Without a folder, a warning is
-    /// logged, and the records are lost when the process ends.
-    pub data: Option<PathBuf>,
-    /// The level of the logger that [`run_with`](crate::run_with) installs, or `None` for no logger.
-    pub log_level: Option<LevelFilter>,
-    /// Whether [`run_with`](crate::run_with) replaces the panic hook by a hook that logs panics.
-    pub log_panics: bool,
-}
-
-impl Default for Options {
-    /// Lines of up to 64 MiB, 5 seconds to drain, reports every 10 seconds, no trace, the [data folder](data_folder) from
-    /// the environment, a logger at level `info` and the panic hook.
-    fn default() -> Self {
-        Self {
-            max_line: 64 * 1024 * 1024,
-            drain_timeout: Duration::from_secs(5),
-            stats_interval: Duration::from_secs(10),
-            trace: None,
-            data: data_folder(),
-            log_level: Some(LevelFilter::Info),
-            log_panics: true,
-        }
-    }
-}
-
-/// The folder in the environment variable `MESSENGER_DATA`, which the workbench sets for each node of a test.
-pub fn data_folder() -> Option<PathBuf> {
-    std::env::var_os("MESSENGER_DATA").filter(|folder| !folder.is_empty()).map(PathBuf::from)
-}
+/// Maximum time from the first line to the first report of metrics. Maelstrom kills its nodes, so a short run has no other.
+const FIRST_REPORT: Duration = Duration::from_secs(1);
 
 /// Runs a node until stdin ends, stdout is closed, or a signal arrives.
 ///
@@ -103,12 +63,21 @@ pub fn data_folder() -> Option<PathBuf> {
 /// written, after [`Options::drain_timeout`], or at once if a second signal arrives. SIGHUP stays ignored under `nohup`.
 /// Without `/proc`, as on macOS, SIGHUP ends the process at once. At the end, the metrics are logged.
 ///
+/// While a handler does not return, a second SIGINT or SIGTERM kills the process. After this function has returned, the
+/// signals kill the process again, unless the program handled or ignored them before the first call.
+///
 /// # Errors
 /// If stdin cannot be read, stdout cannot be written, or the data folder is damaged or cannot be used. A closed stdout is no
 /// error. No message is sent before the records that it depends on are durable.
 pub fn run<H: Handler>(node: &mut Node<H>, options: &Options) -> io::Result<()> {
     locate_panics();
-    let mut reactor = Reactor::open(options)?;
+    let buffers_log = options.buffer_log && !is_tested_process();
+    let _buffered_log = buffers_log.then(BufferedLog::start);
+    if !options.templates {
+        node.disable_templates();
+    }
+
+    let mut reactor = Reactor::open(options, buffers_log)?;
     if io::stdin().is_terminal() {
         info!("reads messages from the terminal, one JSON object a line; Ctrl-D ends");
     }
@@ -128,6 +97,7 @@ pub fn run<H: Handler>(node: &mut Node<H>, options: &Options) -> io::Result<()> 
     result
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 struct Reactor {
     poll: Poll,
     signals: Signals,
@@ -157,6 +127,7 @@ struct Reactor {
     trace: TraceFile,
     /// The log of persisted records. If `None`, the records are lost when the process ends.
     log: Option<Folder>,
+    buffers_log: bool,
     stats_interval: Duration,
     /// The time of the next report of metrics, or [`Instant::END`] while no line arrives.
     report_at: Instant,
@@ -191,10 +162,9 @@ enum Output {
 }
 
 impl Reactor {
-    fn open(options: &Options) -> io::Result<Self> {
+    fn open(options: &Options, buffers_log: bool) -> io::Result<Self> {
         let poll = Poll::new()?;
-        let mut signals = Signals::new(ending_signals().into_iter().chain([SIGUSR1]))?;
-        poll.registry().register(&mut signals, SIGNALS, Interest::READABLE)?;
+        let signals = Signals::new(&poll, SIGNALS)?;
 
         let stdin = Descriptor::stdin()?;
         let stdout = Descriptor::stdout()?;
@@ -223,6 +193,7 @@ impl Reactor {
             now: Instant::START,
             trace: TraceFile::new(options.trace.clone())?,
             log: options.data.as_deref().map(Folder::open).transpose()?,
+            buffers_log,
             stats_interval: options.stats_interval,
             report_at: Instant::END,
             alarm,
@@ -234,6 +205,7 @@ impl Reactor {
 
     fn run<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
         self.start(node)?;
+        self.flush_log();
 
         let mut events = Events::with_capacity(8);
         let mut last_poll = Instant::START;
@@ -294,6 +266,7 @@ impl Reactor {
         let since_epoch = self.started_unix.duration_since(UNIX_EPOCH).unwrap_or_default();
         node.set_clock(Duration::from(since_epoch).as_micros(), move || now(started));
         node.set_date(Date::Read(SystemTime::now));
+        node.hold_timers();
         // The number is random, because a clock can be set back. JavaScript reads it exactly, because it is below 2^53.
         node.set_first_call_id(RandomState::new().hash_one(since_epoch) >> 12);
 
@@ -323,16 +296,25 @@ impl Reactor {
             // The node ends: delayed messages are sent now.
             node.release_held(&mut self.out);
         }
+        self.flush_log();
         self.make_durable(node)?;
         self.write()?;
 
         self.now = self.now();
+        node.start_timers(self.now);
         if self.out.is_empty() {
             node.handle_written(self.now);
         }
         self.observe(node);
         self.shrink_when_due(node, now);
+        self.flush_log();
         Ok(())
+    }
+
+    fn flush_log(&self) {
+        if self.buffers_log {
+            ::log::logger().flush();
+        }
     }
 
     /// Frees the memory of long messages [`MEMORY_KEPT`] after the last one. `now` is the start of the turn.
@@ -360,10 +342,13 @@ impl Reactor {
     fn make_durable<H: Handler>(&mut self, node: &mut Node<H>) -> io::Result<()> {
         static WARNING: Once = Once::new();
 
-        if let Some(folder) = &self.log
-            && let Some((number, error)) = node.take_bad_record()
-        {
-            return Err(folder.bad_record(number, error).into());
+        if let Some(folder) = &mut self.log {
+            if let Some((number, error)) = node.take_bad_record() {
+                return Err(folder.bad_record(number, error).into());
+            }
+            if let Some(cluster) = node.cluster() {
+                folder.identify(cluster.id());
+            }
         }
 
         while let Some(records) = node.poll_persist() {
@@ -383,8 +368,10 @@ impl Reactor {
         let lines = node.counters().lines;
         let needs_report = self.stats_interval < Duration::MAX && lines > self.lines_reported;
         if self.report_at == Instant::END && needs_report {
-            self.report_at = self.now + self.stats_interval;
-            self.alarm.set(self.stats_interval);
+            let is_early = self.lines_reported == 0 && !is_tested_process();
+            let interval = if is_early { self.stats_interval.min(FIRST_REPORT) } else { self.stats_interval };
+            self.report_at = self.now + interval;
+            self.alarm.set(interval);
         }
 
         if self.report_at <= self.now {
@@ -473,7 +460,7 @@ impl Reactor {
     }
 
     fn take_signals(&mut self) {
-        for signal in self.signals.pending() {
+        for signal in self.signals.take() {
             debug!("signal {signal}");
             if signal == SIGUSR1 {
                 self.report_at = Instant::START;
@@ -596,23 +583,6 @@ impl Reactor {
     fn now(&self) -> Instant {
         now(self.started)
     }
-}
-
-/// Returns the signals that end a node or a test. SIGHUP is included only if the process is known not to ignore it.
-/// `nohup` makes a process ignore it.
-pub(crate) fn ending_signals() -> Vec<i32> {
-    let mut signals = vec![SIGTERM, SIGINT];
-    if ignored_signals().is_some_and(|ignored| ignored & (1 << (SIGHUP - 1)) == 0) {
-        signals.push(SIGHUP);
-    }
-    signals
-}
-
-/// Returns the mask of ignored signals from `/proc/self/status`, or `None` without this file: see proc(5).
-fn ignored_signals() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
-    u64::from_str_radix(mask.trim(), 16).ok()
 }
 
 fn now(started: Clock) -> Instant {

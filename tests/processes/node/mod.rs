@@ -3,6 +3,7 @@
 mod bad_input;
 mod course;
 mod data;
+mod handlers;
 pub mod reactor;
 mod restarts;
 mod starters;

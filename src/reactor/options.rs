@@ -1,0 +1,70 @@
+//! Reactor options, and their defaults from the environment.
+
+use std::env;
+use std::path::PathBuf;
+
+use log::LevelFilter;
+
+use crate::time::Duration;
+use crate::wire::lines::LINE_MAX;
+
+/// Reactor options. Later versions can add fields, so end a literal with `..Options::default()`.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
+    /// length in memory while it is handled. The memory for a line of over 1 MiB is freed a second after the last such line.
+    pub max_line: usize,
+    /// Time to wait for pending calls and deferred responses after the end of stdin. After a signal, the time to wait until
+    /// the output is written.
+    ///
+    /// At the end, requests that are still deferred get error 13, unless their clients have
+    /// [timed out](crate::Config::answer_within). With zero they get no response.
+    pub drain_timeout: Duration,
+    /// Interval between logs of the metrics while messages arrive. [`Duration::MAX`] disables these logs. The metrics are
+    /// also logged at the end and on SIGUSR1. Outside the workbench, the first interval is at most a second, because
+    /// Maelstrom kills its nodes.
+    pub stats_interval: Duration,
+    /// A file for all messages received and sent, one line of JSON each. `{node}` in its name becomes the node's id, because
+    /// Maelstrom passes the same options to all nodes.
+    pub trace: Option<PathBuf>,
+    /// The folder for the records that the handler [persists](crate::Context::persist). Without a folder, a warning is
+    /// logged, and the records are lost when the process ends.
+    pub data: Option<PathBuf>,
+    /// The level of the logger that [`run_with`](crate::run_with) installs, or `None` for no logger.
+    pub log_level: Option<LevelFilter>,
+    /// Whether [`run_with`](crate::run_with) replaces the panic hook by a hook that logs panics.
+    pub log_panics: bool,
+    /// Whether the logger of this crate writes the lines of the node's thread in batches, which is faster under load.
+    ///
+    /// They are written in each turn before its messages, at a panic, and when [`run`](super::run) returns. A kill or
+    /// `process::exit` loses up to 4 KiB. The option has no effect in a test of the workbench, which needs each line at
+    /// its place among the messages.
+    pub buffer_log: bool,
+    /// Whether a line with the form of an earlier line is read by a template. If `false`, simd-json indexes each line. This
+    /// changes only the speed.
+    pub templates: bool,
+}
+
+impl Default for Options {
+    /// Lines of up to 64 MiB, 5 seconds to drain, reports every 10 seconds, no trace, the [data folder](data_folder) from
+    /// the environment, a logger at level `info`, the panic hook, and templates. The log is buffered if the environment has
+    /// `MESSENGER_BUFFER_LOG=1`.
+    fn default() -> Self {
+        Self {
+            max_line: LINE_MAX,
+            drain_timeout: Duration::from_secs(5),
+            stats_interval: Duration::from_secs(10),
+            trace: None,
+            data: data_folder(),
+            log_level: Some(LevelFilter::Info),
+            log_panics: true,
+            buffer_log: env::var_os("MESSENGER_BUFFER_LOG").is_some_and(|value| value == "1"),
+            templates: true,
+        }
+    }
+}
+
+/// The folder in the environment variable `MESSENGER_DATA`, which the workbench sets for each node of a test.
+pub fn data_folder() -> Option<PathBuf> {
+    env::var_os("MESSENGER_DATA").filter(|folder| !folder.is_empty()).map(PathBuf::from)
+}

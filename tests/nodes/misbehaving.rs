@@ -1,0 +1,83 @@
+//! A node whose requests make it work, loop, log or panic. With the argument `loop`, `main` does not return.
+
+use std::thread::{self, sleep};
+use std::time::{self, Instant};
+
+use log::info;
+use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
+
+const WORK: time::Duration = time::Duration::from_millis(400);
+
+struct Misbehaving;
+
+impl Handler for Misbehaving {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        match request.kind() {
+            "sleep" => {
+                sleep(WORK);
+                let start = Instant::now();
+                return cx.wait(request, async move |node| {
+                    node.sleep(Duration::from_millis(300)).await;
+                    Ok(Answer::new("sleep_ok").field("millis", start.elapsed().as_millis()))
+                });
+            }
+            "call" => {
+                sleep(WORK);
+                return cx.wait(request, async |node| {
+                    let start = Instant::now();
+                    let policy = Policy::repeat(100, Duration::from_millis(100));
+                    let policy = Policy { deadline: Duration::from_millis(300), ..policy };
+                    let _ = node.call("n2", "read").policy(policy).await;
+                    Ok(Answer::new("call_ok").field("millis", start.elapsed().as_millis()))
+                });
+            }
+            "log" => (0..request.integer("count")?).for_each(|number| info!("line {number}")),
+            "thread" => thread::spawn(|| info!("from a thread")).join().expect("it does not panic"),
+            "panic" => panic_in_the_library(),
+            "abort" => panic_twice(),
+            "loop" => loop_after("the handler loops"),
+            kind => return Err(RpcError::not_supported(kind)),
+        }
+        cx.reply(request, "done").send()
+    }
+
+    fn on_shutdown(&mut self, _: &mut Context<'_, Self>) {
+        info!("shut down");
+    }
+}
+
+#[inline(never)]
+fn panic_in_the_library() {
+    std::collections::VecDeque::from([1]).swap(0, std::hint::black_box(3));
+}
+
+/// A panic during a panic aborts the process.
+fn panic_twice() {
+    struct Guard;
+
+    impl Drop for Guard {
+        fn drop(&mut self) {
+            panic!("the second panic");
+        }
+    }
+
+    let _guard = Guard;
+    info!("before the panic");
+    panic!("the first panic");
+}
+
+fn loop_after(line: &str) -> ! {
+    eprintln!("{line}");
+    loop {
+        thread::park();
+    }
+}
+
+fn main() -> std::io::Result<()> {
+    messenger::run(Misbehaving)?;
+    info!("run has returned");
+    if std::env::args().any(|argument| argument == "loop") {
+        loop_after("main loops");
+    }
+    Ok(())
+}

@@ -1,0 +1,164 @@
+//! The reactor with handlers that are slow, loop, log or panic.
+
+use std::io::{BufRead, BufReader, Lines};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{ChildStderr, Command};
+use std::thread;
+use std::time::Duration;
+
+use crate::support::{
+    INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
+};
+
+fn request(fields: &str) -> String {
+    format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":2,"type":{fields}}}}}"#)
+}
+
+fn start(command: &mut Command) -> Node {
+    let mut node = Node::spawn(command);
+    assert_eq!(node.request(INIT), INIT_OK);
+    node
+}
+
+fn buffering() -> Command {
+    let mut command = example("misbehaving");
+    command.env("MESSENGER_BUFFER_LOG", "1").env("RUST_BACKTRACE", "0");
+    command
+}
+
+fn stderr(node: &mut Node) -> Lines<BufReader<ChildStderr>> {
+    BufReader::new(node.child.stderr.take().unwrap()).lines()
+}
+
+/// Kills the node, and returns the lines of its stderr without the metrics.
+fn lines_after_a_kill(mut node: Node) -> Vec<String> {
+    node.child.kill().unwrap();
+    stderr(&mut node).map(Result::unwrap).filter(|line| !line.starts_with('{')).collect()
+}
+
+/// A busy machine makes a timer only later.
+#[test]
+fn a_sleep_after_long_work_is_not_short() {
+    let response = message(&start(&mut example("misbehaving")).request(&request(r#""sleep""#)));
+    assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
+}
+
+#[test]
+fn a_call_after_long_work_lasts_until_its_deadline() {
+    let mut node = start(&mut example("misbehaving"));
+    node.send(&request(r#""call""#));
+    let response =
+        std::iter::repeat_with(|| message(&node.line())).find(|sent| sent["dest"] == "c1").unwrap();
+    assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
+}
+
+#[test]
+fn a_second_signal_kills_a_node_whose_handler_loops() {
+    for (first, second, number) in [("INT", "INT", 2), ("TERM", "TERM", 15), ("INT", "TERM", 15)] {
+        let mut node = start(&mut example("misbehaving"));
+        node.send(&request(r#""loop""#));
+        assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
+
+        kill(node.child.id(), first);
+        thread::sleep(Duration::from_millis(50));
+        assert_eq!(node.child.try_wait().unwrap(), None);
+        while node.child.try_wait().unwrap().is_none() {
+            // Signals that arrive at the same time count once.
+            kill(node.child.id(), second);
+            thread::sleep(Duration::from_millis(20));
+        }
+        assert!([Some(2), Some(number)].contains(&node.wait().signal()));
+    }
+}
+
+#[test]
+fn a_signal_kills_the_process_after_run_has_returned() {
+    // A shell starts its background jobs with an ignored SIGINT.
+    for signal in ending_signals().into_iter().filter(|&signal| signal != "INT") {
+        let mut node = start(example("misbehaving").arg("loop"));
+        node.stdin = None;
+        assert!(stderr(&mut node).any(|line| line.unwrap() == "main loops"));
+        kill(node.child.id(), signal);
+        assert!(node.wait().signal().is_some(), "{signal}");
+    }
+}
+
+#[test]
+fn a_panic_has_a_backtrace_only_on_request() {
+    for (style, has_handler, has_runtime) in [("0", false, false), ("1", true, false), ("full", true, true)] {
+        let mut node = start(example("misbehaving").env("RUST_BACKTRACE", style));
+        assert_eq!(message(&node.request(&request(r#""panic""#)))["body"]["code"], 13);
+        let log = node.end();
+        assert_eq!(log.contains("misbehaving::panic_in_the_library"), has_handler, "{log}");
+        assert_eq!(log.contains("lang_start"), has_runtime, "{log}");
+    }
+}
+
+#[test]
+fn buffered_lines_are_written_before_the_response() {
+    let mut node = start(&mut buffering());
+    // These lines fill several batches.
+    node.request(&request(r#""log","count":1000"#));
+    node.request(&request(r#""thread""#));
+    let numbered = (0..1000).map(|number| format!("messenger: info: line {number}"));
+    let expected: Vec<_> = numbered.chain(["messenger: info: from a thread".to_owned()]).collect();
+    assert_eq!(lines_after_a_kill(node), expected);
+}
+
+#[test]
+fn only_the_option_holds_lines_and_not_in_a_test() {
+    let mut tested = buffering();
+    tested.env(messenger::assertions::WORKBENCH, "1");
+    for (mut command, is_written) in [(buffering(), false), (example("misbehaving"), true), (tested, true)] {
+        let mut node = start(&mut command);
+        node.send(&(request(r#""log","count":1"#) + "\n" + &request(r#""loop""#)));
+        let mut lines = stderr(&mut node).map(Result::unwrap).take_while(|line| line != "the handler loops");
+        assert_eq!(lines.any(|line| line.ends_with("line 0")), is_written, "{command:?}");
+    }
+}
+
+#[test]
+fn buffered_lines_are_written_at_an_abort_and_at_the_end() {
+    let (_, _, log) = run_text(buffering(), format!("{INIT}\n{}\n", request(r#""abort""#)).as_bytes());
+    let places = ["before the panic", "the first panic", "the second panic"].map(|text| log.find(text));
+    assert!(places[0].is_some() && places.is_sorted(), "{log}");
+
+    let log = start(&mut buffering()).end();
+    let places = ["shut down", "1 lines in", "run has returned"].map(|text| log.find(text));
+    assert!(places[0].is_some() && places.is_sorted(), "{log}");
+}
+
+#[test]
+fn buffered_lines_are_counted_if_stderr_is_full() {
+    const COUNT: usize = 100_000;
+    let mut node = start(&mut buffering());
+    node.request(&request(&format!(r#""log","count":{COUNT}"#)));
+
+    let mut lines = stderr(&mut node).map(Result::unwrap);
+    // After these lines, the pipe has room for the notice.
+    let mut written = lines.by_ref().take(1000).count();
+    node.stdin = None;
+    let mut lost = 0;
+    for line in lines {
+        written += usize::from(line.starts_with("messenger: info: line "));
+        let notice =
+            line.strip_prefix("messenger: warn: ").and_then(|notice| notice.split_once(" log lines lost"));
+        lost += notice.map_or(0, |(count, _)| count.parse().unwrap());
+    }
+    // The first report of metrics can be among the lost lines.
+    assert!(lost > 0 && (COUNT..=COUNT + 1).contains(&(written + lost)), "{written} and {lost}");
+}
+
+#[test]
+fn the_first_report_does_not_wait_for_the_interval() {
+    let mut node = start(&mut messenger(&["--stats-interval", "10000"]));
+    assert!(stderr(&mut node).any(|line| line.unwrap().starts_with('{')));
+}
+
+#[test]
+fn a_node_responds_without_templates() {
+    let mut node = start(&mut messenger(&["--no-templates", "--buffer-log"]));
+    for number in 1..4 {
+        assert_eq!(node.request(&echo(number, "[1]")), echo_ok(number, "[1]", number));
+    }
+}
