@@ -7,18 +7,15 @@ use std::hint::black_box;
 use std::io::{BufRead, BufReader, Write};
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use memchr::memchr;
 use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;
-use messenger::wire::lines::Line;
 use messenger::wire::lines::{LineBuffer, NextLine};
-use messenger::wire::out::OutBuffer;
 use messenger::{Context, Handler, Instant, Request, RpcError};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-const INIT: &[u8] =
-    br#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
+const INIT: &str =
+    r#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
 
 /// An echo request of `size` bytes.
 fn echo(size: usize) -> String {
@@ -27,11 +24,10 @@ fn echo(size: usize) -> String {
     format!(r#"{{"id":4,"src":"c4","dest":"n0","body":{{"echo":"{echo}","type":"echo","msg_id":1}}}}"#)
 }
 
-fn initialized<W: Handler>(workload: W) -> (Node<W>, OutBuffer) {
-    let (mut node, mut out) = (Node::new(workload, Config::default()), OutBuffer::new());
-    node.handle_line(Instant::START, Line::new(INIT), &mut out);
-    out.consume(out.len());
-    (node, out)
+fn initialized<H: Handler>(handler: H) -> Node<H> {
+    let mut node = Node::new(handler, Config::default());
+    node.handle_bytes(Instant::START, format!("{INIT}\n").as_bytes());
+    node
 }
 
 /// Cuts 1 MiB into lines, in reads of 64 KiB.
@@ -120,19 +116,15 @@ fn answer_a_read(criterion: &mut Criterion) {
         group.throughput(Throughput::Elements(count as u64));
         for (name, is_mixed) in [("uniform", false), ("mixed", true)] {
             let text = echoes(size, count, is_mixed);
-            let (mut node, mut out) = initialized(Messenger::default());
-            let mut lines = LineBuffer::new(1 << 20);
-            group.bench_function(BenchmarkId::new(name, size), |bencher| {
-                bencher.iter(|| {
-                    lines.space()[..text.len()].copy_from_slice(black_box(text.as_bytes()));
-                    lines.filled(text.len());
-                    while !node.handle_lines(Instant::START, &mut lines, &mut out) {
-                        out.consume(out.len());
-                    }
-                    black_box(out.waiting());
-                    out.consume(out.len());
+            for (reader, has_templates) in [("templates", true), ("simd-json", false)] {
+                let mut node = initialized(Messenger::default());
+                if !has_templates {
+                    node.disable_templates();
+                }
+                group.bench_function(BenchmarkId::new(format!("{name}, {reader}"), size), |bencher| {
+                    bencher.iter(|| node.handle_bytes(Instant::START, black_box(text.as_bytes())).len());
                 });
-            });
+            }
         }
     }
     group.finish();
@@ -141,19 +133,12 @@ fn answer_a_read(criterion: &mut Criterion) {
 fn answer_an_echo(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("answer an echo");
     for size in [100, 256, 4096, 65536] {
-        let line = echo(size);
-        // In a node's buffer, another line follows.
-        let lines = format!("{line}\n{line}\n");
+        let line = echo(size) + "\n";
         group.throughput(Throughput::Bytes(size as u64));
 
-        let (mut node, mut out) = initialized(Messenger::default());
+        let mut node = initialized(Messenger::default());
         group.bench_function(BenchmarkId::new("node", size), |bencher| {
-            bencher.iter(|| {
-                let line = Line::first_of(black_box(lines.as_bytes()), line.len());
-                node.handle_line(Instant::START, line, &mut out);
-                black_box(out.waiting());
-                out.consume(out.len());
-            });
+            bencher.iter(|| node.handle_bytes(Instant::START, black_box(line.as_bytes())).len());
         });
 
         let (mut out, mut next_msg_id) = (Vec::new(), 0_u64);
@@ -180,7 +165,7 @@ fn proxy(criterion: &mut Criterion) {
     const PROXIES: u64 = 1000;
     let mut group = criterion.benchmark_group("proxy");
     group.throughput(Throughput::Elements(PROXIES));
-    let (mut node, mut out) = initialized(Messenger::default());
+    let mut node = initialized(Messenger::default());
     // The node's next `msg_id`, after init_ok.
     let mut msg_id = 1;
     let mut lines = move || {
@@ -194,18 +179,14 @@ fn proxy(criterion: &mut Criterion) {
             .expect("a Vec can be written");
             msg_id += 2;
         }
-        lines
+        String::from_utf8(lines).expect("it is ASCII")
     };
     group.bench_function("node, 1,000 times", |bencher| {
         bencher.iter_batched_ref(
             &mut lines,
             |lines| {
-                let mut rest = &**lines;
-                while let Some(length) = memchr(b'\n', rest) {
-                    node.handle_line(Instant::START, Line::first_of(rest, length), &mut out);
-                    black_box(out.waiting());
-                    out.consume(out.len());
-                    rest = &rest[length + 1..];
+                for line in lines.split_inclusive('\n') {
+                    black_box(node.handle_bytes(Instant::START, line.as_bytes()));
                 }
                 assert_eq!(node.pending_calls(), 0, "every call got its response");
             },
@@ -250,14 +231,10 @@ fn gossip(n: u64) -> Gossip<'static> {
 fn encode(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("encode a message");
     group.throughput(Throughput::Elements(MESSAGES));
-    let (mut node, mut out) = initialized(Sender);
-    let request = br#"{"src":"c1","dest":"n0","body":{"type":"send","msg_id":1}}"#;
+    let mut node = initialized(Sender);
+    let request = concat!(r#"{"src":"c1","dest":"n0","body":{"type":"send","msg_id":1}}"#, "\n");
     group.bench_function("node, 100 in a turn", |bencher| {
-        bencher.iter(|| {
-            node.handle_line(Instant::START, Line::new(black_box(request)), &mut out);
-            black_box(out.waiting());
-            out.consume(out.len());
-        });
+        bencher.iter(|| node.handle_bytes(Instant::START, black_box(request.as_bytes())).len());
     });
     let mut out = Vec::new();
     group.bench_function("serde_json, 100 structs", |bencher| {

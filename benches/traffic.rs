@@ -1,12 +1,11 @@
-//! A node handles each kind of traffic in `perf/traffic`, without pipes.
+//! A node handles each kind of traffic in `perf/traffic`, without pipes: with templates, and with simd-json alone.
 //!
 //! `cargo bench -p benches --bench traffic`. `perf/traffic/run` compares the same kinds with other libraries.
 
-use criterion::{BatchSize, Bencher, Criterion, Throughput, criterion_group, criterion_main};
+use criterion::{BatchSize, Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use messenger::Instant;
 use messenger::node::Node;
-use messenger::wire::lines::{Line, LineBuffer};
-use messenger::wire::out::OutBuffer;
+use messenger::wire::lines::READ_SIZE;
 use traffic::input::{Handler, INIT, Kind};
 use traffic::state::State;
 use traffic::store::{Store, Untagged};
@@ -19,40 +18,41 @@ fn handle_traffic(criterion: &mut Criterion) {
         let requests = 2 * kind.requests;
         let input = kind.lines(requests);
         group.throughput(Throughput::Elements(requests as u64));
-        group.bench_function(kind.name, |bencher| match kind.handler {
-            Handler::Exercises => measure(bencher, State::default, &input),
-            Handler::Store | Handler::Leases => measure(bencher, Store::default, &input),
-            Handler::Untagged => measure(bencher, || Untagged, &input),
-        });
+        for (name, has_templates) in [("templates", true), ("simd-json", false)] {
+            group.bench_function(BenchmarkId::new(kind.name, name), |bencher| match kind.handler {
+                Handler::Exercises => measure(bencher, State::default, has_templates, &input),
+                Handler::Store | Handler::Leases => measure(bencher, Store::default, has_templates, &input),
+                Handler::Untagged => measure(bencher, || Untagged, has_templates, &input),
+            });
+        }
     }
     group.finish();
 }
 
-fn measure<H: messenger::Handler>(bencher: &mut Bencher<'_>, handler: fn() -> H, input: &str) {
+fn measure<H: messenger::Handler>(
+    bencher: &mut Bencher<'_>,
+    handler: fn() -> H,
+    has_templates: bool,
+    input: &str,
+) {
     // The replies in the input match only the calls of a new node.
     let new_node = || {
         let mut node = Node::new(handler(), State::config());
-        node.handle_line(Instant::START, Line::new(INIT.as_bytes()), &mut OutBuffer::new());
+        if !has_templates {
+            node.disable_templates();
+        }
+        node.handle_bytes(Instant::START, format!("{}\n", INIT.trim_end()).as_bytes());
         node
     };
-    bencher.iter_batched_ref(new_node, |node| feed(node, input.as_bytes()), BatchSize::PerIteration);
-}
-
-fn feed<H: messenger::Handler>(node: &mut Node<H>, mut input: &[u8]) {
-    let mut buffer = LineBuffer::new(input.len());
-    let mut out = OutBuffer::new();
-    while !input.is_empty() {
-        let count = std::io::Read::read(&mut input, buffer.space()).expect("a slice can be read");
-        buffer.filled(count);
-        while !node.handle_lines(Instant::START, &mut buffer, &mut out) {
-            out.consume(out.len());
+    let feed = |node: &mut Node<H>| {
+        // With one read in each call, the output does not grow to that of all requests.
+        for read in input.as_bytes().chunks(READ_SIZE) {
+            node.handle_bytes(Instant::START, read);
         }
-        out.consume(out.len());
-    }
-
-    let counters = node.counters();
-    assert_eq!(counters.sent, counters.lines);
-    assert_eq!(counters.errors, 0);
+        let counters = node.counters();
+        assert_eq!((counters.sent, counters.errors), (counters.lines, 0));
+    };
+    bencher.iter_batched_ref(new_node, feed, BatchSize::PerIteration);
 }
 
 criterion_group!(benches, handle_traffic);

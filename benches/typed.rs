@@ -11,8 +11,6 @@ use std::io::Write as _;
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use messenger::messages::{broadcast, echo};
 use messenger::node::{Config, Node};
-use messenger::wire::lines::Line;
-use messenger::wire::out::OutBuffer;
 use messenger::{Handler, HandlerFn, Instant, RpcError, handler_fn};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -130,22 +128,13 @@ struct GossipOk {
 }
 
 fn node(criterion: &mut Criterion, group: &str, name: &str, handler: impl Handler, line: &str) {
-    let (mut node, mut out) = (Node::new(handler, Config::default()), OutBuffer::new());
-    let init = br#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
-    node.handle_line(Instant::START, Line::new(init), &mut out);
-    out.consume(out.len());
-    // In a node's buffer, another line follows.
-    let lines = format!("{line}\n{line}\n");
+    let mut node = Node::new(handler, Config::default());
+    let init =
+        r#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
+    node.handle_bytes(Instant::START, format!("{init}\n").as_bytes());
+    let line = format!("{line}\n");
     criterion.benchmark_group(group).bench_function(BenchmarkId::from_parameter(name), |bencher| {
-        bencher.iter(|| {
-            node.handle_line(
-                Instant::START,
-                Line::first_of(black_box(lines.as_bytes()), line.len()),
-                &mut out,
-            );
-            black_box(out.waiting());
-            out.consume(out.len());
-        });
+        bencher.iter(|| node.handle_bytes(Instant::START, black_box(line.as_bytes())).len());
     });
     assert_eq!(node.counters().errors, 0);
 }

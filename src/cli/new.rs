@@ -71,11 +71,20 @@ impl Language {
         match self {
             Self::Rust => Template {
                 files: &[
-                    File { path: "src/main.rs", about: "the node", text: include_str!("new/rust/main.rs") },
+                    File {
+                        path: "src/main.rs",
+                        about: "the node",
+                        text: include_str!("new/rust/src/main.rs"),
+                    },
                     File {
                         path: "Cargo.toml",
                         about: "its name and dependencies",
                         text: include_str!("new/rust/Cargo.toml.txt"),
+                    },
+                    File {
+                        path: "benches/node.rs",
+                        about: "the time of a request, for `cargo bench`",
+                        text: include_str!("new/rust/benches/node.rs"),
                     },
                 ],
                 build: Some("cargo build"),
@@ -177,10 +186,11 @@ impl Template {
     /// Returns the text for the terminal: the created files and the next commands.
     fn instructions(&self, folder: &Path) -> String {
         let mut text = format!("created {}\n", folder.display());
-        for File { path, about, .. } in self.files {
-            let _ = writeln!(text, "  {path:<12} {about}");
+        let files = self.files.iter().map(|file| (file.path, file.about));
+        let width = files.clone().map(|(path, _)| path.len()).fold(12, usize::max);
+        for (path, about) in files.chain([("README.md", "how to test it, and the next steps")]) {
+            let _ = writeln!(text, "  {path:<width$} {about}");
         }
-        text += "  README.md    how to test it, and the next steps\n";
 
         let _ = writeln!(text, "\nNext:\n  cd {}", quoted(folder.as_os_str()));
         if let Some(build) = self.build {

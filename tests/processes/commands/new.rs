@@ -118,7 +118,7 @@ fn a_node_in_go_is_valid() {
 fn a_node_in_rust_is_valid() {
     let folder = create(&folder("rust"), "rust");
     let main = fs::read_to_string(folder.join("src/main.rs")).unwrap();
-    assert_eq!(main, include_str!("../../../src/cli/new/rust/main.rs"));
+    assert_eq!(main, include_str!("../../../src/cli/new/rust/src/main.rs"));
     assert_readme_commands_work(&folder, Path::new(example("new").get_program()));
     let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml")).unwrap().parse().unwrap();
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-node"));

@@ -34,7 +34,7 @@ enum Outgoing<'a> {
 
 /// The state of this node. Handlers run one at a time.
 #[derive(Default)]
-struct Node {
+pub struct Node {
     messages: BTreeSet<i64>,
 }
 
