@@ -70,10 +70,26 @@ impl std::error::Error for StoreError {}
 
 impl From<StoreError> for std::io::Error {
     fn from(error: StoreError) -> Self {
-        // If `main` returns an error, Rust prints its debug format. This conversion makes it the text, not the fields.
-        Self::other(error.to_string())
+        Self::other(Sentence(error))
     }
 }
+
+/// An error whose debug format is its text. Rust prints that format if `main` returns the error.
+struct Sentence(StoreError);
+
+impl fmt::Display for Sentence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.0)
+    }
+}
+
+impl fmt::Debug for Sentence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl std::error::Error for Sentence {}
 
 /// Receives each record of a log.
 #[doc(hidden)]

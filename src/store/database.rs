@@ -38,6 +38,8 @@ pub(super) struct Database {
     file: StagedFile,
     /// The length of the log in bytes. `None` until the log is recovered.
     length: Option<u64>,
+    /// Whether the last commit in the file was unfinished or damaged, so that the log lacks it.
+    pub(super) has_dropped_commit: bool,
 }
 
 impl Database {
@@ -48,7 +50,7 @@ impl Database {
 
         let redb = builder().create_with_backend(file.clone())?;
         tables::write(&redb, &Records::default(), true)?;
-        Ok(Self { redb, file, length: Some(0) })
+        Ok(Self { redb, file, length: Some(0), has_dropped_commit: false })
     }
 
     /// Opens a log, and verifies the checksums of redb. The file does not change until the log is recovered.
@@ -60,7 +62,8 @@ impl Database {
         }
 
         let open = || Ok(builder().set_check_integrity_on_open(true).create_with_backend(file.clone())?);
-        Ok(Self { redb: catch_damage(open)?, file, length: None })
+        let redb = catch_damage(open)?;
+        Ok(Self { redb, has_dropped_commit: file.drops_commit()?, file, length: None })
     }
 
     /// Passes all records to `take`, the oldest first. The file does not change.

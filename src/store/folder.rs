@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
+use std::mem;
 use std::path::{Path, PathBuf};
 
 use log::warn;
@@ -12,6 +13,7 @@ use super::database::Database;
 use super::error::LogError;
 use super::mark::{self, Found, Mark};
 use super::names::{sync_folder, sync_parents};
+use super::owner;
 use super::record::{BadRecord, Records};
 
 /// The log's file in the folder.
@@ -28,6 +30,8 @@ pub struct Folder {
     path: PathBuf,
     /// `None` until the first commit creates the log.
     log: Option<Log>,
+    /// The id of the node. `None` before `init`.
+    node: Option<String>,
 }
 
 /// The fields are dropped in this order, so the database is closed under the lock.
@@ -48,7 +52,7 @@ impl Folder {
     /// If the folder cannot be created, or the log is damaged or open in another process.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         let log = Log::open(path).map_err(|error| error.in_folder(path))?;
-        Ok(Self { path: path.to_owned(), log })
+        Ok(Self { path: path.to_owned(), log, node: None })
     }
 
     /// Marks the folder as the original, and detects a copy by the creation time of the log's file.
@@ -69,6 +73,18 @@ impl Folder {
         self.new_mark(accepts_copies)?;
         self.recover(take)?;
         self.claim(accepts_copies)
+    }
+
+    /// Sets the id of the node, and logs a warning if the log belongs to another node. Later calls do nothing.
+    #[inline]
+    pub(crate) fn identify(&mut self, node: &str) {
+        if self.node.is_some() {
+            return;
+        }
+        if self.log.is_some() {
+            owner::check(&self.path, node);
+        }
+        self.node = Some(node.to_owned());
     }
 
     /// Returns the mark that the folder lacks, or an error if it is a copy that is not accepted.
@@ -103,7 +119,10 @@ impl Store for Folder {
     fn commit(&mut self, records: &Records) -> Result<(), StoreError> {
         let log = match &mut self.log {
             Some(log) => log,
-            none => none.insert(Log::create(&self.path).map_err(|error| error.in_folder(&self.path))?),
+            none => {
+                let created = Log::create(&self.path, self.node.as_deref());
+                none.insert(created.map_err(|error| error.in_folder(&self.path))?)
+            }
         };
         log.commit(&self.path, records).map_err(|error| self.error(error))
     }
@@ -131,7 +150,7 @@ impl Log {
     }
 
     /// Creates the log under another name, and renames it last. So a log is complete, marked, and in a durable folder.
-    fn create(folder: &Path) -> Result<Self, LogError> {
+    fn create(folder: &Path, node: Option<&str>) -> Result<Self, LogError> {
         let (unfinished, finished) = (folder.join(UNFINISHED), folder.join(FILE));
         let file = File::options().create(true).truncate(false).read(true).write(true).open(&unfinished)?;
         // The lock and the creation time stay with the file when it is renamed.
@@ -145,6 +164,9 @@ impl Log {
         if let Some(mark) = Mark::of(&log.lock.0)? {
             mark.write(folder)?;
         }
+        if let Some(node) = node {
+            owner::write(folder, node)?;
+        }
         sync_parents(folder, sync_folder)?;
 
         fs::rename(unfinished, finished)?;
@@ -157,6 +179,13 @@ impl Log {
         sync_folder(folder)?;
         sync_parents(folder, sync_folder)?;
         self.database.recover(take)?;
+        if mem::take(&mut self.database.has_dropped_commit) {
+            warn!(
+                "data folder {}: dropped the last commit, which is unfinished or damaged. An unfinished commit is normal \
+                 after a crash. A damaged one can have acknowledged writes",
+                folder.display()
+            );
+        }
         self.resize(folder);
         Ok(())
     }

@@ -3,18 +3,15 @@
 //! The mark is a file with the creation time of the log's file, in nanoseconds since 1970. In a copy, the log's file has
 //! another creation time. If the file system does not store this time, copies are not detected.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::fs::File;
+use std::io;
 use std::path::Path;
-use std::time::UNIX_EPOCH;
+use std::time::Duration;
 
-use super::names::sync_folder;
+use super::names::{read_file, replace_file};
 
 /// The mark's file in the folder.
 pub(super) const FILE: &str = "log.redb.created";
-
-/// The name of the mark's file until it is durable.
-const UNFINISHED: &str = "log.redb.created.begun";
 
 /// Maximum bytes that are read from a mark. A time has at most 39 digits.
 const LEN_MAX: u64 = 64;
@@ -36,31 +33,17 @@ pub(super) enum Found {
 impl Mark {
     /// Returns `None` if the file system stores no creation time.
     pub(super) fn of(log: &File) -> io::Result<Option<Self>> {
-        let created = log.metadata()?.created().ok();
-        let since_epoch = created.map(|time| time.duration_since(UNIX_EPOCH).unwrap_or_default());
-        Ok(since_epoch.map(|time| Self(format!("{}\n", time.as_nanos()))))
+        Ok(created(log)?.map(|time| Self(format!("{}\n", time.as_nanos()))))
     }
 
     /// Compares this mark with the one in a folder.
     pub(super) fn find(&self, folder: &Path) -> io::Result<Found> {
-        let mut stored = Vec::new();
-        match File::open(folder.join(FILE)) {
-            Ok(file) => file.take(LEN_MAX).read_to_end(&mut stored)?,
-            Err(error) if error.kind() == ErrorKind::NotFound => 0,
-            Err(error) => return Err(error),
-        };
-        Ok(self.compare(&stored))
+        Ok(self.compare(&read_file(folder, FILE, LEN_MAX)?))
     }
 
     /// Replaces the mark of a folder, atomically and durably.
     pub(super) fn write(&self, folder: &Path) -> io::Result<()> {
-        let unfinished = folder.join(UNFINISHED);
-        let mut file = File::create(&unfinished)?;
-        file.write_all(self.0.as_bytes())?;
-        file.sync_all()?;
-
-        fs::rename(unfinished, folder.join(FILE))?;
-        sync_folder(folder)
+        replace_file(folder, FILE, &self.0)
     }
 
     fn compare(&self, stored: &[u8]) -> Found {
@@ -75,9 +58,40 @@ impl Mark {
     }
 }
 
+/// Returns the creation time of a file, since 1970. With musl, the standard library does not read it.
+#[cfg(target_os = "linux")]
+fn created(file: &File) -> io::Result<Option<Duration>> {
+    use rustix::fs::{AtFlags, StatxFlags, statx};
+
+    let status = match statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::BASIC_STATS | StatxFlags::BTIME) {
+        Err(rustix::io::Errno::NOSYS) => return Ok(None),
+        result => result?,
+    };
+    let time = status.stx_btime;
+    let since_epoch = u64::try_from(time.tv_sec).map(|seconds| Duration::new(seconds, time.tv_nsec));
+    let is_stored = StatxFlags::from_bits_retain(status.stx_mask).contains(StatxFlags::BTIME);
+    Ok(is_stored.then(|| since_epoch.unwrap_or_default()))
+}
+
+/// Returns the creation time of a file, since 1970.
+#[cfg(not(target_os = "linux"))]
+fn created(file: &File) -> io::Result<Option<Duration>> {
+    let time = file.metadata()?.created().ok();
+    Ok(time.map(|time| time.duration_since(std::time::UNIX_EPOCH).unwrap_or_default()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Released versions have written the time of the standard library.
+    #[test]
+    fn the_creation_time_is_that_of_the_standard_library() {
+        let file = File::open("Cargo.toml").unwrap();
+        let time = file.metadata().unwrap().created().ok();
+        let expected = time.map(|time| time.duration_since(std::time::UNIX_EPOCH).unwrap());
+        assert!(created(&file).unwrap() == expected || cfg!(target_env = "musl"), "{expected:?}");
+    }
 
     #[test]
     fn only_other_digits_are_the_mark_of_another_file() {

@@ -8,9 +8,11 @@ mod blocks;
 mod database;
 mod error;
 mod folder;
+mod header;
 mod mark;
 mod memory;
 mod names;
+mod owner;
 mod record;
 #[cfg(test)]
 mod simulated_disk;

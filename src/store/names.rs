@@ -1,13 +1,35 @@
-//! Makes the names of files and folders durable.
+//! Makes small files and the names of files and folders durable.
 //!
 //! A power loss can undo a new name until the folder that has it is synced: see fsync(2).
 
-use std::fs::File;
-use std::io::{self, ErrorKind};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::Path;
 
 pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
+}
+
+/// Replaces a small file, atomically and durably. Until it is durable, its name ends in `.begun`.
+pub(super) fn replace_file(folder: &Path, name: &str, contents: &str) -> io::Result<()> {
+    let unfinished = folder.join(format!("{name}.begun"));
+    let mut file = File::create(&unfinished)?;
+    file.write_all(contents.as_bytes())?;
+    file.sync_all()?;
+
+    fs::rename(unfinished, folder.join(name))?;
+    sync_folder(folder)
+}
+
+/// Returns at most `limit` bytes of a file. A missing file has none.
+pub(super) fn read_file(folder: &Path, name: &str, limit: u64) -> io::Result<Vec<u8>> {
+    let mut contents = Vec::new();
+    match File::open(folder.join(name)) {
+        Ok(file) => file.take(limit).read_to_end(&mut contents)?,
+        Err(error) if error.kind() == ErrorKind::NotFound => 0,
+        Err(error) => return Err(error),
+    };
+    Ok(contents)
 }
 
 /// Calls `sync` for each folder above this one.

@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::{BackendError, StorageBackend};
 
+use super::header::{Header, was_closed};
+
 /// The unit in which the kernel writes a file to its disk, and in which redb allocates.
 const PAGE_LEN: usize = 4096;
 
@@ -16,12 +18,6 @@ const HELD_BYTES_MAX: usize = 1 << 20;
 
 /// Maximum pages in one write of [`Held::rewrite`].
 const REWRITE_PAGES_MAX: usize = 64;
-
-/// The offset of the flags in redb's header: see the "god byte" in its `docs/design.md`.
-const FLAGS_OFFSET: u64 = 9;
-
-/// The flag that redb sets while the file is open. It clears the flag after a successful sync of all pages.
-const RECOVERY_REQUIRED: u8 = 2;
 
 /// A file that does not change until [`release`](Self::release) is called. Reads see the held changes.
 #[derive(Clone, Debug)]
@@ -62,7 +58,7 @@ impl StagedFile {
         let mut guard = self.held();
         let Some(held) = &*guard else { return Ok(()) };
 
-        if held.file_len > 0 && !self.was_closed()? {
+        if held.file_len > 0 && !was_closed(&*self.file)? {
             held.rewrite(&*self.file)?;
         }
         for change in &held.changes {
@@ -77,11 +73,9 @@ impl StagedFile {
         Ok(())
     }
 
-    /// Whether the last process closed the database without an error.
-    fn was_closed(&self) -> Result<bool, BackendError> {
-        let mut flags = [0];
-        self.file.read(FLAGS_OFFSET, &mut flags)?;
-        Ok(flags[0] & RECOVERY_REQUIRED == 0)
+    /// Whether the held changes drop the last commit of the file. Call this after redb has opened the file.
+    pub(super) fn drops_commit(&self) -> Result<bool, BackendError> {
+        Ok(Header::read(&*self.file)?.has_lost_commit(&Header::read(self)?))
     }
 
     fn held(&self) -> MutexGuard<'_, Option<Held>> {

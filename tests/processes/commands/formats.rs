@@ -71,7 +71,8 @@ fn check_reads(sample: &Path, folder: &Path) {
         };
         assert_eq!(response, read["response"], "{}: {}", sample.display(), read["request"]);
     }
-    node.end();
+    let stderr = node.end();
+    assert!(!stderr.contains("data folder"), "{}: {stderr}", sample.display());
 }
 
 #[test]

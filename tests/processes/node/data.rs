@@ -1,7 +1,7 @@
 //! Data folders: acknowledged writes survive a kill, and an unusable folder is a clear error.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::{INIT, INIT_OK, Node, echo, example, folder, kill, messenger, run, run_text};
@@ -115,11 +115,97 @@ fn a_handler_that_is_created_at_init_does_not_start_with_an_unreadable_record() 
 }
 
 #[test]
+fn an_error_that_main_returns_is_a_sentence() {
+    let file = folder("sentence").join(r#"a "file""#);
+    fs::write(&file, "").unwrap();
+    let sentence =
+        format!("data folder {}: expected a folder, found a file or a broken link", file.display());
+    let stderr = expect_error(&file, "");
+    assert!(stderr.starts_with(&format!("messenger: error: {sentence}\nError: ")), "{stderr}");
+    assert_eq!(stderr.matches(&sentence).count(), 2, "{stderr}");
+}
+
+/// Runs a counter with this id, and sends it one request. Returns its warnings.
+fn warnings(folder: &Path, id: &str, kind: &str) -> String {
+    let node = messenger(&["node", "g-counter", "--log-level", "warn", "--data", folder.to_str().unwrap()]);
+    let input = format!("{}\n{}\n", INIT.replace(r#","n2""#, ""), request(kind, 1)).replace("n1", id);
+    let (status, stdout, stderr) = run_text(node, input.as_bytes());
+    assert!(status == Some(0) && stdout.contains(&format!("{kind}_ok")), "{stderr}");
+    stderr
+}
+
+#[test]
+fn a_log_belongs_to_the_node_that_created_it() {
+    let folder = folder("owner");
+    assert_eq!(warnings(&folder, "n7", "read"), "", "this node persists nothing");
+    assert_eq!(warnings(&folder, "n1", "add"), "");
+    for kind in ["read", "add", "read"] {
+        let warning = warnings(&folder, "n10", kind);
+        assert!(warning.contains(r#"belongs to node "n1", but this node is "n10""#), "{warning}");
+        assert_eq!(warning.lines().count(), 1);
+    }
+    assert_eq!(warnings(&folder, "n1", "read"), "");
+
+    fs::remove_file(folder.join("log.redb")).unwrap();
+    assert_eq!(warnings(&folder, "n2", "add") + &warnings(&folder, "n2", "read"), "");
+}
+
+/// Released versions write no id.
+#[test]
+fn a_log_without_an_id_gets_that_of_its_next_node() {
+    let folder = folder("no-owner");
+    warnings(&folder, "n1", "add");
+    let file = folder.join("log.redb.node");
+    fs::remove_file(&file).unwrap();
+    assert_eq!(warnings(&folder, "n2", "read"), "");
+    assert!(warnings(&folder, "n1", "read").contains(r#"belongs to node "n2""#));
+
+    fs::remove_file(&file).unwrap();
+    fs::create_dir(&file).unwrap();
+    assert!(warnings(&folder, "n1", "read").contains("cannot use log.redb.node"));
+}
+
+#[test]
+fn a_start_that_drops_the_last_commit_logs_that() {
+    let folder = folder("dropped");
+    let mut node = start(&folder);
+    for delta in [1, 424_242] {
+        node.request(&request("add", delta));
+    }
+    kill(node.child.id(), "KILL");
+    node.child.wait().unwrap();
+
+    let log = folder.join("log.redb");
+    let intact = fs::read(&log).unwrap();
+    let record = intact.windows(6).position(|bytes| bytes == b"424242").unwrap();
+    // The checksums of the two commits in the header of redb. Bit 0 of byte 9 selects the last one.
+    let [last, earlier] = if intact[9] & 1 == 0 { [191, 319] } else { [319, 191] };
+
+    for (damaged, is_dropped) in
+        [(None, false), (Some(earlier), false), (Some(last), true), (Some(record), true)]
+    {
+        let mut bytes = intact.clone();
+        if let Some(index) = damaged {
+            bytes[index] ^= 1;
+        }
+        fs::write(&log, bytes).unwrap();
+
+        let mut node = start(&folder);
+        let value = if is_dropped { 1 } else { 424_243 };
+        assert!(node.request(&request("read", 0)).contains(&format!(r#""value":{value},"#)), "{damaged:?}");
+        assert_eq!(node.end().contains("dropped the last commit"), is_dropped, "{damaged:?}");
+    }
+    assert!(!start(&folder).end().contains("dropped the last commit"));
+}
+
+#[test]
 fn a_folder_with_the_records_of_another_node_does_not_change() {
     let folder = folder("foreign");
     let start = |name| messenger(&["node", name, "--data", folder.to_str().unwrap()]);
     run(start("g-counter"), format!("{INIT}\n{}\n", request("add", 1)).as_bytes());
-    fs::remove_file(folder.join("log.redb.created")).unwrap();
+    for file in ["log.redb.created", "log.redb.node"] {
+        fs::remove_file(folder.join(file)).unwrap();
+    }
     let log = fs::read(folder.join("log.redb")).unwrap();
 
     let (status, _, stderr) = run_text(start("g-set"), INIT.as_bytes());
