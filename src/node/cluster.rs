@@ -46,13 +46,42 @@ impl Cluster {
         &self.nodes
     }
 
+    /// Number of nodes. A name that `init` repeats counts once.
+    pub fn size(&self) -> usize {
+        self.distinct_nodes.len()
+    }
+
+    /// The position of this node in the order of `init`: at least 0, and less than the [size](Self::size).
+    ///
+    /// `None` if the `node_ids` of `init` lack this node. Maelstrom and the workbench always list it.
+    pub fn index(&self) -> Option<usize> {
+        self.distinct_nodes.iter().position(|node| *node == self.id)
+    }
+
     /// The smallest number of nodes that is more than half of the cluster.
     pub fn majority(&self) -> usize {
-        self.distinct_nodes.len() / 2 + 1
+        self.size() / 2 + 1
     }
 
     /// All nodes but this one.
     pub fn peers(&self) -> impl Iterator<Item = &str> {
         self.peers.iter().map(|peer| &**peer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_size_and_the_index_count_each_node_once() {
+        let place = |id| {
+            let cluster = Cluster::new(id, ["n3", "n3", "n10", "n2"].map(str::to_owned).into());
+            (cluster.index(), cluster.size())
+        };
+        assert_eq!(
+            ["n3", "n10", "n2", "n1"].map(place),
+            [(Some(0), 3), (Some(1), 3), (Some(2), 3), (None, 3)]
+        );
     }
 }

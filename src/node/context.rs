@@ -4,12 +4,12 @@ use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt;
 use std::rc::Rc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 use fastrand::Rng;
 
 use super::cluster::Cluster;
-use super::core::{Core, Date};
+use super::core::Core;
 use super::deferred::Deferred;
 use super::inbox::Inbox;
 use super::message::Message;
@@ -345,12 +345,7 @@ impl<H> Context<'_, H> {
     ///
     /// Unlike `SystemTime::now`, it follows the virtual time of a simulation and its `clock` faults.
     pub fn date(&self) -> SystemTime {
-        match self.core.date {
-            Date::Since(start) => {
-                UNIX_EPOCH + std::time::Duration::from_micros(start.saturating_add(self.now().as_micros()))
-            }
-            Date::Read(read) => read(),
-        }
+        self.core.view.read_date()
     }
 
     /// Time since the input of this turn arrived. In virtual time it is zero.

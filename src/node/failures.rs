@@ -1,14 +1,16 @@
-//! Error responses and log entries for bad lines, failed handlers and abandoned requests.
+//! Error responses and log entries for bad lines, failed handlers and tasks, and abandoned requests.
 
 use std::any::Any;
+use std::fmt;
 
-use log::{error, warn};
+use log::Level;
 
 use super::core::Core;
 use super::deferred::DropCause;
 use super::message::Message;
 use super::oneshot::SenderPanicked;
 use super::request::Request;
+use super::view::View;
 use crate::assertions::record_panic;
 use crate::json::error::SyntaxError;
 use crate::json::text::excerpt;
@@ -16,6 +18,12 @@ use crate::json::value::Integer;
 use crate::wire::envelope::{Envelope, SchemaError, UncheckedEnvelope};
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
+
+macro_rules! warn {
+    ($($text:tt)+) => {
+        log_failure(Level::Warn, format_args!($($text)+))
+    };
+}
 
 impl Core {
     #[cold]
@@ -77,11 +85,12 @@ impl Core {
     #[cold]
     pub(super) fn count_panic(&mut self, panic: &(dyn Any + Send)) -> String {
         self.writer.counters.panics += 1;
+        let text = first_panic_text(panic, &self.view);
         if !panic.is::<SenderPanicked>() {
-            self.last_panic = panic_text(panic);
-            record_panic(&self.last_panic);
+            record_panic(&text);
+            self.view.last_panic.replace(text.clone());
         }
-        self.last_panic.clone()
+        text
     }
 
     /// Sends the client the text of a handler's panic.
@@ -105,7 +114,10 @@ impl Core {
             // The handler may have deferred the request and then failed, which dropped the deferred request.
             match self.writer.open.take_abandoned(request.src(), msg_id.as_str()) {
                 Some(deferred) => self.answer_error(deferred, error, out),
-                None => error!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
+                None => log_failure(
+                    Level::Error,
+                    format_args!("line {line}: the handler of {kind:?} failed after its reply: {error}"),
+                ),
             }
             return;
         }
@@ -143,7 +155,9 @@ impl Core {
         while let Some((deferred, cause)) = self.writer.open.pop_abandoned() {
             let text = match cause {
                 DropCause::Handler => "the handler dropped the request without a response".to_owned(),
-                DropCause::Panic => format!("the code that had the request panicked: {}", self.last_panic),
+                DropCause::Panic => {
+                    format!("the code that had the request panicked: {}", self.view.last_panic.borrow())
+                }
             };
             self.answer_error(deferred, &RpcError::new(ErrorCode::CRASH, text), out);
         }
@@ -158,6 +172,23 @@ impl Core {
         }
         self.pass_output(start, out);
     }
+}
+
+#[cold]
+pub(super) fn log_failed_task(error: &RpcError) {
+    warn!("a background task failed: {error}");
+}
+
+/// Logs a failure. A test in this process also gets it if there is no logger.
+fn log_failure(level: Level, text: fmt::Arguments<'_>) {
+    log::log!(level, "{text}");
+    #[cfg(feature = "workbench")]
+    crate::telemetry::capture::copy_failure(level, text);
+}
+
+/// Returns the text of a panic, or that of the earlier panic which it continues.
+pub(super) fn first_panic_text(panic: &(dyn Any + Send), view: &View) -> String {
+    if panic.is::<SenderPanicked>() { view.last_panic.borrow().clone() } else { panic_text(panic) }
 }
 
 /// Returns the text of a panic.

@@ -7,6 +7,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{self, Poll, ready};
+use std::time::SystemTime;
 
 use futures_util::FutureExt as _;
 
@@ -21,10 +22,11 @@ use super::outcome::{CallError, CallOutcome, Reply};
 use super::request::Request;
 use super::tasks::{Cancellation, Shared};
 use super::timers::TimerId;
+use super::view::View;
 use crate::json::value::Value;
 use crate::rpc::retry::Policy;
 use crate::telemetry::label::{Label, WHOLE};
-use crate::time::Duration;
+use crate::time::{Duration, Instant};
 use crate::wire::envelope::{Body, OwnedBody};
 use crate::wire::error::RpcError;
 
@@ -116,7 +118,7 @@ impl<H: 'static> Context<'_, H> {
 
     fn handle(&self) -> Handle<H> {
         let shared = Rc::clone(&self.continuations.tasks.shared);
-        shared.cluster.get_or_init(|| self.cluster().clone());
+        shared.node.get_or_init(|| (self.cluster().clone(), Rc::clone(&self.core.view)));
         Handle { shared }
     }
 }
@@ -140,9 +142,26 @@ impl<H> Clone for Handle<H> {
 
 impl<H: 'static> Handle<H> {
     /// The ids of this node and its cluster.
-    #[allow(clippy::missing_panics_doc, reason = "each handle has them")]
     pub fn cluster(&self) -> &Cluster {
-        self.shared.cluster.get().expect("it is set with the first handle")
+        &self.node().0
+    }
+
+    /// The time since the start of the node: see [`Context::now`].
+    pub fn now(&self) -> Instant {
+        self.view().now.get()
+    }
+
+    /// The date of the node's machine: see [`Context::date`].
+    pub fn date(&self) -> SystemTime {
+        self.view().read_date()
+    }
+
+    pub(super) fn view(&self) -> &View {
+        &self.node().1
+    }
+
+    fn node(&self) -> &(Cluster, Rc<View>) {
+        self.shared.node.get().expect("it is set with the first handle")
     }
 
     /// Calls a node or service: add fields, then `.await` the reply. The default [policy](WaitingCall::policy) is one

@@ -1,11 +1,10 @@
 //! Responses to `init` and to deferred requests.
 
-use log::warn;
-
 use super::answer::Answer;
 use super::cluster::Cluster;
 use super::core::Core;
 use super::deferred::{Deferred, ReturnAddress};
+use super::failures::log_failed_task;
 use super::fields::NewBody;
 use super::message::Message;
 use super::request::{ReplyState, Request};
@@ -103,7 +102,7 @@ impl Core {
         };
         let Some(deferred) = request else {
             if let Err(error) = response {
-                warn!("a background task failed: {error}");
+                log_failed_task(&error);
             }
             return;
         };

@@ -1,20 +1,24 @@
 //! The handle of a background task.
 
+use std::any::Any;
 use std::fmt;
 use std::future::poll_fn;
+use std::panic::resume_unwind;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{self, Poll};
 
 use super::context::Context;
+use super::failures::first_panic_text;
 use super::handle::Handle;
-use super::oneshot::{Receiver, oneshot};
+use super::oneshot::{Receiver, Sender, oneshot};
 use super::tasks::Cancellation;
+use super::view::View;
 use crate::wire::error::{ErrorCode, RpcError};
 
 /// The handle of a task: see [`Context::start_task`]. If it is dropped, the task continues.
 ///
-/// `.await` returns the result of the task, or error 13 if the task was cancelled or has panicked.
+/// `.await` returns the result of the task, or error 13 if the task was cancelled. After a panic, that error has its text.
 pub struct Task<T> {
     cancellation: Rc<Cancellation>,
     result: Receiver<Result<T, RpcError>, ()>,
@@ -40,11 +44,8 @@ impl<T> Future for Task<T> {
     type Output = Result<T, RpcError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        self.result.poll_value(cx).map(|result| {
-            let text =
-                if self.cancellation.is_cancelled() { "the task was cancelled" } else { "the task panicked" };
-            result.unwrap_or_else(|| Err(RpcError::new(ErrorCode::CRASH, text)))
-        })
+        let cancelled = || Err(RpcError::new(ErrorCode::CRASH, "the task was cancelled"));
+        self.result.poll_value(cx).map(|result| result.unwrap_or_else(cancelled))
     }
 }
 
@@ -89,13 +90,15 @@ impl<H: 'static> Context<'_, H> {
 
         self.spawn(|node| {
             let future = node.shared.as_task(&cancellation, || task(node.clone()));
+            let future = future.unwrap_or_else(|panic| resume_unwind(panic));
             async move {
                 let mut future = pin!(future);
                 let result = poll_fn(|cx| match cancellation.poll(cx) {
                     Poll::Ready(()) => Poll::Ready(None),
-                    Poll::Pending => {
-                        node.shared.as_task(&cancellation, || future.as_mut().poll(cx)).map(Some)
-                    }
+                    Poll::Pending => match node.shared.as_task(&cancellation, || future.as_mut().poll(cx)) {
+                        Ok(result) => result.map(Some),
+                        Err(panic) => pass_panic(panic, node.view(), &sender),
+                    },
                 });
 
                 let Some(result) = result.await else { return Ok(()) };
@@ -106,4 +109,12 @@ impl<H: 'static> Context<'_, H> {
         })?;
         Ok(handle)
     }
+}
+
+/// Makes a panic the result of its task. Then the panic continues, so that the node counts it.
+#[cold]
+fn pass_panic<T>(panic: Box<dyn Any + Send>, view: &View, sender: &Sender<Result<T, RpcError>, ()>) -> ! {
+    let text = format!("the task panicked: {}", first_panic_text(&*panic, view));
+    sender.clone().send(Err(RpcError::new(ErrorCode::CRASH, text)));
+    resume_unwind(panic)
 }

@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::mem;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +17,7 @@ use super::answer::Answer;
 use super::cluster::Cluster;
 use super::deferred::Deferred;
 use super::inbox::lock;
+use super::view::View;
 use crate::wire::error::RpcError;
 
 /// The tasks of a node, and their commands of type `C`.
@@ -49,7 +50,7 @@ pub(super) struct Shared<C> {
     /// Commands of tasks, the oldest first.
     pub(super) commands: RefCell<VecDeque<C>>,
     /// Set before the first task starts.
-    pub(super) cluster: OnceCell<Cluster>,
+    pub(super) node: OnceCell<(Cluster, Rc<View>)>,
     /// The cancellation of the task whose code runs, if that task has one.
     pub(super) current: RefCell<Option<Rc<Cancellation>>>,
 }
@@ -60,12 +61,16 @@ impl<C> Shared<C> {
         self.commands.borrow_mut().push_back(command);
     }
 
-    /// Runs code of a task that can be cancelled.
-    pub(super) fn as_task<T>(&self, cancellation: &Rc<Cancellation>, run: impl FnOnce() -> T) -> T {
+    /// Runs code of a task that can be cancelled. Returns its result or its panic.
+    pub(super) fn as_task<T>(
+        &self,
+        cancellation: &Rc<Cancellation>,
+        run: impl FnOnce() -> T,
+    ) -> thread::Result<T> {
         self.current.replace(Some(Rc::clone(cancellation)));
         let result = catch_unwind(AssertUnwindSafe(run));
         self.current.take();
-        result.unwrap_or_else(|panic| resume_unwind(panic))
+        result
     }
 }
 
@@ -137,7 +142,7 @@ impl<C> Tasks<C> {
             round: VecDeque::new(),
             shared: Rc::new(Shared {
                 commands: RefCell::default(),
-                cluster: OnceCell::new(),
+                node: OnceCell::new(),
                 current: RefCell::default(),
             }),
         }

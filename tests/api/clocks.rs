@@ -4,7 +4,7 @@ use std::time::UNIX_EPOCH;
 
 use messenger::node::Config;
 use messenger::workbench::TestCluster;
-use messenger::{Answer, Context, Duration, Handler, HandlerFn, Request, RpcError, handler_fn};
+use messenger::{Answer, Context, Duration, Handler, HandlerFn, Request, RpcError, at_init, handler_fn};
 use serde_json::{Value, json};
 
 use crate::one_node::{OneNode as _, n1};
@@ -70,6 +70,31 @@ fn a_drift_moves_both_clocks_and_running_timers() {
     assert_eq!(times(&mut cluster), json!([4000, 4000]));
     cluster.restart(clock());
     assert_eq!(times(&mut cluster), json!([0, 4001]));
+}
+
+#[test]
+fn a_handle_has_the_clocks_of_its_context() {
+    let comparing = || {
+        handler_fn(|request, cx| {
+            cx.wait(request, async |node| {
+                let before = node.now();
+                node.sleep(Duration::from_secs(3)).await;
+                let clocks = (node.now(), node.date());
+                assert_eq!(clocks, node.with(|_, cx| (cx.now(), cx.date())).await);
+
+                let date = i64::try_from(clocks.1.duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap();
+                let times = (before.as_micros() / 1000, clocks.0.as_micros() / 1000, date - FIRST_DATE);
+                Ok(Answer::new("time_ok").field("times", times))
+            })
+        })
+    };
+    for mut cluster in
+        [n1(comparing(), Config::default()), n1(at_init(move |_| comparing()), Config::default())]
+    {
+        assert_eq!(times(&mut cluster), json!([0, 3000, 3000]));
+        cluster.begin("clock n1 -2s");
+        assert_eq!(times(&mut cluster), json!([3000, 6000, 4000]));
+    }
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use std::future::{pending, ready};
 
-use messenger::node::{Config, Task};
+use messenger::node::Config;
 use messenger::workbench::TestCluster;
-use messenger::{Answer, Context, Duration, Handle, Handler, Policy, Request, RpcError, at_init};
+use messenger::{Answer, Context, Duration, Handle, Handler, Policy, Request, RpcError, Task, at_init};
 use serde_json::{Value, json};
 
 use crate::one_node::{OneNode as _, n1};
@@ -183,13 +183,34 @@ fn a_handle_returns_the_result_of_its_task() {
     cluster.reply(&call, json!({"type": "read_ok", "level": 4}));
     assert_eq!(cluster.bodies()[0]["level"], 4);
 
-    for (start, code, text) in [(1, 13, "the task panicked"), (2, 22, "on purpose")] {
+    for (start, code, text) in [(1, 13, "the task panicked: on purpose"), (2, 22, "on purpose")] {
         send(&mut cluster, 2, "start", start);
         assert!(state(&cluster).task.as_ref().unwrap().is_finished());
         send(&mut cluster, 3, "cancel", 0);
         let response = cluster.ask("n1", json!({"type": "join"}));
         assert_eq!((&response["code"], &response["text"]), (&json!(code), &json!(text)));
     }
+}
+
+#[test]
+fn each_awaited_task_has_the_text_of_its_own_panic() {
+    let joining = messenger::handler_fn(|request, cx| {
+        let tasks: [Task<()>; 4] = [
+            cx.start_task(async |_| panic!("in the task"))?,
+            cx.start_task(async |_| panic!("in another task"))?,
+            cx.start_task(async |node| node.with(|_, _| panic!("in a command")).await)?,
+            cx.start_task(async |node| node.blocking(|| panic!("in a closure")).await)?,
+        ];
+        cx.wait(request, async |node| {
+            let results = node.timeout(MOMENT, futures_util::future::join_all(tasks)).await?;
+            let texts: Vec<_> = results.into_iter().map(|result| result.unwrap_err().text).collect();
+            Ok(Answer::new("done").field("texts", texts))
+        })
+    });
+    let mut cluster = n1(joining, Config::default());
+    let texts = ["in the task", "in another task", "in a command", "in a closure"];
+    let expected = texts.map(|text| format!("the task panicked: {text}"));
+    assert_eq!(cluster.ask("n1", json!({"type": "work"}))["texts"], json!(expected));
 }
 
 #[test]
