@@ -26,6 +26,8 @@ pub(super) enum Workload {
     /// The messages of the course: echo, validate, proxy, relay and others
     #[default]
     Messenger,
+    /// Echo: another name for the default node
+    Echo,
     /// Unique ids
     UniqueIds,
     /// Broadcast with retries
@@ -79,7 +81,7 @@ pub(super) fn run(workload: Workload, over: Option<Service>, args: &NodeArgs) ->
     }
     match workload {
         // In the course's examples, the first `msg_id` of a node is 0.
-        Workload::Messenger => {
+        Workload::Messenger | Workload::Echo => {
             serve(Messenger::default(), Config { first_call_id: Some(0), ..config }, &options)
         }
         Workload::UniqueIds => serve(UniqueIds::default(), config, &options),

@@ -15,7 +15,6 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;
 use crate::workbench::history::Invocation;
 use crate::workbench::report::junit::{self, Case};
-use crate::workbench::report::states::States;
 use crate::workbench::report::{Report, runs};
 use crate::workbench::text::format::{brief, with_path};
 use crate::workbench::verdict::{Results, effects};
@@ -96,7 +95,7 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     if let Some(line) = wrong_operations(report) {
         text.push(format_args!("  {line}"));
     }
-    let states = States::of(report);
+    let states = report.states();
     for note in &states.notes {
         text.push(format_args!("  {note}"));
     }

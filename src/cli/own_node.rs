@@ -6,6 +6,7 @@ use std::io;
 use super::shell::{program_name, program_path, quoted};
 use super::terminal::invalid;
 use crate::nodes::own::{self, OtherNode};
+use crate::telemetry::capture::Capture;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -90,7 +91,7 @@ impl OwnNode<'_> {
 
     /// Runs a test of the node in virtual time. Panics if [`check`](Self::check) returns an error for the workload.
     pub(super) fn simulate(&self, world: &mut World) {
-        world.event_log().captures_log = true;
+        world.event_log().capture = Capture::Log;
         if let Some(simulate) = self.only {
             return simulate(world);
         }
@@ -111,8 +112,6 @@ impl OwnNode<'_> {
 
         let arguments = match self.choice {
             Choice::Stronger(node) | Choice::Named(node) => node.arguments,
-            // The node of the course also handles `echo`; there is no separate one.
-            _ if workload == "echo" => &["messenger"],
             // A planted node has no process, because `--planted` needs `--sim`.
             Choice::Default | Choice::Planted => &[workload],
         };

@@ -1,66 +1,102 @@
-//! Keeps the log of a node that runs inside the workbench's process apart from the log of the workbench.
+//! Collects the stderr of a node that runs inside the workbench's process.
 
 use std::cell::{Cell, RefCell};
+use std::fmt;
 
-/// Maximum bytes that one call of [`capture`] returns. Later records are dropped.
-#[cfg(unix)]
+use log::Level;
+
+/// Maximum bytes that one call of [`capture`] returns. Later lines are dropped.
 const CAPTURED_MAX: usize = 16 << 20;
 
+/// The lines that a test collects. Each variant includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Capture {
+    Nothing,
+    /// The warnings of a node about bad lines, failed handlers and failed tasks. They need no logger, because a library
+    /// must not install one: the program could not install its own afterwards.
+    Failures,
+    /// The lines of `state!`.
+    States,
+    /// All records that the logger of this crate gets. They do not reach the stderr of this process.
+    Log,
+}
+
 thread_local! {
-    static IS_CAPTURING: Cell<bool> = const { Cell::new(false) };
+    static CAPTURE: Cell<Capture> = const { Cell::new(Capture::Nothing) };
     static CAPTURED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Calls `run`. Also returns the lines that the logger of this crate got from this thread in the meantime.
+/// Calls `run`. Also returns the lines of this thread in the meantime.
 #[inline]
-pub(crate) fn capture<T>(run: impl FnOnce() -> T) -> (T, Vec<u8>) {
+pub(crate) fn capture<T>(lines: Capture, run: impl FnOnce() -> T) -> (T, Vec<u8>) {
     /// Ends the capture, also in a panic.
     struct Guard;
 
     impl Drop for Guard {
         fn drop(&mut self) {
-            IS_CAPTURING.set(false);
+            CAPTURE.set(Capture::Nothing);
         }
     }
 
-    IS_CAPTURING.set(true);
+    CAPTURE.set(lines);
     let _guard = Guard;
     (run(), CAPTURED.take())
 }
 
-/// Whether this thread is inside [`capture`].
-#[cfg(unix)]
+/// Whether this thread captures the lines of `state!`.
 #[inline]
-pub(crate) fn is_capturing() -> bool {
-    IS_CAPTURING.get()
+pub(super) fn captures_states() -> bool {
+    CAPTURE.get() >= Capture::States
 }
 
-/// Takes a record if this thread is inside [`capture`]. Returns whether it is.
-#[cfg(unix)]
+/// Takes a record of the logger if this thread captures the log. Returns whether it does.
 pub(crate) fn take_record(record: &[u8]) -> bool {
-    if !is_capturing() {
-        return false;
+    let is_taken = CAPTURE.get() == Capture::Log;
+    if is_taken {
+        append(record);
     }
+    is_taken
+}
 
+/// Captures a failure in the format of the logger, unless the logger's own record is captured.
+pub(crate) fn copy_failure(level: Level, text: fmt::Arguments<'_>) {
+    if matches!(CAPTURE.get(), Capture::Failures | Capture::States) {
+        append(format!("messenger: {}: {text}\n", level.as_str().to_lowercase()).as_bytes());
+    }
+}
+
+pub(super) fn append(line: &[u8]) {
     CAPTURED.with_borrow_mut(|captured| {
-        if captured.len() + record.len() <= CAPTURED_MAX {
-            captured.extend_from_slice(record);
+        if captured.len() + line.len() <= CAPTURED_MAX {
+            captured.extend_from_slice(line);
         }
     });
-    true
 }
 
 #[cfg(test)]
-#[cfg(unix)]
 mod tests {
     use super::*;
 
     #[test]
     fn records_are_taken_only_during_a_capture_and_up_to_a_limit() {
         let record = vec![b'x'; CAPTURED_MAX / 2];
-        let (are_taken, captured) = capture(|| (0..3).all(|_| take_record(&record)));
+        let (are_taken, captured) = capture(Capture::Log, || (0..3).all(|_| take_record(&record)));
         assert!(are_taken && captured.len() == CAPTURED_MAX);
         assert!(!take_record(b"later"));
-        assert!(capture(|| ()).1.is_empty());
+        assert!(capture(Capture::Log, || ()).1.is_empty());
+    }
+
+    #[test]
+    fn a_failure_is_captured_once() {
+        let fail = || {
+            copy_failure(Level::Warn, format_args!("no quorum"));
+            take_record(b"messenger: warn: no quorum\n")
+        };
+        for lines in [Capture::Failures, Capture::States, Capture::Log] {
+            assert_eq!(
+                capture(lines, fail),
+                (lines == Capture::Log, b"messenger: warn: no quorum\n".to_vec())
+            );
+        }
     }
 }

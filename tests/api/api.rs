@@ -3,9 +3,11 @@
 #[path = "../support/one_node.rs"]
 mod one_node;
 
+mod bytes;
 mod clocks;
 mod endings;
 mod errors;
+mod failures;
 mod manual;
 mod node;
 mod panics;

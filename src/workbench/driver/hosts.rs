@@ -7,13 +7,12 @@ use super::clock::Clock;
 use crate::assertions::Watch;
 use crate::node::{Date, Handler, Node};
 use crate::store::{BadRecord, Records};
-use crate::telemetry::capture::capture;
+use crate::telemetry::capture::{Capture, capture};
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
 use crate::wire::out::OutBuffer;
 use crate::workbench::environment::disk::Disk;
 use crate::workbench::environment::fault::Action;
-use crate::workbench::environment::journal::EventLog;
 
 /// A node of any workload.
 pub trait SimulatedNode: Any {
@@ -117,10 +116,10 @@ pub(crate) trait Surroundings {
     fn note_value(&mut self, now: Instant, node: usize, key: &str, value: &str);
     /// Whether the test has ended.
     fn is_over(&self) -> bool;
-    /// Returns the events of the test, if they get the log records of the nodes.
-    fn capturing_log(&mut self) -> Option<&mut EventLog> {
-        None
-    }
+    /// The lines of the nodes' stderr that [`handle_stderr`](Self::handle_stderr) gets.
+    fn capture(&self) -> Capture;
+    /// Takes a line of a node's stderr.
+    fn handle_stderr(&mut self, now: Instant, node: usize, line: &str);
 }
 
 /// A node with its disk.
@@ -362,16 +361,15 @@ pub(super) fn with_log<S: Surroundings, T>(
     node: usize,
     run: impl FnOnce(&mut S) -> T,
 ) -> T {
-    if surroundings.capturing_log().is_none() {
+    let lines = surroundings.capture();
+    if lines == Capture::Nothing {
         return run(surroundings);
     }
 
-    let (result, captured) = capture(|| run(surroundings));
-    if !captured.is_empty()
-        && let Some(log) = surroundings.capturing_log()
-    {
+    let (result, captured) = capture(lines, || run(surroundings));
+    if !captured.is_empty() {
         for line in String::from_utf8_lossy(&captured).lines() {
-            log.stderr(now, node, line);
+            surroundings.handle_stderr(now, node, line);
         }
     }
     result

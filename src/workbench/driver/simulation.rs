@@ -5,14 +5,16 @@ use super::hosts::{Hosts, Surroundings, pass_assertions, with_log};
 pub use super::scripted::ScriptedNode;
 use crate::assertions::Watch;
 use crate::node::{Config, Handler, Node};
+use crate::telemetry::capture::Capture;
 use crate::time::Instant;
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
+use crate::workbench::checker::Verdict;
 use crate::workbench::environment::disk::Disk;
-use crate::workbench::environment::journal::EventLog;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::environment::network::mix;
 use crate::workbench::environment::settings::{InvalidSetting, Settings};
+use crate::workbench::events::states::States;
 use crate::workbench::verdict::Results;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
@@ -24,6 +26,9 @@ use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 /// The same settings give the same test if the nodes take random numbers from [`Context::rng`](crate::Context::rng) and the
 /// time from [`Context::now`](crate::Context::now) or [`Context::date`](crate::Context::date). A panic of a node makes the test
 /// invalid. The test does not wait for other threads: use [`Handle::blocking`](crate::Handle::blocking) in place of them.
+///
+/// If the test is not valid, [`Results::explain`] also has the errors of failed tasks and handlers, and the values of
+/// [`state!`](crate::state) at the first error.
 ///
 /// ```
 /// use messenger::handler_fn;
@@ -50,11 +55,21 @@ pub fn simulate<H: Handler>(
     mut node: impl FnMut() -> H,
 ) -> Result<Results, InvalidSetting> {
     let mut world = World::new(workload, settings)?;
+    world.event_log().capture = Capture::States;
     let answer_within = world.answer_within();
     run(&mut world, |_, seed| {
         Box::new(Node::new(node(), Config { seed, answer_within, ..Config::default() }))
     });
-    Ok(Results::of(&world))
+    Ok(check(&world))
+}
+
+/// Checks a test that has no report, so its results have the states of the nodes.
+fn check(world: &World) -> Results {
+    let mut results = Results::of(world);
+    if results.verdict != Verdict::Valid {
+        results.states = States::of(world, &results).into_sentences();
+    }
+    results
 }
 
 /// Runs a test to its end. `start` makes a node from its number and a seed, which differs for each start.
@@ -165,7 +180,11 @@ impl Surroundings for World {
         self.is_over()
     }
 
-    fn capturing_log(&mut self) -> Option<&mut EventLog> {
-        Some(self.event_log()).filter(|log| log.captures_log)
+    fn capture(&self) -> Capture {
+        self.journal().events.capture
+    }
+
+    fn handle_stderr(&mut self, now: Instant, node: usize, line: &str) {
+        self.event_log().stderr(now, node, line);
     }
 }

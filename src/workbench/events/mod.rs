@@ -11,6 +11,7 @@ pub(crate) mod record;
 pub(crate) mod released;
 pub(crate) mod state;
 mod state_notes;
+pub(crate) mod states;
 pub(crate) mod write;
 
 use std::cmp::Reverse;

@@ -1,6 +1,7 @@
 //! The input of a report.
 
 use crate::workbench::checker::Verdict;
+use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::why::Why;
@@ -68,6 +69,16 @@ impl<'a> Report<'a> {
             "{} lacked CPU time, and requests timed out: try fewer nodes, a lower --rate, or --sim",
             list(nodes)
         ))
+    }
+
+    /// The states of the nodes at the first error.
+    pub(crate) fn states(&self) -> States {
+        let mut states = States::of(self.world, self.results);
+        if self.cut_short.is_some() {
+            return states.only_notes();
+        }
+        states.lines.extend(states.hidden_nodes().map(|line| line + ": see `logs --at`"));
+        states
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.

@@ -4,9 +4,9 @@ use maud::{Markup, html};
 
 use super::finished::Report;
 use super::html::{bullet_list, figure, output_lines};
-use super::states::States;
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
+use crate::workbench::events::states::States;
 use crate::workbench::text::format::{printable, thousands};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::why::Why;
@@ -185,7 +185,7 @@ fn with_code(sentence: &str) -> Markup {
 }
 
 fn states(report: &Report<'_>) -> Markup {
-    let States { title, lines, notes } = States::of(report);
+    let States { title, lines, notes, .. } = report.states();
     html! {
         @if !lines.is_empty() {
             h3 { (title) }

@@ -5,7 +5,6 @@
 mod edn;
 pub(super) mod files;
 mod finished;
-mod focus;
 mod header;
 pub(super) mod html;
 mod json;
@@ -15,7 +14,6 @@ mod page;
 mod pictures;
 mod recordings;
 pub mod runs;
-pub(crate) mod states;
 mod timeline;
 
 use std::path::Path;

@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use super::finished::Report;
-use super::focus::Focus;
 use super::over_time;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, thousands};
 use crate::workbench::trace::svg::highlighted_diagram;
+use crate::workbench::verdict::focus::Focus;
 use crate::workbench::workload::Picture;
 
 /// Maximum number of drawn messages.

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use super::files::{write_buffered, write_texts};
+use crate::telemetry::capture::Capture;
 use crate::workbench::events::record;
 use crate::workbench::events::write::write_events;
 use crate::workbench::events::{Event, EventKind, events};
@@ -56,7 +57,8 @@ pub fn write_recordings(world: &World, folder: &Path) -> io::Result<()> {
     let journal = write_buffered(&folder.join("journal.jsonl"), |file| write_journal(world, file));
     let list = events(world);
     let events = write_buffered(&folder.join(record::FILE), |file| write_events(&list, world, file));
-    let logs = if world.journal().events.captures_log { write_node_logs(&list, folder) } else { Ok(()) };
+    let has_logs = world.journal().events.capture == Capture::Log;
+    let logs = if has_logs { write_node_logs(&list, folder) } else { Ok(()) };
 
     // A plan without some of the operations would be another test.
     let plan = if is_whole {

@@ -11,10 +11,12 @@ use crate::workbench::world::{Failure, UnexpectedReplies};
 impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
-        self.explain_with(&self.why)
+        let mut sentences = self.explain_with(&self.why);
+        sentences.extend_from_slice(&self.states);
+        sentences
     }
 
-    /// Like [`explain`](Self::explain), with only these causes.
+    /// Like [`explain`](Self::explain), with only these causes and without the states of the nodes.
     pub(crate) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
         let mut sentences = Vec::new();
         let is_unknown = self.verdict == Verdict::Unknown && self.failure.is_none();

@@ -6,6 +6,7 @@ mod evidence;
 mod explain;
 mod faults;
 mod file;
+pub(crate) mod focus;
 mod judge;
 mod logged;
 mod order;
@@ -101,6 +102,8 @@ pub struct Results {
     pub(crate) errors: Vec<ErrorLine>,
     /// The errors on stderr, unless the test is valid.
     pub(crate) logged: Logged,
+    /// The states of the nodes as sentences. Empty if a report shows them.
+    pub(crate) states: Vec<String>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// The workload's name.
@@ -427,6 +430,7 @@ impl Results {
             unapplied: faults::unapplied_power_loss(world),
             errors: errors::describe(world.journal(), &names),
             logged: Logged::default(),
+            states: Vec::new(),
             names,
             is_test: !world.is_recorded(),
             workload,

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 
 use super::event::{Event, EventKind};
 use crate::json::text::beginning;
+use crate::telemetry::capture::Capture;
 use crate::time::Instant;
 use crate::workbench::text::format::{printable, seconds, thousands};
 
@@ -37,8 +38,8 @@ pub(crate) struct EventLog {
     by_node: BTreeMap<usize, NodeStderr>,
     /// Whether each line of stderr is also written to the stderr of this process.
     pub(crate) shows_stderr: bool,
-    /// Whether the log records of nodes in this process count as their stderr.
-    pub(crate) captures_log: bool,
+    /// The lines of nodes in this process that count as their stderr.
+    pub(crate) capture: Capture,
     /// Whether a process in virtual time is stopped at each write to stderr, which takes time. Otherwise, its lines of
     /// one turn stand before all its messages of that turn.
     pub(crate) is_exact: bool,
@@ -97,7 +98,7 @@ impl EventLog {
             stderr: Size { lines: 0, bytes: 0 },
             by_node: BTreeMap::new(),
             shows_stderr: false,
-            captures_log: false,
+            capture: Capture::Nothing,
             is_exact: false,
         }
     }

@@ -4,8 +4,8 @@ use serde_json::{Value as Json, json};
 
 use crate::time::{Duration, Instant};
 use crate::workbench::report::finished::Report;
-use crate::workbench::report::focus::Focus;
 use crate::workbench::text::format::printable;
+use crate::workbench::verdict::focus::Focus;
 
 /// Maximum numbers of operations and of messages with a label, apart from the selection.
 const LABELLED_MAX: usize = 3;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::finished::Report;
-use super::focus::Focus;
+use super::state::{self, State, for_each_update};
+use super::{EventKind, events};
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
-use crate::workbench::events::state::{self, State, for_each_update};
-use crate::workbench::events::{EventKind, events};
 use crate::workbench::text::format::{counted, seconds};
+use crate::workbench::verdict::Results;
+use crate::workbench::verdict::focus::Focus;
+use crate::workbench::world::World;
 
 /// Maximum nodes that are shown.
 const NODES_MAX: usize = 5;
@@ -23,19 +24,19 @@ pub(crate) struct States {
     pub(crate) title: String,
     /// The name and the state of each node that is shown. A valid test has none.
     pub(crate) lines: Vec<String>,
+    /// Number of nodes that are not shown.
+    hidden: usize,
     /// A sentence for each limit that a node has reached in the whole test.
     pub(crate) notes: Vec<String>,
 }
 
 impl States {
-    pub(crate) fn of(report: &Report<'_>) -> Self {
-        let Report { world, results, .. } = *report;
+    pub(crate) fn of(world: &World, results: &Results) -> Self {
         if !state::is_reported(world) {
             return Self::default();
         }
 
-        let focus = Focus::of(world, results).filter(|_| report.cut_short.is_none());
-        let focus = focus.map(|focus| focus.at_end_of_anomaly(world, results));
+        let focus = Focus::of(world, results).map(|focus| focus.at_end_of_anomaly(world, results));
         let mut states = BTreeMap::<usize, State>::new();
         let mut at_focus = None;
         let mut first_nodes = BTreeMap::new();
@@ -57,28 +58,50 @@ impl States {
         let notes =
             first_nodes.iter().map(|(omission, node)| format!("n{node}: {}", omission.note())).collect();
         match (focus, at_focus) {
-            (Some(focus), Some((at, states))) => Self { notes, ..Self::at(report, &focus, at, &states) },
+            (Some(focus), Some((at, states))) => {
+                Self { notes, ..Self::at(world, results, &focus, at, &states) }
+            }
             (Some(focus @ Focus { operation: None, at, .. }), None) => {
-                Self { notes, ..Self::at(report, &focus, at, &states) }
+                Self { notes, ..Self::at(world, results, &focus, at, &states) }
             }
             _ => Self { notes, ..Self::default() },
         }
     }
 
-    fn at(report: &Report<'_>, focus: &Focus, at: Instant, states: &BTreeMap<usize, State>) -> Self {
+    /// Returns a line for the nodes that are not shown, if there are any.
+    pub(crate) fn hidden_nodes(&self) -> Option<String> {
+        (self.hidden > 0).then(|| format!("… and {}", counted(self.hidden, "other node")))
+    }
+
+    /// Returns only the notes, for a test without a verdict.
+    pub(crate) fn only_notes(self) -> Self {
+        Self { notes: self.notes, ..Self::default() }
+    }
+
+    /// Returns the notes, the title and the lines, for an explanation without a report.
+    pub(crate) fn into_sentences(self) -> Vec<String> {
+        let title = (!self.lines.is_empty()).then(|| format!("{}:", self.title));
+        let hidden = self.hidden_nodes();
+        let lines = self.lines.into_iter().chain(hidden).map(|line| format!("  {line}"));
+        self.notes.into_iter().chain(title).chain(lines).collect()
+    }
+
+    fn at(
+        world: &World,
+        results: &Results,
+        focus: &Focus,
+        at: Instant,
+        states: &BTreeMap<usize, State>,
+    ) -> Self {
         let operation = focus.operation.map(|index| format!(", at the end of operation {index}"));
         let title = format!("state at {} s{}", seconds(at - Instant::START), operation.unwrap_or_default());
 
-        let nodes = shown_nodes(report, focus);
+        let nodes = shown_nodes(world, results, focus);
         let describe = |node: &usize| {
             format!("n{node} {}", states.get(node).unwrap_or(&State::default()).describe(VALUE_MAX))
         };
-        let mut lines: Vec<_> = nodes.iter().map(describe).collect();
-        let others = report.world.settings().nodes - nodes.len();
-        if others > 0 {
-            lines.push(format!("… and {}: see `logs --at`", counted(others, "other node")));
-        }
-        Self { title, lines, notes: Vec::new() }
+        let lines = nodes.iter().map(describe).collect();
+        Self { title, lines, hidden: world.settings().nodes - nodes.len(), notes: Vec::new() }
     }
 }
 
@@ -91,8 +114,7 @@ fn end_of_focus(focus: &Focus, at: Instant, event: EventKind<'_>) -> Option<Inst
 }
 
 /// Returns all nodes of a small cluster, or else those of the first error and its first cause.
-fn shown_nodes(report: &Report<'_>, focus: &Focus) -> Vec<usize> {
-    let Report { world, results, .. } = *report;
+fn shown_nodes(world: &World, results: &Results, focus: &Focus) -> Vec<usize> {
     if world.settings().nodes <= NODES_MAX {
         return world.settings().node_numbers().collect();
     }

@@ -1,12 +1,12 @@
 //! The place in a test that a reader needs first.
 
+use super::Results;
 use crate::time::Instant;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
-use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 
 /// The first error of a test that is not valid.
-pub(super) struct Focus {
+pub(crate) struct Focus {
     /// The wrong operation, as an index into the history. A crash, a protocol error or an exception has none.
     pub operation: Option<usize>,
     /// The node that failed, or that got the wrong operation.
@@ -15,7 +15,7 @@ pub(super) struct Focus {
 }
 
 impl Focus {
-    pub(super) fn of(world: &World, results: &Results) -> Option<Self> {
+    pub(crate) fn of(world: &World, results: &Results) -> Option<Self> {
         if results.verdict == Verdict::Valid {
             return None;
         }
@@ -35,7 +35,7 @@ impl Focus {
     }
 
     /// Moves to the operation that completes an anomaly of several operations. The earlier ones can be right.
-    pub(super) fn at_end_of_anomaly(self, world: &World, results: &Results) -> Self {
+    pub(crate) fn at_end_of_anomaly(self, world: &World, results: &Results) -> Self {
         let history = world.history();
         let witnesses = results.finding.first_witnesses(history);
         if !self.operation.is_some_and(|index| witnesses.contains(&index)) {
