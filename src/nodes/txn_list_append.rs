@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 
 use super::record::to_value;
-use super::txn::{MicroOp, is_read, read_txn};
+use super::txn::{Key, MicroOp, is_read, read_txn};
 use super::{only_from_peers, service_timeout, start_name};
 use crate::json::value::OwnedValue;
 use crate::kv::{Cas, Kv, Lin};
@@ -50,7 +50,7 @@ pub struct TxnListAppend {
     /// The timeout of a call to the service.
     timeout: Duration,
     kind: Kind,
-    lists: BTreeMap<OwnedValue, Vec<Option<OwnedValue>>>,
+    lists: BTreeMap<Key, Vec<Option<OwnedValue>>>,
     /// The first slot that is not applied to `lists`.
     next: u64,
     /// Slots of other nodes that are not applied to `lists`.
@@ -78,7 +78,7 @@ struct Transaction {
 }
 
 /// Keys and elements, in the order of the appends.
-type Appends = Vec<(OwnedValue, Option<OwnedValue>)>;
+type Appends = Vec<(Key, Option<OwnedValue>)>;
 
 /// The content of a slot: the `start_name` of the node that wrote it, and the appends.
 type Slot = (String, Appends);
@@ -268,7 +268,7 @@ impl TxnListAppend {
         }
     }
 
-    fn read(&self, key: &OwnedValue) -> Option<OwnedValue> {
+    fn read(&self, key: &Key) -> Option<OwnedValue> {
         let list = self.lists.get(key)?;
         match self.kind {
             Kind::Lists => Some(to_value(list)),
@@ -276,7 +276,7 @@ impl TxnListAppend {
         }
     }
 
-    fn write(&mut self, key: OwnedValue, element: Option<OwnedValue>) {
+    fn write(&mut self, key: Key, element: Option<OwnedValue>) {
         let list = self.lists.entry(key).or_default();
         if self.kind == Kind::Registers {
             list.clear();

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use super::feed::{self, Feed};
 use super::only_from_peers;
 use super::record::{DiskLog, read_record, to_json};
-use super::txn::{MicroOp, is_read, read_txn};
+use super::txn::{Key, MicroOp, is_read, read_txn};
 use crate::json::value::OwnedValue;
 use crate::node::{Context, Handler, Request};
 use crate::store::BadRecord;
@@ -24,12 +24,12 @@ use crate::wire::error::RpcError;
 /// The node: see the [module](self).
 #[derive(Debug, Default)]
 pub struct TxnRwRegister {
-    registers: BTreeMap<OwnedValue, Register>,
+    registers: BTreeMap<Key, Register>,
     clock: u64,
     /// The index of this node.
     own_index: usize,
     /// This node's last write of each key, if some node may lack it.
-    unsent: BTreeMap<OwnedValue, Write>,
+    unsent: BTreeMap<Key, Write>,
     log: DiskLog,
 }
 
@@ -49,7 +49,7 @@ struct Stamp {
 /// The clock of a write, and the value.
 type Write = (u64, Option<OwnedValue>);
 
-type Writes = Vec<(OwnedValue, Write)>;
+type Writes = Vec<(Key, Write)>;
 
 /// Writes with their origin: whether this node wrote them, the index of the node that wrote them, and the writes.
 type Record = (bool, usize, Writes);
@@ -62,15 +62,12 @@ impl Handler for TxnRwRegister {
 
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         match request.kind() {
-            "txn" => {
-                let mut ops = read_txn(request, "w")?;
-                self.run(&mut ops, cx);
-                cx.reply(request, "txn_ok").field("txn", &ops).send()
-            }
+            "txn" => self.handle_txn(request, cx),
             "writes" => {
                 only_from_peers(request, cx)?;
-                let writer = index_of(request.src(), cx);
-                self.write((false, writer, request.field("writes")?), cx);
+                let record = (false, index_of(request.src(), cx), request.field("writes")?);
+                self.log.persist(&record, cx);
+                self.apply(record);
                 cx.reply(request, "writes_ok").send()
             }
             kind => Err(RpcError::not_supported(kind)),
@@ -95,32 +92,46 @@ impl Handler for TxnRwRegister {
 }
 
 impl TxnRwRegister {
-    /// Applies a transaction and sets the values of its reads.
-    fn run(&mut self, ops: &mut [MicroOp], cx: &mut Context<'_, Self>) {
-        let mut written = BTreeMap::new();
+    fn handle_txn(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let mut ops = read_txn(request, "w")?;
+        self.run(&mut ops);
+        self.persist(&ops, cx);
+        let result = cx.reply(request, "txn_ok").field("txn", &ops).send();
+
+        for (_, key, value) in ops.into_iter().filter(|op| !is_read(op)) {
+            self.unsent.insert(key, (self.clock, value));
+        }
+        result
+    }
+
+    /// Applies a transaction and sets the values of its reads. Its stamp is larger than that of any register.
+    fn run(&mut self, ops: &mut [MicroOp]) {
+        if !ops.iter().all(is_read) {
+            self.clock += 1;
+        }
+        let stamp = Stamp { clock: self.clock, node: self.own_index };
+
         for op in ops {
             let is_read = is_read(op);
             let (_, key, value) = op;
-            if !is_read {
-                written.insert(key.clone(), value.clone());
-            } else if let Some(own_write) = written.get(key) {
-                value.clone_from(own_write);
-            } else {
-                *value = self.registers.get(key).and_then(|register| register.value.clone());
+            match self.registers.get_mut(key) {
+                register if is_read => *value = register.and_then(|register| register.value.clone()),
+                Some(register) => *register = Register { stamp, value: value.clone() },
+                None => drop(self.registers.insert(key.clone(), Register { stamp, value: value.clone() })),
             }
-        }
-
-        if !written.is_empty() {
-            let clock = self.clock + 1;
-            let writes = written.into_iter().map(|(key, value)| (key, (clock, value))).collect();
-            self.write((true, self.own_index, writes), cx);
         }
     }
 
-    /// Persists and applies writes.
-    fn write(&mut self, record: Record, cx: &mut Context<'_, Self>) {
-        self.log.persist(&record, cx);
-        self.apply(record);
+    /// Persists the last write of each key in the latest transaction, in the order of the keys.
+    fn persist(&mut self, ops: &[MicroOp], cx: &mut Context<'_, Self>) {
+        let last_first = ops.iter().rev().filter(|op| !is_read(op));
+        let mut writes: Vec<_> = last_first.map(|(_, key, value)| (key, (self.clock, value))).collect();
+        writes.sort_by_key(|&(key, _)| key);
+        writes.dedup_by_key(|&mut (key, _)| key);
+
+        if !writes.is_empty() {
+            self.log.persist(&(true, self.own_index, writes), cx);
+        }
     }
 
     /// Replaces the log by the current state.
