@@ -20,7 +20,7 @@ fn verdicts_rates_and_latencies_become_a_table() {
     let all = run(&[], &[]);
     let table = String::from_utf8_lossy(&all.stdout);
     assert_eq!(all.status.code(), Some(0), "{table}{}", String::from_utf8_lossy(&all.stderr));
-    assert_eq!(table.lines().count(), 2 + 11 + 12, "{table}");
+    assert_eq!(table.lines().count(), 2 + 18 + 12, "{table}");
     let figures = "true | 2 of 3 | 19 | 2.00 | 4.00 | 4.00 | 1.5 | 250 / 391 |";
     assert!(table.lines().skip(2).all(|row| row.ends_with(figures)), "{table}");
     assert!(table.contains("| echo, rate 50000, 50 clients |"), "{table}");
