@@ -21,7 +21,7 @@ fn handle_traffic(criterion: &mut Criterion) {
         for (name, has_templates) in [("templates", true), ("simd-json", false)] {
             group.bench_function(BenchmarkId::new(kind.name, name), |bencher| match kind.handler {
                 Handler::Exercises => measure(bencher, State::default, has_templates, &input),
-                Handler::Store | Handler::Leases => measure(bencher, Store::default, has_templates, &input),
+                Handler::Store => measure(bencher, Store::default, has_templates, &input),
                 Handler::Untagged => measure(bencher, || Untagged, has_templates, &input),
             });
         }

@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let options = Options { log_level: None, ..Options::default() };
     match kind.handler {
         Handler::Exercises => run_with(State::default(), State::config(), &options)?,
-        Handler::Store | Handler::Leases => run_with(Store::default(), State::config(), &options)?,
+        Handler::Store => run_with(Store::default(), State::config(), &options)?,
         Handler::Untagged => run_with(Untagged, State::config(), &options)?,
     }
     Ok(())

@@ -19,15 +19,13 @@ pub struct Kind {
     lines: Box<dyn Fn(usize) -> String>,
 }
 
-/// The handlers. With one handler for all kinds, the other libraries would have to read a larger struct.
+/// The handlers of this crate's node.
 #[derive(Clone, Copy)]
 pub enum Handler {
     /// [`State`](crate::state::State).
     Exercises,
     /// [`Store`](crate::store::Store).
     Store,
-    /// [`Store`](crate::store::Store), for its timers.
-    Leases,
     /// [`Untagged`](crate::store::Untagged).
     Untagged,
 }
@@ -61,7 +59,7 @@ impl Kind {
             },
             Self {
                 name: "timers-100000",
-                handler: Handler::Leases,
+                handler: Handler::Store,
                 requests: 2 * BURST,
                 lines: Box::new(timers),
             },

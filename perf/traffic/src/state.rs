@@ -47,7 +47,7 @@ impl State {
 
     /// Returns the response to a request that needs no call.
     #[inline(always)]
-    pub fn respond(&self, request: Request) -> Response<'_> {
+    pub fn respond<'a>(&'a self, request: Request<'a>) -> Response<'a> {
         black_box(&request);
         match request {
             Request::Init => Response::InitOk,

@@ -21,31 +21,25 @@ pub enum Request {
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
-#[cfg_attr(feature = "peers", serde(tag = "type"))]
 pub enum Response {
-    InitOk,
     StoreOk { result: u64 },
 }
 
-/// Defines a struct with the fields of a query after its own fields.
-#[macro_export]
-macro_rules! with_query {
-    ($(#[$attribute:meta])* $visibility:vis struct $name:ident$(<$lifetime:lifetime>)? { $($fields:tt)* }) => {
-        $crate::with_query! {
-            @[$(#[$attribute])* $visibility struct $name$(<$lifetime>)?] [$($fields)*]
-            limit after before ttl version owner shard epoch lease priority attempt deadline
-        }
-    };
-    (@[$($head:tt)*] [$($fields:tt)*] $($optional:ident)*) => {
-        $($head)* { $($fields)* $(pub $optional: Option<u64>,)* }
-    };
-}
-
-with_query! {
-    #[derive(Deserialize)]
-    pub struct Query {
-        pub key: u64,
-    }
+#[derive(Deserialize)]
+pub struct Query {
+    pub key: u64,
+    pub limit: Option<u64>,
+    pub after: Option<u64>,
+    pub before: Option<u64>,
+    pub ttl: Option<u64>,
+    pub version: Option<u64>,
+    pub owner: Option<u64>,
+    pub shard: Option<u64>,
+    pub epoch: Option<u64>,
+    pub lease: Option<u64>,
+    pub priority: Option<u64>,
+    pub attempt: Option<u64>,
+    pub deadline: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -92,16 +86,13 @@ pub enum AnyRequest {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[cfg_attr(feature = "peers", serde(tag = "type"))]
 pub enum FromClient {
-    Init,
     Read { key: u64 },
     Cas { key: u64, from: i64, to: i64 },
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[cfg_attr(feature = "peers", serde(tag = "type"))]
 pub enum FromLeader {
     AppendEntries {
         term: u64,
@@ -113,13 +104,11 @@ pub enum FromLeader {
 }
 
 impl AnyRequest {
-    pub fn respond(&self) -> Response {
-        let result = match black_box(self) {
-            Self::Client(FromClient::Init) => return Response::InitOk,
+    pub fn result(&self) -> u64 {
+        match black_box(self) {
             Self::Client(FromClient::Read { key } | FromClient::Cas { key, .. }) => *key,
             Self::Leader(FromLeader::AppendEntries { entries, .. }) => entries.len() as u64,
-        };
-        Response::StoreOk { result }
+        }
     }
 }
 
@@ -132,6 +121,7 @@ impl Handler for Untagged {
         request: &messenger::Request<'_>,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), RpcError> {
-        cx.reply_with(request, &request.parse::<AnyRequest>()?.respond())
+        let result = request.parse::<AnyRequest>()?.result();
+        cx.reply_with(request, &Response::StoreOk { result })
     }
 }

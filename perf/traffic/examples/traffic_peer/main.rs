@@ -1,146 +1,102 @@
 //! `traffic_peer LIBRARY KIND` runs the handler for a kind of traffic behind `serde_json`, `sonic-rs` or `simd-json`.
 //!
-//! The loop reads into one borrowed struct, which is faster than a tagged enum. It batches its writes, and has no timeouts
-//! and no metrics.
+//! It is written for speed: each kind has a flat struct with only its fields, messages are written from fixed pieces, and
+//! writes are batched. It has no timeouts and no metrics, and it ends at the first invalid line.
 
-mod exercises;
-mod store;
+mod bodies;
+mod libraries;
+mod node;
 
 use std::error::Error;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 
-use serde::{Deserialize, Serialize};
-use traffic::input::{Handler, Kind};
+use serde::Deserialize;
+
+use crate::bodies::Traffic;
+use crate::libraries::{Library, PADDING, SerdeJson, SimdJson, Sonic};
+use crate::node::{Client, Node};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Size of a read, and of the output that is written at once.
 const BATCH: usize = 64 * 1024;
 
-fn main() -> Result<()> {
-    let handler = Kind::named(&std::env::args().nth(2).unwrap_or_default())?.handler;
-    match std::env::args().nth(1).as_deref() {
-        Some("serde_json") => start(SerdeJson, handler),
-        Some("sonic-rs") => start(Sonic, handler),
-        Some("simd-json") => start(SimdJson(simd_json::Buffers::default()), handler),
-        _ => Err("invalid arguments: expected serde_json, sonic-rs or simd-json".into()),
-    }
-}
-
-fn start(library: impl Library, handler: Handler) -> Result<()> {
-    match handler {
-        Handler::Exercises => run(library, exercises::Exercises::default()),
-        Handler::Store => run(library, store::Store),
-        Handler::Leases => run(library, store::Leases::default()),
-        Handler::Untagged => run(library, store::Untagged),
-    }
-}
-
-fn run<L: Library>(mut library: L, mut node: impl Node) -> Result<()> {
-    let mut buffer = vec![0; BATCH];
-    let mut filled = 0;
-    let mut out = Vec::new();
-    let mut msg_id = 0;
-    loop {
-        if filled == buffer.len() {
-            buffer.resize(2 * filled, 0);
-        }
-        let count = io::stdin().read(&mut buffer[filled..])?;
-        if count == 0 {
-            return Ok(());
-        }
-        filled += count;
-        if memchr::memrchr(b'\n', &buffer[filled - count..filled]).is_none() {
-            continue;
-        }
-
-        let mut start = 0;
-        while let Some(length) = memchr::memchr(b'\n', &buffer[start..filled]) {
-            node.handle::<L>(library.read(&mut buffer[start..start + length])?, msg_id, &mut out)?;
-            out.push(b'\n');
-            msg_id += 1;
-            start += length + 1;
-            if out.len() >= BATCH {
-                flush(&mut out)?;
-            }
-        }
-        flush(&mut out)?;
-        buffer.copy_within(start..filled, 0);
-        filled -= start;
-    }
-}
-
-fn flush(out: &mut Vec<u8>) -> io::Result<()> {
-    io::stdout().write_all(out)?;
-    out.clear();
-    Ok(())
-}
-
-trait Node {
-    type Body<'a>: Deserialize<'a>;
-
-    /// Writes one message with this `msg_id`.
-    fn handle<L: Library>(
-        &mut self,
-        message: Envelope<'_, Self::Body<'_>>,
-        msg_id: u64,
-        out: &mut Vec<u8>,
-    ) -> Result<()>;
-}
-
-trait Library {
-    fn read<'a, T: Deserialize<'a>>(&mut self, line: &'a mut [u8]) -> Result<T>;
-    fn write(message: &impl Serialize, out: &mut Vec<u8>) -> Result<()>;
-}
-
-struct SerdeJson;
-
-impl Library for SerdeJson {
-    fn read<'a, T: Deserialize<'a>>(&mut self, line: &'a mut [u8]) -> Result<T> {
-        // `from_slice` checks the UTF-8 of each string separately, which is slower.
-        Ok(serde_json::from_str(str::from_utf8(line)?)?)
-    }
-
-    fn write(message: &impl Serialize, out: &mut Vec<u8>) -> Result<()> {
-        Ok(serde_json::to_writer(out, message)?)
-    }
-}
-
-struct Sonic;
-
-impl Library for Sonic {
-    fn read<'a, T: Deserialize<'a>>(&mut self, line: &'a mut [u8]) -> Result<T> {
-        Ok(sonic_rs::from_slice(line)?)
-    }
-
-    fn write(message: &impl Serialize, out: &mut Vec<u8>) -> Result<()> {
-        Ok(sonic_rs::to_writer(out, message)?)
-    }
-}
-
-struct SimdJson(simd_json::Buffers);
-
-impl Library for SimdJson {
-    fn read<'a, T: Deserialize<'a>>(&mut self, line: &'a mut [u8]) -> Result<T> {
-        Ok(simd_json::serde::from_slice_with_buffers(line, &mut self.0)?)
-    }
-
-    fn write(message: &impl Serialize, out: &mut Vec<u8>) -> Result<()> {
-        Ok(simd_json::to_writer(out, message)?)
-    }
-}
-
-#[derive(Deserialize, Serialize)]
+#[derive(Deserialize)]
 struct Envelope<'a, B> {
     src: &'a str,
     dest: &'a str,
     body: B,
 }
 
-#[derive(Serialize)]
-struct Reply<R> {
-    #[serde(flatten)]
-    response: R,
-    in_reply_to: u64,
-    msg_id: u64,
+fn main() -> Result<()> {
+    let kind = std::env::args().nth(2).unwrap_or_default();
+    match std::env::args().nth(1).as_deref() {
+        Some("serde_json") => start::<SerdeJson>(&kind),
+        Some("sonic-rs") => start::<Sonic>(&kind),
+        Some("simd-json") => start::<SimdJson>(&kind),
+        _ => Err("invalid arguments: expected serde_json, sonic-rs or simd-json".into()),
+    }
+}
+
+fn start<L: Library>(kind: &str) -> Result<()> {
+    match kind.split_once('-').map_or(kind, |(first_word, _)| first_word) {
+        "echo" => run::<L, bodies::Echo<'_>>(),
+        "cas" => run::<L, bodies::Cas<'_>>(),
+        "txn" => run::<L, bodies::Txn<'_>>(),
+        "poll" | "commit" => run::<L, bodies::Kafka<'_>>(),
+        "heartbeat" | "append" => run::<L, bodies::Append<'_>>(),
+        "gossip" => run::<L, bodies::Gossip<'_>>(),
+        "topology" => run::<L, bodies::Topology<'_>>(),
+        "record" => run::<L, bodies::Record<'_>>(),
+        "read" => run::<L, bodies::Read<'_>>(),
+        "call" | "calls" => run::<L, bodies::Call<'_>>(),
+        "mixed" => run::<L, bodies::Mixed<'_>>(),
+        "fields" | "optional" => run::<L, bodies::Fields<'_>>(),
+        "rows" => run::<L, bodies::Rows<'_>>(),
+        "untagged" => run::<L, bodies::ClientOrLeader<'_>>(),
+        "timers" => run::<L, bodies::Lease<'_>>(),
+        _ => Err(format!("unknown kind: found {kind}, expected one that traffic_input prints").into()),
+    }
+}
+
+fn run<L: Library, T: Traffic>() -> Result<()> {
+    let mut node = init::<L>()?;
+    let mut library = L::default();
+    let mut buffer = vec![0; BATCH + PADDING];
+    let mut filled = 0;
+    loop {
+        node.flush()?;
+        if filled + PADDING == buffer.len() {
+            buffer.resize(2 * filled + PADDING, 0);
+        }
+        let room = filled..buffer.len() - PADDING;
+        let count = io::stdin().read(&mut buffer[room])?;
+        if count == 0 {
+            return Ok(());
+        }
+
+        let newline = memchr::memrchr(b'\n', &buffer[filled..filled + count]).map(|at| filled + at);
+        filled += count;
+        if let Some(newline) = newline {
+            library.handle_lines::<T>(&mut buffer, newline + 1, &mut node)?;
+            buffer.copy_within(newline + 1..filled, 0);
+            filled -= newline + 1;
+        }
+    }
+}
+
+/// Responds to the first line. So the structs of the other lines can require their fields.
+fn init<L: Library>() -> Result<Node<L>> {
+    #[derive(Deserialize)]
+    struct Init {
+        msg_id: u64,
+    }
+
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    let Envelope { src, dest, body: Init { msg_id } } = serde_json::from_str(&line)?;
+
+    let mut node = Node::default();
+    node.respond(Client { id: src, node: dest, msg_id }, traffic::messages::Request::Init)?;
+    Ok(node)
 }
