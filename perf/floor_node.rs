@@ -10,13 +10,13 @@ use memchr::{memchr, memmem, memrchr};
 
 fn main() -> io::Result<()> {
     let (mut next_msg_id, mut digits) = (0_u64, itoa::Buffer::new());
-    batch::run(|line, out| {
+    let mut respond = |line: &[u8], out: &mut Vec<u8>| {
         if next_msg_id == 0 {
             assert!(memmem::find(line, br#""init""#).is_some(), "the first message is init");
             out.extend_from_slice(br#"{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}"#);
             out.push(b'\n');
             next_msg_id = 1;
-            return Ok(());
+            return;
         }
         // {"id":1,"src":"c1","dest":"n0","body":{"echo":"…","type":"echo","msg_id":1}}
         let comma = memchr(b',', &line[6..]).expect("a comma after the id") + 6;
@@ -38,6 +38,13 @@ fn main() -> io::Result<()> {
             out.extend_from_slice(piece);
         }
         next_msg_id += 1;
+    };
+
+    batch::run(|mut lines, out| {
+        while let Some(newline) = memchr(b'\n', lines) {
+            respond(&lines[..newline], out);
+            lines = &lines[newline + 1..];
+        }
         Ok(())
     })
 }

@@ -1,43 +1,24 @@
 //! An echo node with `sonic-rs`, borrowed structs, lazy values and batched writes. It checks nothing else.
 
 mod batch;
+mod echo;
 
 use std::io;
 
-use serde::Deserialize;
-use sonic_rs::LazyValue;
-
-#[derive(Deserialize)]
-struct Envelope<'a> {
-    src: &'a str,
-    dest: &'a str,
-    #[serde(borrow)]
-    body: Body<'a>,
-}
-
-#[derive(Deserialize)]
-struct Body<'a> {
-    #[serde(rename = "type")]
-    kind: &'a str,
-    msg_id: u64,
-    #[serde(borrow)]
-    echo: Option<LazyValue<'a>>,
-}
+use serde::Deserialize as _;
+use sonic_rs::{Deserializer, LazyValue};
 
 fn main() -> io::Result<()> {
-    let (mut next_msg_id, mut digits) = (0_u64, itoa::Buffer::new());
-    batch::run(|line, out| {
-        let Envelope { src, dest, body } = sonic_rs::from_slice(line).map_err(io::Error::other)?;
-        let Body { kind, msg_id, echo } = body;
-        let mut write =
-            |pieces: &[&str]| pieces.iter().for_each(|piece| out.extend_from_slice(piece.as_bytes()));
-        write(&[r#"{"src":""#, dest, r#"","dest":""#, src, r#"","body":{"type":""#, kind, r#"_ok","#]);
-        if let Some(echo) = &echo {
-            write(&[r#""echo":"#, echo.as_raw_str(), ","]);
+    let mut next_msg_id = 0;
+    batch::run(|lines, out| {
+        let text = simdutf8::basic::from_utf8(lines).map_err(io::Error::other)?;
+        // Its stream of values ends with an error, so the lines are counted.
+        let mut deserializer = Deserializer::from_str(text);
+        for _ in 0..memchr::memchr_iter(b'\n', lines).count() {
+            let request = echo::Request::deserialize(&mut deserializer).map_err(io::Error::other)?;
+            request.respond(LazyValue::as_raw_str, next_msg_id, out);
+            next_msg_id += 1;
         }
-        write(&[r#""in_reply_to":"#, digits.format(msg_id), r#","msg_id":"#]);
-        write(&[digits.format(next_msg_id), "}}\n"]);
-        next_msg_id += 1;
         Ok(())
     })
 }
