@@ -7,7 +7,7 @@
 //! | file | contents |
 //! | --- | --- |
 //! | `handler`, `context`, `request` | the interface of a handler |
-//! | `bytes` | turns on bytes in memory, for benchmarks |
+//! | `bytes` | input and output in memory, for benchmarks |
 //! | `at_init` | a handler that is created when the node has its id |
 //! | `dispatch`, `admission` | from an input to the code that handles it |
 //! | `failures`, `boxed_error` | bad lines and failed handlers |
@@ -188,6 +188,37 @@ impl<H: Handler> Node<H> {
         self.turn(now, out, |reader, handler, cx| {
             cx.out.len() < HIGH_WATER && reader.read(lines, &mut take_line(handler, cx) as TakeLine<'_>)
         })
+    }
+
+    /// Handles input as the reactor handles stdin, and returns the output.
+    ///
+    /// Each line ends with a newline: an incomplete line waits for the next call. Timers that are due at `now` fire. Persisted
+    /// records are discarded, as without a data folder. A line of more than 64 MiB is logged and skipped.
+    ///
+    /// ```
+    /// use messenger::node::Node;
+    /// use messenger::{Config, Instant, handler_fn};
+    ///
+    /// let ping = handler_fn(|request, cx| cx.reply(request, "pong").send());
+    /// let mut node = Node::new(ping, Config::default());
+    /// let input = r#"{"src":"c1","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1"]}}
+    /// {"src":"c1","dest":"n1","body":{"type":"ping","msg_id":2}}
+    /// "#;
+    /// let output = node.handle_bytes(Instant::START, input.as_bytes());
+    /// assert!(String::from_utf8_lossy(output).contains(r#""type":"pong","in_reply_to":2"#));
+    /// ```
+    pub fn handle_bytes(&mut self, now: Instant, input: &[u8]) -> &[u8] {
+        let mut buffers = self.buffers.take().unwrap_or_else(|| Box::new(Buffers::new()));
+        buffers.feed(input, |lines, out| {
+            let has_handled_all = self.handle_lines(now, lines, out);
+            self.handle_timeout(now, out);
+            while self.poll_persist().is_some() {
+                self.handle_durable(out);
+            }
+            self.handle_written(now);
+            has_handled_all
+        });
+        &self.buffers.insert(buffers).output
     }
 
     /// Handles one line. If the line is not a message, logs its number and the error, and counts it.
