@@ -161,7 +161,7 @@ pub mod workbench;
 
 pub use crate::json::value::{OwnedValue, Value};
 pub use crate::node::{
-    Answer, AtInit, CallError, Cluster, Config, Context, Handle, Handler, HandlerFn, Remote, Request,
+    Answer, AtInit, CallError, Cluster, Config, Context, Handle, Handler, HandlerFn, Remote, Request, Task,
     at_init, handler_fn,
 };
 #[cfg(unix)]
@@ -204,8 +204,8 @@ pub mod internals {
 /// Runs a node on stdin and stdout until stdin ends, stdout is closed, or a signal arrives.
 ///
 /// Unless the program has a logger for the `log` crate, this installs a logger that writes to stderr from level `info` up.
-/// It also installs a panic hook that logs each panic in one line. To turn these off, use [`run_with`] with
-/// [`Options::log_level`] and [`Options::log_panics`].
+/// It also installs a panic hook that logs each panic in one line, and its backtrace with `RUST_BACKTRACE=1`. To turn
+/// these off, use [`run_with`] with [`Options::log_level`] and [`Options::log_panics`].
 ///
 /// # Errors
 /// If stdin cannot be read or stdout cannot be written. A closed stdout is no error.
@@ -254,5 +254,6 @@ pub fn run_with<H: Handler>(handler: H, config: Config, options: &Options) -> st
     if options.log_panics {
         reactor::log_panics();
     }
-    reactor::run(&mut node::Node::new(handler, config), options)
+    // If `main` returns the error, Rust prints it inside `Custom { .. }`.
+    reactor::run(&mut node::Node::new(handler, config), options).inspect_err(|error| log::error!("{error}"))
 }
