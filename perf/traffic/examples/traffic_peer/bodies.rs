@@ -1,5 +1,7 @@
 //! One flat struct for each kind of traffic. A tagged enum or `flatten` would be slower, because serde buffers their fields.
 
+#![allow(clippy::struct_field_names, reason = "the names are those in the messages")]
+
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hint::black_box;
