@@ -20,6 +20,7 @@ const LOADS_MAX: usize = 32;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES, args_override_self = true)]
+#[expect(clippy::struct_excessive_bools, reason = "each one is a flag")]
 pub(crate) struct BenchArgs {
     /// Node to measure: a file, or a program on PATH [default: this program's own node]
     #[arg(long, value_name = "FILE", value_parser = program_parser())]
@@ -51,6 +52,9 @@ pub(crate) struct BenchArgs {
     /// Time after which the response to the oldest pending request is missing
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = positive_seconds)]
     timeout: Duration,
+    /// Profile each node with Linux perf, and draw its flamegraph
+    #[arg(long)]
+    pub(super) flamegraph: bool,
     /// Show what the node writes to stderr
     #[arg(long)]
     pub(super) log_stderr: bool,
@@ -72,6 +76,7 @@ Examples:
   messenger bench -w broadcast --bin ./node.py
   messenger bench --bin ./node --against 'python3 node.py' --flood
   messenger bench --bin ./node --rate 1000,10000 --json
+  messenger bench --bin ./node --flood --flamegraph
 
 Exit status: 0 with figures, 1 after a wrong or missing response, 254 for invalid arguments, 255 for other errors.";
 
@@ -85,6 +90,12 @@ impl BenchArgs {
     pub(super) fn settings(&self) -> io::Result<Settings> {
         if self.size.is_some() && self.workload != Mix::Echo {
             return Err(invalid("--size: only the workload echo supports it"));
+        }
+        if self.flamegraph && !cfg!(target_os = "linux") {
+            return Err(invalid(
+                "--flamegraph: only Linux supports it; on this system, attach a profiler to the node's process, \
+                 such as Instruments on macOS",
+            ));
         }
         let others = self.against.len();
         if others > AGAINST_MAX {

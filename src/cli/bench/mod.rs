@@ -29,6 +29,12 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let folder = create_folder(&args.store, workload)?;
     let candidates = candidates(args, own, &settings, &folder)?;
     let total_time = candidates.iter().map(|_| settings.time_limit).sum();
+    if args.flamegraph {
+        for note in candidates.iter().filter_map(|candidate| bench::missing_symbols(&candidate.program.path))
+        {
+            print_note(&note);
+        }
+    }
 
     let interrupts = Interrupts::new()?;
     let outcome = interrupts.suspend(|| bench::run(&candidates, &settings, &Progress::new(total_time)?))?;
@@ -36,7 +42,7 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let report = Report { settings: &settings, outcome };
     report.write(&folder)?;
     publish(&args.store, workload, &folder);
-    print_report(&report, &folder.join("index.html"), args.json)?;
+    print_report(&report, &folder, args.json)?;
     Ok(verdict_status(report.verdict()).into())
 }
 
@@ -55,6 +61,8 @@ fn candidates(
         shows_stderr: args.log_stderr,
     };
 
+    let flamegraph = |file: &str| args.flamegraph.then(|| folder.join(file));
+
     let workload = settings.mix.workload().name();
     let mut first = match &args.bin {
         Some(path) => CommandLine { path: path.clone(), args: Vec::new() },
@@ -66,19 +74,28 @@ fn candidates(
         None => format!("{}'s own node", program_name()),
     };
 
-    let mut candidates = vec![Candidate { name, program: program(first, "node-logs") }];
+    let mut candidates = vec![Candidate {
+        name,
+        program: program(first, "node-logs"),
+        flamegraph: flamegraph("flamegraph.svg"),
+    }];
     for (number, other) in (1..).zip(&args.against) {
         candidates.push(Candidate {
             name: quoted_command(&other.path, &other.args),
             program: program(other.clone(), &format!("node-logs/against-{number}")),
+            flamegraph: flamegraph(&format!("flamegraph-against-{number}.svg")),
         });
     }
     Ok(candidates)
 }
 
-fn print_report(report: &Report<'_>, page: &Path, as_json: bool) -> io::Result<()> {
+fn print_report(report: &Report<'_>, folder: &Path, as_json: bool) -> io::Result<()> {
+    let page = folder.join("index.html");
     if !as_json {
         let mut text: Text = report.text().lines().collect();
+        for file in report.flamegraphs() {
+            text.push(format_args!("flamegraph: {}", folder.join(file).display()));
+        }
         text.push(format_args!("report: {}", page.display()));
         return print_styled(&text);
     }

@@ -31,6 +31,10 @@ impl Observer for Progress {
         self.bar.set_message(format!("{load}: {}", printable(&candidate.name)));
     }
 
+    fn on_flamegraph(&self, candidate: &Candidate) {
+        self.bar.set_message(format!("drawing the flamegraph: {}", printable(&candidate.name)));
+    }
+
     fn on_tick(&self) -> io::Result<()> {
         if let Some(signal) = self.signals.borrow_mut().pending().next() {
             return Err(io::Error::other(interrupted(signal)));

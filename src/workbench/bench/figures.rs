@@ -3,6 +3,7 @@
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
+use super::flamegraph::Flamegraph;
 use super::measurement::{Measurement, Round};
 use super::settings::Load;
 
@@ -12,7 +13,9 @@ pub(crate) struct ProgramFigures {
     /// The messages per second of one core: one divided by the lowest CPU time per message of a load.
     pub capacity_per_second: Option<f64>,
     pub peak_memory_bytes: Option<u64>,
+    pub stderr_lines_per_request: f64,
     pub loads: Vec<LoadFigures>,
+    pub flamegraph: Option<Flamegraph>,
 }
 
 #[derive(Serialize)]
@@ -52,14 +55,19 @@ pub(crate) struct Percentiles {
 }
 
 impl ProgramFigures {
+    #[expect(clippy::cast_precision_loss, reason = "counts are below 2^53")]
     pub(super) fn new(program: &str, measurements: &[Measurement]) -> Self {
         let loads: Vec<_> = measurements.iter().map(LoadFigures::new).collect();
         let cpu_us = loads.iter().filter_map(|load| load.cpu_us_per_message).map(|cpu| cpu.median);
+        let responses: u64 = loads.iter().map(|load| load.responses).sum();
+        let stderr_lines: u64 = measurements.iter().map(|measurement| measurement.stderr_lines).sum();
         Self {
             program: program.to_owned(),
             capacity_per_second: cpu_us.filter(|&us| us > 0.0).min_by(f64::total_cmp).map(|us| 1e6 / us),
             peak_memory_bytes: measurements.iter().filter_map(|measurement| measurement.peak_bytes).max(),
+            stderr_lines_per_request: stderr_lines as f64 / responses as f64,
             loads,
+            flamegraph: None,
         }
     }
 }

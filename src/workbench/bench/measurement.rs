@@ -23,6 +23,8 @@ pub(super) struct Measurement {
     pub unfinished: u64,
     /// Requests that the driver sent late, although the node had room for them.
     pub late: u64,
+    /// Lines that the node wrote to stderr.
+    pub stderr_lines: u64,
     /// If a flood is sent in bursts: the responses per second that the driver can handle without them.
     pub rate_without_bursts: Option<f64>,
     pub peak_bytes: Option<u64>,
@@ -46,6 +48,7 @@ impl Measurement {
             errors: 0,
             unfinished: 0,
             late: 0,
+            stderr_lines: 0,
             rate_without_bursts: None,
             peak_bytes: None,
             latency_nanos: Histogram::new_with_max(LATENCY_NANOS_MAX, 3).expect("the bounds are valid"),

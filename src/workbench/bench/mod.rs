@@ -9,6 +9,7 @@ mod burst;
 mod clients;
 mod error;
 mod figures;
+mod flamegraph;
 mod measurement;
 mod network;
 mod pacer;
@@ -22,6 +23,7 @@ mod settings;
 mod traffic;
 mod usage;
 
+pub(crate) use self::flamegraph::missing_symbols;
 pub(crate) use self::report::Report;
 pub(crate) use self::rounds::run;
 pub(crate) use self::settings::{Candidate, Load, Observer, Settings};

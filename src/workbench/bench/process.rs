@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::error::{Error, NodeError};
 use super::usage::Usage;
+use crate::assertions::WORKBENCH;
 use crate::wire::envelope::Envelope;
 use crate::wire::lines::{LineBuffer, READ_SIZE};
 use crate::wire::reader::{Read, Reader};
@@ -34,6 +35,7 @@ pub(super) struct Process<'a> {
     /// `None` after the node has closed it.
     stderr: Option<ChildStderr>,
     stderr_buffer: Vec<u8>,
+    stderr_lines: u64,
     log: &'a mut Stderr,
     lines: LineBuffer,
     /// Bytes on stdout after the last newline.
@@ -41,13 +43,17 @@ pub(super) struct Process<'a> {
     reader: Reader,
 }
 
-impl<'a> Process<'a> {
-    pub(super) fn start(program: &Program, log: &'a mut Stderr) -> io::Result<Self> {
-        let mut command = program.command(0)?;
-        // With this variable, nodes of this crate wait for the disk, unlike the nodes that they are compared with.
-        command.env_remove("MESSENGER_DATA");
-        let mut running = program.spawn_command(command)?;
+/// Starts a node as it runs outside a test.
+pub(super) fn spawn(program: &Program) -> io::Result<Running> {
+    let mut command = program.command(0)?;
+    // With these variables, nodes of this crate wait for the disk, and write the lines of `state!` and `agree!`.
+    command.env_remove("MESSENGER_DATA").env_remove(WORKBENCH);
+    program.spawn_command(command)
+}
 
+impl<'a> Process<'a> {
+    /// Connects to the pipes of a process from [`spawn`].
+    pub(super) fn new(mut running: Running, log: &'a mut Stderr) -> io::Result<Self> {
         let (stdin, stdout, stderr) = running.pipes().expect("the process was started with pipes");
         configure(&stdin)?;
         configure(&stdout)?;
@@ -60,6 +66,7 @@ impl<'a> Process<'a> {
             stdout,
             stderr: Some(stderr),
             stderr_buffer: vec![0; READ_SIZE],
+            stderr_lines: 0,
             log,
             lines: LineBuffer::new(LINE_MAX),
             partial_line_bytes: 0,
@@ -76,6 +83,14 @@ impl<'a> Process<'a> {
     /// The usage of the processes that [`usage`](Self::usage) has found. A search of all processes would delay a load.
     pub(super) fn known_usage(&self) -> Option<Usage> {
         Usage::of_processes(self.pids.iter().copied())
+    }
+
+    /// Reads what is in the pipe of stderr. Returns the number of lines that the node has written to it.
+    pub(super) fn stderr_lines(&mut self) -> io::Result<u64> {
+        for _ in 0..PIPE_BYTES / READ_SIZE {
+            self.read_stderr()?;
+        }
+        Ok(self.stderr_lines)
     }
 
     /// Writes as many bytes as the pipe has room for. Returns their number.
@@ -172,7 +187,7 @@ impl<'a> Process<'a> {
         let Some(stderr) = &mut self.stderr else { return Ok(()) };
         match stderr.read(&mut self.stderr_buffer) {
             Ok(0) => self.stderr = None,
-            Ok(count) => self.log.append(&self.stderr_buffer[..count], |_| {})?,
+            Ok(count) => self.log.append(&self.stderr_buffer[..count], |_| self.stderr_lines += 1)?,
             Err(error) if is_transient(&error) => {}
             Err(error) => return Err(error),
         }
@@ -183,9 +198,7 @@ impl<'a> Process<'a> {
 impl Drop for Process<'_> {
     /// Reads the rest of stderr, which can explain a failure.
     fn drop(&mut self) {
-        for _ in 0..PIPE_BYTES / READ_SIZE {
-            let _ = self.read_stderr();
-        }
+        let _ = self.stderr_lines();
     }
 }
 

@@ -5,8 +5,9 @@ use std::{fs, io};
 
 use super::error::{Error, Failure, NodeError};
 use super::figures::ProgramFigures;
+use super::flamegraph::Profiler;
 use super::measurement::Measurement;
-use super::process::Process;
+use super::process::{self, Process};
 use super::session::Session;
 use super::settings::{Candidate, Load, Observer, Settings};
 use crate::workbench::driver::stderr::Stderr;
@@ -24,7 +25,7 @@ const RATE_FRACTIONS: [f64; 5] = [0.1, 0.25, 0.5, 0.75, 0.9];
 /// Measures the candidates in turns. Returns the figures of all, or the first failure of a node.
 ///
 /// # Errors
-/// If a program cannot be started, its log cannot be written, or the observer ends the benchmark.
+/// If a program cannot be started or profiled, its log cannot be written, or the observer ends the benchmark.
 pub(crate) fn run(
     candidates: &[Candidate],
     settings: &Settings,
@@ -45,7 +46,7 @@ pub(crate) fn run(
         // If the speed of the machine drifts, a fixed order would favour one program.
         order.reverse();
     }
-    Ok(Ok(runners.iter().map(Runner::figures).collect()))
+    runners.iter_mut().map(Runner::finish).collect::<io::Result<_>>().map(Ok)
 }
 
 /// Measures one candidate.
@@ -54,6 +55,7 @@ struct Runner<'a> {
     settings: &'a Settings,
     observer: &'a dyn Observer,
     log: Stderr,
+    profiler: Option<Profiler<'a>>,
     /// One for each stage that has started.
     measurements: Vec<Measurement>,
 }
@@ -63,14 +65,17 @@ impl<'a> Runner<'a> {
         let logs = &candidate.program.logs;
         fs::create_dir_all(logs).map_err(with_path(logs))?;
         let log = Stderr::with_limit(&candidate.program, 0, LOG_MAX)?;
-        Ok(Self { candidate, settings, observer, log, measurements: Vec::new() })
+        let start_profiler = |picture| Profiler::start(candidate, picture, settings.time_limit, observer);
+        let profiler = candidate.flamegraph.as_deref().map(start_profiler).transpose()?;
+        Ok(Self { candidate, settings, observer, log, profiler, measurements: Vec::new() })
     }
 
     /// Runs all stages once. If a stage takes too long, the later ones are shorter.
     fn take_turn(&mut self) -> Result<(), Error> {
         let Self { candidate, settings, observer, .. } = *self;
         let stages = stages(settings);
-        let mut session = start_session(candidate, settings, observer, &mut self.log)?;
+        let mut session =
+            start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.log)?;
         let mut time_left = settings.time_limit / settings.rounds;
         let end_of_turn = Instant::now() + time_left;
 
@@ -87,9 +92,13 @@ impl<'a> Runner<'a> {
             loop {
                 if session.is_exhausted() {
                     drop(session);
-                    session = start_session(candidate, settings, observer, &mut self.log)?;
+                    session =
+                        start_session(candidate, settings, observer, self.profiler.as_ref(), &mut self.log)?;
                 }
-                session.measure(duration, measurement)?;
+                match &mut self.profiler {
+                    Some(profiler) => profiler.record(|| session.measure(duration, measurement))?,
+                    None => session.measure(duration, measurement)?,
+                }
 
                 duration = time_until(end_of_stage);
                 if duration.is_zero() || !session.is_exhausted() {
@@ -103,8 +112,14 @@ impl<'a> Runner<'a> {
         session.idle(LINGER_TIME)
     }
 
-    fn figures(&self) -> ProgramFigures {
-        ProgramFigures::new(&self.candidate.name, &self.measurements)
+    /// Returns the figures, and draws the flamegraph of a profiled program.
+    fn finish(&mut self) -> io::Result<ProgramFigures> {
+        let mut figures = ProgramFigures::new(&self.candidate.name, &self.measurements);
+        if let Some(profiler) = self.profiler.take() {
+            self.observer.on_flamegraph(self.candidate);
+            figures.flamegraph = Some(profiler.finish()?);
+        }
+        Ok(figures)
     }
 
     fn failure(&mut self, error: NodeError) -> Failure {
@@ -162,11 +177,12 @@ fn start_session<'a>(
     candidate: &Candidate,
     settings: &Settings,
     observer: &'a dyn Observer,
+    profiler: Option<&Profiler<'_>>,
     log: &'a mut Stderr,
 ) -> Result<Session<'a>, Error> {
     remove_data(candidate);
-    let process = Process::start(&candidate.program, log)?;
-    Session::start(process, settings, observer)
+    let running = profiler.map_or_else(|| process::spawn(&candidate.program), Profiler::spawn)?;
+    Session::start(Process::new(running, log)?, settings, observer)
 }
 
 fn remove_data(candidate: &Candidate) {

@@ -86,6 +86,7 @@ impl<'a> Session<'a> {
 
     /// Sends the measurement's load for `duration`, or until the session is exhausted.
     pub(super) fn measure(&mut self, duration: Duration, measurement: &mut Measurement) -> Result<(), Error> {
+        let lines_before = self.process.stderr_lines()?;
         let usage_before = self.process.usage();
         if measurement.load == Load::Flood && self.allows_bursts {
             self.run_flood(duration, measurement)?;
@@ -100,7 +101,7 @@ impl<'a> Session<'a> {
             *measurement.current.node_cpu.get_or_insert_default() += after.cpu.saturating_sub(before.cpu);
             measurement.peak_bytes = measurement.peak_bytes.max(Some(after.peak_bytes));
         }
-
+        measurement.stderr_lines += self.process.stderr_lines()? - lines_before;
         Ok(())
     }
 
@@ -395,6 +396,7 @@ mod tests {
 
     use super::*;
     use crate::workbench::bench::pacer::WINDOW_MAX;
+    use crate::workbench::bench::process::spawn;
     use crate::workbench::bench::settings::Candidate;
     use crate::workbench::bench::traffic::Mix;
     use crate::workbench::driver::stderr::Stderr;
@@ -413,6 +415,8 @@ mod tests {
 
     impl Observer for NoObserver {
         fn on_load(&self, _: &Candidate, _: Load) {}
+
+        fn on_flamegraph(&self, _: &Candidate) {}
 
         fn on_tick(&self) -> io::Result<()> {
             Ok(())
@@ -442,8 +446,8 @@ mod tests {
         };
 
         let mut log = Stderr::with_limit(&program, 0, 1000).unwrap();
-        let mut session =
-            Session::start(Process::start(&program, &mut log).unwrap(), &settings, &NoObserver).unwrap();
+        let process = Process::new(spawn(&program).unwrap(), &mut log).unwrap();
+        let mut session = Session::start(process, &settings, &NoObserver).unwrap();
         session.requests_left = REQUESTS;
         let mut measurement = Measurement::new(Load::Flood);
         let mut run = || {

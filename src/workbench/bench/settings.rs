@@ -1,5 +1,6 @@
 //! The inputs of a benchmark.
 
+use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -27,6 +28,8 @@ pub(crate) struct Settings {
 pub(crate) struct Candidate {
     pub name: String,
     pub program: Program,
+    /// The file for its flamegraph, if it is profiled.
+    pub flamegraph: Option<PathBuf>,
 }
 
 /// The rule for when requests are sent.
@@ -64,6 +67,9 @@ impl fmt::Display for Load {
 pub(crate) trait Observer {
     /// Called at the start of each load.
     fn on_load(&self, candidate: &Candidate, load: Load);
+
+    /// Called after all loads, before a flamegraph is drawn.
+    fn on_flamegraph(&self, candidate: &Candidate);
 
     /// Called several times a second. An error ends the benchmark.
     fn on_tick(&self) -> io::Result<()>;

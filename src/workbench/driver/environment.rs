@@ -6,7 +6,6 @@ use std::process::Command;
 use std::{env, fs, io};
 
 use super::program::Program;
-use crate::assertions::WORKBENCH;
 
 /// A note for a test whose program takes random numbers from the processor.
 pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: the program uses std::random_device, RDRAND or RDSEED, whose numbers \
@@ -38,7 +37,6 @@ impl Environment {
     /// Creates the data folder of a node, and the command that starts the node.
     pub(super) fn command(&self, node: usize) -> io::Result<Command> {
         let mut command = self.program.command(node)?;
-        command.env(WORKBENCH, "1");
 
         // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short
         // test, the second compiler takes more time than it saves.

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 
 use super::running::Running;
 use super::start_error;
+use crate::assertions::WORKBENCH;
 
 /// How nodes are started.
 #[derive(Clone, Debug)]
@@ -41,7 +42,7 @@ impl Program {
         let data = self.data_folder(node)?;
         let mut command = Command::new(&self.path);
         command.args(self.args.iter().map(|arg| with_data_folder(arg, &data)));
-        command.env("MESSENGER_DATA", &data);
+        command.env("MESSENGER_DATA", &data).env(WORKBENCH, "1");
         Ok(command)
     }
 

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use crate::assertions::WORKBENCH;
+/// The environment variable by which the children of a process are found, even if they leave its group.
+const MARK: &str = "MESSENGER_PROCESS_MARK";
 
 /// How often the exit status is polled, and the pause after each poll.
 const EXIT_POLLS: u32 = 20;
@@ -20,7 +21,7 @@ const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
 /// A process. Dropping it kills the process and its children.
 pub(crate) struct Running {
     child: Child,
-    /// The value of [`WORKBENCH`] in the environment of the process and its children.
+    /// The value of [`MARK`] in the environment of the process and its children.
     mark: String,
 }
 
@@ -31,7 +32,7 @@ impl Running {
         let mark = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
 
         // A separate process group, which Ctrl-C in the terminal does not reach.
-        let child = command.process_group(0).env(WORKBENCH, &mark).spawn()?;
+        let child = command.process_group(0).env(MARK, &mark).spawn()?;
         Ok(Self { child, mark })
     }
 
@@ -48,6 +49,11 @@ impl Running {
     /// Returns the exit status, if the process has exited.
     pub(crate) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         self.child.try_wait()
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn wait(&mut self) -> io::Result<ExitStatus> {
+        self.child.wait()
     }
 
     /// Waits briefly for the process to exit. Returns its exit status.
@@ -116,7 +122,7 @@ fn find_processes(matches: impl Fn(&Path) -> bool) -> impl Iterator<Item = Pid> 
 
 /// Whether a process has this mark in its environment.
 fn has_mark(process: &Path, mark: &str) -> bool {
-    let entry = format!("{WORKBENCH}={mark}").into_bytes();
+    let entry = format!("{MARK}={mark}").into_bytes();
     let environment = fs::read(process.join("environ")).unwrap_or_default();
     environment.split(|&byte| byte == 0).any(|variable| variable == entry)
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::pattern::{Bindings, matches};
+use crate::assertions::WORKBENCH;
 use crate::json::text::beginning;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::start_error;
@@ -64,7 +65,7 @@ impl<'a> Session<'a> {
     ) -> io::Result<Self> {
         let path = PathBuf::from(command.get_program());
         start_error::check_script(&path)?;
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.env(WORKBENCH, "1").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process =
             Running::spawn(&mut command).map_err(|error| start_error::explain(&path, &error))?;
         let (stdin, stdout, stderr) =

@@ -37,6 +37,11 @@ impl Report<'_> {
         lines.iter().map(|line| printable(line) + "\n").collect()
     }
 
+    /// Returns the names of the flamegraphs in the folder of the report.
+    pub(crate) fn flamegraphs(&self) -> impl Iterator<Item = &str> {
+        self.outcome.iter().flatten().filter_map(|program| program.flamegraph.as_ref()?.file.as_deref())
+    }
+
     /// Returns the contents of `results.json`. It shares the keys that the store's index reads with a test.
     pub(crate) fn json(&self) -> Value {
         let mut json = json!({

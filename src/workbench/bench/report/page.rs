@@ -1,4 +1,4 @@
-//! The page of a benchmark: one file without scripts. It is also well-formed XML.
+//! The page of a benchmark: one file without scripts, which refers to the flamegraphs. It is also well-formed XML.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -6,12 +6,14 @@ use super::chart;
 use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
+use crate::workbench::bench::flamegraph::Flamegraph;
 use crate::workbench::report::html::{bullet_list, head, output_lines};
-use crate::workbench::text::format::printable;
+use crate::workbench::text::format::{counted, printable};
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
 .headline strong { font-size: 1.4rem; }
 td:first-child { padding-left: 0; text-align: left; }
+.picture img { display: block; max-width: 100%; }
 ";
 
 pub(super) fn page(title: &str, outcome: Result<&[ProgramFigures], &Failure>) -> Markup {
@@ -56,6 +58,9 @@ fn figures(programs: &[ProgramFigures]) -> Markup {
             h2 { (printable(&program.program)) }
             (load_table(program))
             (bullet_list(&table::notes(program)))
+            @if let Some(Flamegraph { file: Some(file), samples, .. }) = &program.flamegraph {
+                (flamegraph(file, *samples))
+            }
         }
 
         @if !comparisons.is_empty() {
@@ -77,6 +82,22 @@ fn load_table(program: &ProgramFigures) -> Markup {
                         tr { @for cell in table::row(figures) { td { (cell) } } }
                     }
                 }
+            }
+        }
+    }
+}
+
+/// The script of a flamegraph runs only if its file is opened.
+fn flamegraph(file: &str, samples: usize) -> Markup {
+    // The name of the file is not a text of the user.
+    let image = PreEscaped(format!(r#"<img src="{file}" alt="flamegraph"/>"#));
+    html! {
+        figure {
+            div.picture { a href=(file) { (image) } }
+            figcaption {
+                (counted(samples, "sample")) " of the node under load. The width of a box is the share of CPU time in a \
+                function and in the functions above it, which it calls. Open the file to zoom and search."
+                a href=(file) { (file) }
             }
         }
     }

@@ -76,12 +76,16 @@ pub(super) fn time(micros: f64) -> String {
 
 /// Returns the lines below the table of a program.
 pub(super) fn notes(program: &ProgramFigures) -> Vec<String> {
-    let mut notes = vec![memory(program), responses(program)];
+    let mut notes = vec![memory(program), responses(program), stderr_lines(program)];
     for (applies, text) in LOAD_NOTES {
         let loads = list(program.loads.iter().filter(|figures| applies(figures)).map(|figures| figures.load));
         if !loads.is_empty() {
             notes.push(format!("{loads}: {text}"));
         }
+    }
+    if let Some(flamegraph) = &program.flamegraph {
+        notes.push("the figures include the cost of perf: measure again without --flamegraph".to_owned());
+        notes.extend_from_slice(&flamegraph.notes);
     }
     notes
 }
@@ -120,6 +124,10 @@ fn memory(program: &ProgramFigures) -> String {
         Some(bytes) => format!("peak memory: {} MiB", brief(bytes as f64 / f64::from(1 << 20))),
         None => "CPU and memory are not measured: this needs Linux's /proc".to_owned(),
     }
+}
+
+fn stderr_lines(program: &ProgramFigures) -> String {
+    format!("lines on stderr per request: {}", brief(program.stderr_lines_per_request))
 }
 
 fn responses(program: &ProgramFigures) -> String {

@@ -1,5 +1,8 @@
 //! `messenger bench` with correct, slow and broken nodes.
 
+#[cfg(target_os = "linux")]
+mod flamegraph;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::PathBuf;
@@ -214,6 +217,28 @@ fn the_log_ends_after_one_mib_but_a_failure_has_the_last_lines() {
 }
 
 #[test]
+fn lines_on_stderr_are_counted_only_under_load() {
+    let Some(bench) = Bench::with_python("lines") else { return };
+    let code = r"os.write(2, b'line\n' * (1000 if msg_id < 3 else 2 + msg_id % 2))";
+    let results = bench.scripted(TEN_REQUESTS, 1, code);
+    assert_eq!(results["programs"][0]["stderr_lines_per_request"], 2.5);
+    assert!(bench.read("index.html").contains("lines on stderr per request: 2.50"));
+}
+
+#[test]
+fn a_node_writes_no_state_even_if_the_driver_has_the_variable_of_a_test() {
+    let bench = Bench::new("state");
+    let mut command = bench.command(&format!("{TEN_REQUESTS} -w lin-kv --timeout 100 --bin"));
+    command.args([env!("CARGO_BIN_EXE_messenger"), "--", "node", "raft"]).env("MESSENGER_NODE_PROCESS", "1");
+
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(0), "{stdout}{stderr}");
+    assert!(stdout.contains("lines on stderr per request: "), "{stdout}");
+    let log = bench.read("node-logs/n0.log");
+    assert!(!log.contains("state!") && !log.contains("agree!"), "{log}");
+}
+
+#[test]
 fn programs_take_turns_and_their_names_stay_text() {
     let Some(bench) = Bench::with_python("against") else { return };
     let log = |name| format!(r#"if msg_id == 1: print(end="{name}", file=open("turns", "a"), flush=True)"#);
@@ -282,6 +307,30 @@ fn an_interrupt_ends_the_node_and_its_children() {
     assert_eq!(driver.wait().code(), Some(255));
     from_child.read_to_string(&mut output).unwrap();
     assert_eq!(output, "started\n");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_child_that_leaves_the_process_group_is_killed() {
+    let Some(bench) = Bench::with_python("session") else { return };
+    let code = "
+import fcntl
+if msg_id == 1:
+    lock = open('lock', 'w')
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    child = os.fork()
+    if child == 0:
+        os.setsid()
+        time.sleep(100)
+        lock.write('survived')
+        lock.flush()
+        os._exit(0)
+    while os.getsid(child) != child: time.sleep(0.001)";
+    assert_eq!(first_load(&bench.scripted(ONE_REQUEST, 1, code))["responses"], 1);
+
+    // The child holds the lock until it ends.
+    fs::File::open(bench.0.join("lock")).unwrap().lock().unwrap();
+    assert_eq!(fs::read_to_string(bench.0.join("lock")).unwrap(), "");
 }
 
 #[test]

@@ -1,0 +1,231 @@
+//! Reads the output of `perf script`.
+//!
+//! A sample is a line `THREAD TIME: EVENT:`, a line `ADDRESS FUNCTION (FILE)` for each frame from the innermost one, and
+//! an empty line.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead};
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::workbench::text::format::printable;
+
+/// What perf prints for a function or a file without a name.
+const UNKNOWN: &str = "[unknown]";
+
+/// The address of the frame with which perf ends an incomplete stack.
+const NO_ADDRESS: &str = "ffffffffffffffff";
+
+/// A file gets a note if this percentage of the samples is in its functions without a name.
+const UNNAMED_PERCENT: usize = 25;
+
+/// The samples of one event.
+#[derive(Default)]
+pub(super) struct Stacks {
+    /// The samples in the format of `perf script`, with names that inferno can parse and XML can hold.
+    script: String,
+    samples: usize,
+    /// Frames with a name in all samples, except those of the kernel.
+    named_frames: usize,
+    /// For each file, the samples whose innermost frame is in a function without a name.
+    unnamed: BTreeMap<String, usize>,
+    lacks_kernel: bool,
+}
+
+impl Stacks {
+    /// The event of all samples in [`script`](Self::script).
+    pub(super) const EVENT: &str = "cpu";
+
+    /// Reads the samples that were taken during the loads.
+    ///
+    /// Returns the event with more named frames: the other way of unwinding does not suit the program.
+    pub(super) fn read(mut script: impl BufRead, loads: &[Range<Duration>]) -> io::Result<Self> {
+        let (mut dwarf, mut frame_pointers) = (Self::default(), Self::default());
+        let mut bytes = Vec::new();
+        while read_sample(&mut script, &mut bytes)? {
+            let text = String::from_utf8_lossy(&bytes);
+            let mut lines = text.lines();
+            let Some(header) = lines.next().and_then(Header::parse) else { continue };
+            if is_during(loads, header.time) {
+                let stacks = if header.event.starts_with("fp") { &mut frame_pointers } else { &mut dwarf };
+                stacks.push(&header, &lines.filter_map(Frame::parse).collect::<Vec<_>>());
+            }
+        }
+        Ok(if frame_pointers.named_frames > dwarf.named_frames { frame_pointers } else { dwarf })
+    }
+
+    pub(super) fn script(&self) -> &str {
+        &self.script
+    }
+
+    pub(super) const fn samples(&self) -> usize {
+        self.samples
+    }
+
+    /// Returns what the samples lack, and the remedies.
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (file, &count) in &self.unnamed {
+            let percent = 100 * count / self.samples;
+            if percent >= UNNAMED_PERCENT {
+                notes.push(format!("{percent} % of the samples have no function name: {}", remedy(file)));
+            }
+        }
+        if self.lacks_kernel {
+            notes.push(
+                "the flamegraph lacks the time in the kernel: run `sudo sysctl kernel.perf_event_paranoid=1`"
+                    .into(),
+            );
+        }
+        notes
+    }
+
+    fn push(&mut self, header: &Header<'_>, frames: &[Frame<'_>]) {
+        // A sample whose unwinding has failed still counts for its thread.
+        let frames = if frames.is_empty() { &[Frame::UNKNOWN] } else { frames };
+
+        self.samples += 1;
+        self.lacks_kernel |= header.event.ends_with(":u:");
+        self.named_frames += frames.iter().filter(|frame| frame.is_named() && !frame.is_kernel).count();
+        if !frames[0].is_named() {
+            *self.unnamed.entry(frames[0].label()).or_default() += 1;
+        }
+
+        // With the tab, a name such as `#1` or `7` is neither a comment nor the thread's id.
+        self.script.extend(["\t", &escaped(header.thread), " 0 0: ", Self::EVENT, ":\n"]);
+        for frame in frames {
+            self.script.extend(["\t0 ", &escaped(&frame.label()), " (file)\n"]);
+        }
+        self.script.push('\n');
+    }
+}
+
+struct Header<'a> {
+    thread: &'a str,
+    time: Duration,
+    /// With a colon at its end. perf appends `:u` if it may not sample the kernel.
+    event: &'a str,
+}
+
+impl<'a> Header<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (rest, event) = line.trim().rsplit_once(' ')?;
+        let (thread, seconds) = rest.trim_end().strip_suffix(':')?.rsplit_once(' ')?;
+        let time = Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?;
+        Some(Self { thread: thread.trim_end(), time, event })
+    }
+}
+
+struct Frame<'a> {
+    function: &'a str,
+    file: &'a str,
+    is_kernel: bool,
+}
+
+impl<'a> Frame<'a> {
+    const UNKNOWN: Self = Self { function: UNKNOWN, file: UNKNOWN, is_kernel: false };
+
+    fn parse(line: &'a str) -> Option<Self> {
+        let (address, rest) = line.trim().split_once(' ').filter(|&(address, _)| address != NO_ADDRESS)?;
+        let rest = rest.strip_suffix(')')?;
+        // A path can have parentheses too.
+        let (function, file) = rest.split_once(" (/").or_else(|| rest.rsplit_once(" ("))?;
+        let is_kernel = address.len() == 16 && address.starts_with("ffff");
+        Some(Self { function, file, is_kernel })
+    }
+
+    fn is_named(&self) -> bool {
+        self.function != UNKNOWN
+    }
+
+    /// Returns the name of the function, or else of its file in brackets.
+    fn label(&self) -> String {
+        let file = self.file.rsplit('/').next().unwrap_or_default();
+        if self.is_named() {
+            self.function.to_owned()
+        } else if self.is_kernel {
+            "[kernel]".to_owned()
+        } else if file.starts_with("perf-") && file.rsplit('.').next() == Some("map") {
+            "[JIT]".to_owned()
+        } else {
+            format!("[{}]", file.trim_matches(['[', ']']))
+        }
+    }
+}
+
+/// Reads lines up to an empty one. Returns `false` at the end of the input.
+fn read_sample(script: &mut impl BufRead, bytes: &mut Vec<u8>) -> io::Result<bool> {
+    bytes.clear();
+    while script.read_until(b'\n', bytes)? > 1 {}
+    Ok(!bytes.is_empty())
+}
+
+fn is_during(loads: &[Range<Duration>], time: Duration) -> bool {
+    loads.get(loads.partition_point(|load| load.end <= time)).is_some_and(|load| load.contains(&time))
+}
+
+/// Replaces control characters, and the two signs at which inferno splits a name.
+fn escaped(name: &str) -> String {
+    printable(name).replace("->", "→").replace(';', ":")
+}
+
+/// Returns how the functions with this [label](Frame::label) get names.
+fn remedy(label: &str) -> String {
+    match label {
+        "[kernel]" => "for those of the kernel, run `sudo sysctl kernel.kptr_restrict=0`".to_owned(),
+        "[JIT]" => "a JIT compiler has to write a perf map, as `node --perf-basic-prof` does".to_owned(),
+        UNKNOWN => "perf could not unwind their stacks; build the node with frame pointers".to_owned(),
+        file => format!("build {file} without stripping its symbols, or install its debug symbols"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(script: &str) -> Stacks {
+        let load = |seconds: Range<u64>| Duration::from_secs(seconds.start)..Duration::from_secs(seconds.end);
+        Stacks::read(script.as_bytes(), &[load(1..2), load(4..6)]).unwrap()
+    }
+
+    #[test]
+    fn only_the_samples_of_the_loads_count() {
+        let samples = (0..7).map(|second| format!("node {second}.5: dwarf: \n\t1 f{second} (/node)\n\n"));
+        let stacks = read(&samples.collect::<Vec<_>>().concat());
+        let functions: Vec<_> =
+            stacks.script.split_whitespace().filter(|word| word.starts_with('f')).collect();
+        assert_eq!(functions, ["f1", "f4", "f5"]);
+    }
+
+    #[test]
+    fn the_event_with_more_named_frames_is_used() {
+        let deep = "\t1 handle (/node)\n\t2 main (/node)\n";
+        let broken = "\t1 handle (/node)\n\t7 [unknown] ([unknown])\n\t8 [unknown] ([unknown])\n";
+        for (dwarf, frame_pointers) in [(deep, broken), (broken, deep)] {
+            let stacks = read(&format!("node 1.5: dwarf: \n{dwarf}\nnode 1.5:    fp: \n{frame_pointers}\n"));
+            assert_eq!(stacks.script, "\tnode 0 0: cpu:\n\t0 handle (file)\n\t0 main (file)\n\n");
+        }
+    }
+
+    #[test]
+    fn frames_without_a_name_have_a_label_and_a_remedy() {
+        for (frame, label, remedy) in [
+            ("\t1 [unknown] (/my nodes (old)/echo)\n", "[echo]", "build [echo] without stripping"),
+            ("\t1 [unknown] (/tmp/perf-12.map)\n", "[JIT]", "perf map"),
+            ("\tffffffff81000cb2 [unknown] ([unknown])\n", "[kernel]", "kptr_restrict"),
+            ("\tffffffffffffffff [unknown] ([unknown])\n", "[unknown]", "frame pointers"),
+        ] {
+            let stacks = read(&format!("node 1.5: dwarf: \n{frame}\n"));
+            assert!(stacks.script.contains(label), "{}", stacks.script);
+            assert!(stacks.notes()[0].starts_with("100 % of the samples"));
+            assert!(stacks.notes()[0].contains(remedy), "{:?}", stacks.notes());
+        }
+    }
+
+    #[test]
+    fn samples_of_user_space_alone_get_a_note() {
+        let notes = |event: &str| read(&format!("node 1.5: {event}: \n\t1 main (/node)\n\n")).notes();
+        assert!(notes("dwarf").is_empty());
+        assert!(notes("dwarf:u")[0].contains("perf_event_paranoid"));
+    }
+}
