@@ -156,14 +156,16 @@ impl<T> Wheel<T> {
 
     #[inline(never)]
     fn start_held(&mut self, delay: Duration) {
-        while let Some(key) = self.held.pop() {
+        let mut held = mem::take(&mut self.held);
+        for key in held.drain(..) {
             let Some(deadline) = self.deadline(key) else { continue };
             let deadline = deadline + delay;
             let next = self.put_in_slot(deadline, key.index);
             let entry = &mut self.entries[key.index];
             (entry.deadline, entry.next, entry.previous) = (deadline, next, NIL);
         }
-        self.held.shrink_to(CAPACITY_KEPT);
+        held.shrink_to(CAPACITY_KEPT);
+        self.held = held;
     }
 
     #[inline(always)]

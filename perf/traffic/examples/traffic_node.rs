@@ -1,5 +1,6 @@
-//! `traffic_node KIND` runs the handler for a kind of traffic in a node of this crate.
+//! `traffic_node [--no-templates] KIND` runs the handler for a kind of traffic in a node of this crate.
 
+use std::env;
 use std::error::Error;
 
 use messenger::{Options, run_with};
@@ -8,8 +9,9 @@ use traffic::state::State;
 use traffic::store::{Store, Untagged};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let kind = Kind::named(&std::env::args().nth(1).unwrap_or_default())?;
-    let options = Options { log_level: None, ..Options::default() };
+    let kind = Kind::named(&env::args().skip(1).last().unwrap_or_default())?;
+    let templates = env::args().all(|argument| argument != "--no-templates");
+    let options = Options { log_level: None, templates, ..Options::default() };
     match kind.handler {
         Handler::Exercises => run_with(State::default(), State::config(), &options)?,
         Handler::Store => run_with(Store::default(), State::config(), &options)?,
