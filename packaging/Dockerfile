@@ -11,4 +11,6 @@ RUN cargo build --release --locked && strip target/release/messenger
 FROM scratch
 COPY --from=build /build/target/release/messenger /messenger
 COPY --from=build /build/LICENSE /LICENSE
+LABEL org.opencontainers.image.licenses="MIT AND CDDL-1.0" \
+      org.opencontainers.image.description="Includes inferno (CDDL-1.0): https://github.com/jonhoo/inferno"
 ENTRYPOINT ["/messenger"]
