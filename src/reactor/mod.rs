@@ -63,8 +63,9 @@ const FIRST_REPORT: Duration = Duration::from_secs(1);
 /// written, after [`Options::drain_timeout`], or at once if a second signal arrives. SIGHUP stays ignored under `nohup`.
 /// Without `/proc`, as on macOS, SIGHUP ends the process at once. At the end, the metrics are logged.
 ///
-/// While a handler does not return, a second SIGINT or SIGTERM kills the process. After this function has returned, the
-/// signals kill the process again, unless the program handled or ignored them before the first call.
+/// A handler can loop, so a second SIGINT, or a second SIGTERM, kills the process if the reactor has not yet seen the first
+/// one, or while [`Handler::on_shutdown`] runs. After this function has returned, the signals kill the process again,
+/// unless the program handled or ignored them before the first call.
 ///
 /// # Errors
 /// If stdin cannot be read, stdout cannot be written, or the data folder is damaged or cannot be used. A closed stdout is no
@@ -253,11 +254,13 @@ impl Reactor {
 
     /// Ends the node. Returns `false` if it has ended already.
     fn shut_down<H: Handler>(&mut self, node: &mut Node<H>) -> bool {
-        if self.drain_timeout == Duration::ZERO {
-            node.shut_down_handler(self.now, &mut self.out)
-        } else {
-            node.shut_down(self.now, &mut self.out)
-        }
+        self.signals.interruptible(|| {
+            if self.drain_timeout == Duration::ZERO {
+                node.shut_down_handler(self.now, &mut self.out)
+            } else {
+                node.shut_down(self.now, &mut self.out)
+            }
+        })
     }
 
     /// Connects the node to the clock, the poll and the trace file, and recovers its records.

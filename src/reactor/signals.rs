@@ -8,13 +8,20 @@ use mio::{Interest, Poll, Token};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGUSR1};
 use signal_hook::{SigId, flag, low_level};
 
-/// Passes signals to the poll. If a handler loops, the reactor takes no signal, and the second one kills the process.
+/// Passes signals to the poll. If a handler loops, the reactor takes no signal, and a repeated one kills the process.
 pub(super) struct Signals {
     queue: signal_hook_mio::v1_0::Signals,
-    /// Whether the queue has a SIGINT or SIGTERM.
-    is_waiting: Arc<AtomicBool>,
-    /// The actions that read and set `is_waiting`.
+    /// Each signal counts alone, because a wrapper script can follow Ctrl-C with a SIGTERM at once.
+    repeatable: [Repeatable; 2],
+    /// The actions that read and set the flags of `repeatable`.
     actions: Vec<SigId>,
+}
+
+struct Repeatable {
+    signal: i32,
+    /// Whether the signal kills the process. The signal sets this flag, and the reactor clears it.
+    is_fatal: Arc<AtomicBool>,
+    was_taken: bool,
 }
 
 impl Signals {
@@ -23,12 +30,13 @@ impl Signals {
         let mut queue = signal_hook_mio::v1_0::Signals::new([SIGUSR1])?;
         poll.registry().register(&mut queue, token, Interest::READABLE)?;
 
-        // Actions run in this order. The flag has to be set before the reactor can take the signal and clear the flag.
-        let mut signals = Self { queue, is_waiting: Arc::default(), actions: Vec::new() };
-        for signal in [SIGINT, SIGTERM] {
-            let is_waiting = &signals.is_waiting;
-            signals.actions.push(flag::register_conditional_default(signal, Arc::clone(is_waiting))?);
-            signals.actions.push(flag::register(signal, Arc::clone(is_waiting))?);
+        let repeatable =
+            [SIGINT, SIGTERM].map(|signal| Repeatable { signal, is_fatal: Arc::default(), was_taken: false });
+        let mut signals = Self { queue, repeatable, actions: Vec::new() };
+        // Actions run in this order. A flag has to be set before the reactor can take its signal and clear it.
+        for Repeatable { signal, is_fatal, .. } in &signals.repeatable {
+            signals.actions.push(flag::register_conditional_default(*signal, Arc::clone(is_fatal))?);
+            signals.actions.push(flag::register(*signal, Arc::clone(is_fatal))?);
         }
         for signal in ending_signals() {
             signals.queue.add_signal(signal)?;
@@ -38,9 +46,26 @@ impl Signals {
     }
 
     /// Takes the signals that have arrived.
-    pub(super) fn take(&mut self) -> impl Iterator<Item = i32> + use<> {
-        self.is_waiting.store(false, Ordering::SeqCst);
-        self.queue.pending()
+    pub(super) fn take(&mut self) -> Vec<i32> {
+        let taken: Vec<_> = self.queue.pending().collect();
+        for repeatable in self.repeatable.iter_mut().filter(|repeatable| taken.contains(&repeatable.signal)) {
+            repeatable.was_taken = true;
+            repeatable.is_fatal.store(false, Ordering::SeqCst);
+        }
+        taken
+    }
+
+    /// Runs a handler. Meanwhile, a repetition of a signal that was taken kills the process.
+    pub(super) fn interruptible<T>(&self, handler: impl FnOnce() -> T) -> T {
+        let set_fatal = |is_fatal| {
+            for repeatable in self.repeatable.iter().filter(|repeatable| repeatable.was_taken) {
+                repeatable.is_fatal.store(is_fatal, Ordering::SeqCst);
+            }
+        };
+        set_fatal(true);
+        let result = handler();
+        set_fatal(false);
+        result
     }
 }
 

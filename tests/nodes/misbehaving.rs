@@ -8,7 +8,10 @@ use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
 
 const WORK: time::Duration = time::Duration::from_millis(400);
 
-struct Misbehaving;
+#[derive(Default)]
+struct Misbehaving {
+    loops_at_shutdown: bool,
+}
 
 impl Handler for Misbehaving {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
@@ -36,6 +39,7 @@ impl Handler for Misbehaving {
             "panic" => panic_in_the_library(),
             "abort" => panic_twice(),
             "loop" => loop_after("the handler loops"),
+            "loop_at_shutdown" => self.loops_at_shutdown = true,
             kind => return Err(RpcError::not_supported(kind)),
         }
         cx.reply(request, "done").send()
@@ -43,6 +47,9 @@ impl Handler for Misbehaving {
 
     fn on_shutdown(&mut self, _: &mut Context<'_, Self>) {
         info!("shut down");
+        if self.loops_at_shutdown {
+            loop_after("the handler loops");
+        }
     }
 }
 
@@ -74,7 +81,7 @@ fn loop_after(line: &str) -> ! {
 }
 
 fn main() -> std::io::Result<()> {
-    messenger::run(Misbehaving)?;
+    messenger::run(Misbehaving::default())?;
     info!("run has returned");
     if std::env::args().any(|argument| argument == "loop") {
         loop_after("main loops");

@@ -3,8 +3,6 @@
 use std::io::{BufRead, BufReader, Lines};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ChildStderr, Command};
-use std::thread;
-use std::time::Duration;
 
 use crate::support::{
     INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
@@ -52,23 +50,43 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
     assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
 }
 
+/// Equal signals count once while they are pending, and only Linux shows that.
+#[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_whose_handler_loops() {
-    for (first, second, number) in [("INT", "INT", 2), ("TERM", "TERM", 15), ("INT", "TERM", 15)] {
+    for (signal, number) in [("INT", 2), ("TERM", 15)] {
         let mut node = start(&mut example("misbehaving"));
         node.send(&request(r#""loop""#));
         assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
 
-        kill(node.child.id(), first);
-        thread::sleep(Duration::from_millis(50));
-        assert_eq!(node.child.try_wait().unwrap(), None);
-        while node.child.try_wait().unwrap().is_none() {
-            // Signals that arrive at the same time count once.
-            kill(node.child.id(), second);
-            thread::sleep(Duration::from_millis(20));
+        kill(node.child.id(), signal);
+        let status = format!("/proc/{}/status", node.child.id());
+        while !std::fs::read_to_string(&status).unwrap().contains("ShdPnd:\t0000000000000000") {
+            std::thread::yield_now();
         }
-        assert!([Some(2), Some(number)].contains(&node.wait().signal()));
+        assert_eq!(node.child.try_wait().unwrap(), None);
+        kill(node.child.id(), signal);
+        assert_eq!(node.wait().signal(), Some(number));
     }
+}
+
+#[test]
+fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
+    let mut node = start(&mut example("misbehaving"));
+    node.request(&request(r#""loop_at_shutdown""#));
+    kill(node.child.id(), "TERM");
+    assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
+    kill(node.child.id(), "TERM");
+    assert_eq!(node.wait().signal(), Some(15));
+}
+
+#[test]
+fn two_different_signals_at_once_end_a_node_normally() {
+    let mut node = start(&mut example("misbehaving"));
+    for signal in ["STOP", "INT", "TERM", "CONT"] {
+        kill(node.child.id(), signal);
+    }
+    assert!(stderr(&mut node).any(|line| line.unwrap().ends_with("shut down")));
 }
 
 #[test]
