@@ -54,6 +54,9 @@ const NOT_FOUND: &str = "--flamegraph: perf is not on PATH: install it (Debian: 
 const NOT_PERMITTED: &str = "--flamegraph: the system does not permit perf to record: run `sudo sysctl \
     kernel.perf_event_paranoid=1`; a Docker container also needs `--cap-add PERFMON`";
 
+const NO_MEMORY: &str = "--flamegraph: perf cannot lock the memory for its buffers, 516 KiB for each CPU and program: raise \
+    `ulimit -l`, or run `sudo sysctl kernel.perf_event_mlock_kb=8192`";
+
 /// Whether stacks have the functions that the compiler has inlined.
 #[derive(Clone, Copy)]
 pub(super) enum Inlined {
@@ -95,6 +98,9 @@ impl<'a> Recording<'a> {
             if perf.read(RECORD_TIMEOUT, |stdout| stdout.read(&mut [0]))? > 0 {
                 return Ok(Self { perf, input: Some(input), data });
             }
+            if quote(&log).contains("mapping pages") {
+                return Err(io::Error::other(NO_MEMORY));
+            }
         }
         Err(start_error(&log))
     }
@@ -125,7 +131,8 @@ impl<'a> Recording<'a> {
             Inlined::Hidden => "--no-inline",
         });
 
-        let mut script = Perf::spawn(command, Stdio::null(), self.perf.log.clone(), self.perf.observer)?;
+        let log = self.perf.log.with_file_name("perf-script.log");
+        let mut script = Perf::spawn(command, Stdio::null(), log, self.perf.observer)?;
         let parsed = script.read(timeout, |stdout| parse(BufReader::new(stdout)))?;
         script.wait()?;
         Ok(parsed)

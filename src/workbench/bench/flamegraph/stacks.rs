@@ -91,8 +91,9 @@ impl Stacks {
             *self.unnamed.entry(frames[0].label()).or_default() += 1;
         }
 
-        // With the tab, a name such as `#1` or `7` is neither a comment nor the thread's id.
-        self.script.extend(["\t", &escaped(header.thread), " 0 0: ", Self::EVENT, ":\n"]);
+        // As one word after a tab, a name such as `#1` or `worker 7` has neither a comment nor the thread's id.
+        let thread = escaped(header.thread).replace(' ', "_");
+        self.script.extend(["\t", &thread, " 0 0: ", Self::EVENT, ":\n"]);
         for frame in frames {
             self.script.extend(["\t0 ", &escaped(&frame.label()), " (file)\n"]);
         }
@@ -164,9 +165,9 @@ fn is_during(loads: &[Range<Duration>], time: Duration) -> bool {
     loads.get(loads.partition_point(|load| load.end <= time)).is_some_and(|load| load.contains(&time))
 }
 
-/// Replaces control characters, and the two signs at which inferno splits a name.
+/// Replaces control characters, the two signs at which inferno splits a name, and the prefix for which it drops a frame.
 fn escaped(name: &str) -> String {
-    printable(name).replace("->", "→").replace(';', ":")
+    printable(name).replace("->", "→").replace(';', ":").replace("(anonymous namespace)", "{anonymous}")
 }
 
 /// Returns how the functions with this [label](Frame::label) get names.
@@ -205,6 +206,12 @@ mod tests {
             let stacks = read(&format!("node 1.5: dwarf: \n{dwarf}\nnode 1.5:    fp: \n{frame_pointers}\n"));
             assert_eq!(stacks.script, "\tnode 0 0: cpu:\n\t0 handle (file)\n\t0 main (file)\n\n");
         }
+    }
+
+    #[test]
+    fn a_thread_is_one_word_and_no_frame_begins_with_a_parenthesis() {
+        let stacks = read("io 1 2: x 1.5: dwarf: \n\t1 (anonymous namespace)::handle (/node)\n\n");
+        assert_eq!(stacks.script, "\tio_1_2:_x 0 0: cpu:\n\t0 {anonymous}::handle (file)\n\n");
     }
 
     #[test]

@@ -58,6 +58,7 @@ fn a_perf_that_cannot_record_is_explained_before_the_node_starts() {
     for (message, reason) in [
         ("Consider adjusting /proc/sys/kernel/perf_event_paranoid", "sysctl kernel.perf_event_paranoid=1"),
         ("No permission to enable cpu-clock event.", "--cap-add PERFMON"),
+        ("Permission error mapping pages.", "ulimit -l"),
         ("You may need to install linux-tools-6.8", "You may need to install linux-tools-6.8"),
     ] {
         assert_refused(bench.with_perf(flags, &format!("echo '{message}' >&2; exit 255")), reason);
@@ -172,7 +173,7 @@ fn a_binary_without_names_gets_a_note_before_perf_starts() {
 #[test]
 #[ignore = "slow"]
 fn perf_records_the_children_of_each_process_but_not_the_driver() {
-    let Some(_) = installed(&["perf"]) else { return };
+    let Some(perf) = installed(&["perf"]) else { return };
     let Some(bench) = Bench::with_python("perf") else { return };
     // Each round names its process after the number of earlier rounds, and computes in it.
     let code = "
@@ -189,11 +190,13 @@ if msg_id == 3:
 
     let (status, stdout, stderr) = run_text(command, b"");
     assert!(!bench.has_perf_data());
-    if status != Some(0) {
-        let reasons = ["the system does not permit perf to record", "perf cannot record"];
-        assert!(reasons.iter().any(|reason| stderr.contains(reason)), "{stdout}{stderr}");
+    let mut plain = Command::new(perf);
+    plain.current_dir(&bench.0).args(["record", "--event", "cpu-clock", "--no-buildid-cache", "true"]);
+    if !plain.output().unwrap().status.success() {
+        assert!(status == Some(255) && stderr.contains("--flamegraph: "), "{stdout}{stderr}");
         return;
     }
+    assert_eq!(status, Some(0), "{stdout}{stderr}");
 
     let functions = bench.functions("flamegraph.svg");
     assert!(["round-0", "round-1"].iter().all(|&name| functions.contains(name)), "{functions:?}");
