@@ -1,8 +1,7 @@
 //! A node's turns and their parts, without pipes, compared with the standard library and `serde_json`.
 //!
-//! `cargo bench --bench node`
+//! `cargo bench --bench node`. `perf/traffic/run` compares whole nodes.
 
-use std::borrow::Cow;
 use std::hint::black_box;
 use std::io::{BufRead, BufReader, Write};
 
@@ -11,8 +10,7 @@ use messenger::node::{Config, Node};
 use messenger::nodes::course::Messenger;
 use messenger::wire::lines::{LineBuffer, NextLine};
 use messenger::{Context, Handler, Instant, Request, RpcError};
-use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
+use serde::Serialize;
 
 const INIT: &str =
     r#"{"src":"c0","dest":"n0","body":{"type":"init","node_id":"n0","node_ids":["n0","n1"],"msg_id":1}}"#;
@@ -69,25 +67,6 @@ fn cut_lines(criterion: &mut Criterion) {
     group.finish();
 }
 
-#[derive(Deserialize)]
-struct Envelope<'a> {
-    #[serde(borrow)]
-    src: Cow<'a, str>,
-    #[serde(borrow)]
-    dest: Cow<'a, str>,
-    #[serde(borrow)]
-    body: Body<'a>,
-}
-
-#[derive(Deserialize)]
-struct Body<'a> {
-    #[serde(borrow, rename = "type")]
-    kind: Cow<'a, str>,
-    msg_id: u64,
-    #[serde(borrow)]
-    echo: &'a RawValue,
-}
-
 /// `count` echo requests of about `size` bytes, one a line. Mixed ones are as those of `perf/flood mixed`: from ten
 /// clients, a quarter with shuffled keys, one in eight with an escape.
 fn echoes(size: usize, count: usize, is_mixed: bool) -> String {
@@ -139,22 +118,6 @@ fn answer_an_echo(criterion: &mut Criterion) {
         let mut node = initialized(Messenger::default());
         group.bench_function(BenchmarkId::new("node", size), |bencher| {
             bencher.iter(|| node.handle_bytes(Instant::START, black_box(line.as_bytes())).len());
-        });
-
-        let (mut out, mut next_msg_id) = (Vec::new(), 0_u64);
-        group.bench_function(BenchmarkId::new("serde_json, no more than that", size), |bencher| {
-            bencher.iter(|| {
-                let Envelope { src, dest, body } = serde_json::from_str(black_box(&line)).unwrap();
-                let Body { kind, msg_id, echo } = body;
-                out.clear();
-                writeln!(
-                    out,
-                    r#"{{"src":"{dest}","dest":"{src}","body":{{"type":"{kind}_ok","echo":{echo},"in_reply_to":{msg_id},"msg_id":{next_msg_id}}}}}"#
-                )
-                .unwrap();
-                next_msg_id += 1;
-                black_box(&out);
-            });
         });
     }
     group.finish();
