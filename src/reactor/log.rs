@@ -60,7 +60,7 @@ pub(crate) fn log_panics() {
     }));
 }
 
-/// Returns the frames between the two markers of the standard library: without those of the panic and of the runtime.
+/// Returns the frames of a backtrace without those of the hook, the runtime, and the node that has called the handler.
 fn short_backtrace(frames: &str) -> &str {
     let frames = frames.split_once("__rust_end_short_backtrace").map_or(frames, |(_, after)| {
         let mut lines = after.split_inclusive('\n');
@@ -68,8 +68,11 @@ fn short_backtrace(frames: &str) -> &str {
         let place = lines.next().filter(|line| line.trim_start().starts_with("at ")).unwrap_or_default();
         &after[rest_of_name.len() + place.len()..]
     });
-    let before =
-        frames.split_once("__rust_begin_short_backtrace").and_then(|(before, _)| before.rsplit_once('\n'));
+    let end = ["messenger::node::dispatch::", "__rust_begin_short_backtrace"]
+        .iter()
+        .filter_map(|name| frames.find(name))
+        .min();
+    let before = end.and_then(|end| frames[..end].rsplit_once('\n'));
     before.map_or(frames, |(frames, _)| frames)
 }
 
@@ -204,6 +207,13 @@ mod tests {
                 format!("  0: hook{place}\n{end}{place}\n  2: handler{place}\n{begin}{place}\n  4: main\n");
             assert_eq!(short_backtrace(&frames), format!("  2: handler{place}"));
         }
+    }
+
+    #[test]
+    fn a_short_backtrace_ends_at_the_caller_of_the_handler() {
+        let frames =
+            "  0: handler\n  1: messenger::node::dispatch::guard\n  2: __rust_begin_short_backtrace\n";
+        assert_eq!(short_backtrace(frames), "  0: handler");
     }
 
     #[test]

@@ -58,7 +58,8 @@ impl Default for Options {
             data: data_folder(),
             log_level: Some(LevelFilter::Info),
             log_panics: true,
-            buffer_log: env::var_os("MESSENGER_BUFFER_LOG").is_some_and(|value| value == "1"),
+            buffer_log: env::var_os("MESSENGER_BUFFER_LOG")
+                .is_some_and(|value| value == "1" || value == "true"),
             templates: true,
         }
     }

@@ -8,8 +8,8 @@
 //! 1986), whose root is the earliest timer of the slot. So a slot is a list of heaps, and most heaps have one entry. A
 //! million timers in one slot cost as much as in a heap, and timers of later turns are not visited.
 //!
-//! A timer can be [held](Wheel::hold): it has an entry and a key, but no slot until its [release](Wheel::release). So a node
-//! starts all timers of a turn with one reading of the clock.
+//! A timer can be held: it has an entry and a key, but no slot until its release. So a node starts all timers of a turn
+//! with one reading of the clock.
 
 mod tree;
 
