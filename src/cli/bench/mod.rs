@@ -22,7 +22,9 @@ use crate::workbench::processes::Program;
 pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let settings = args.settings()?;
     if cfg!(debug_assertions) {
-        print_note(&"this is a debug build, which is slow: build with --release to measure throughput");
+        print_note(
+            &"messenger itself is a debug build, which is slow: build it with --release to measure throughput",
+        );
     }
 
     let workload = settings.mix.workload();

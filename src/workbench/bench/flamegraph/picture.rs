@@ -22,6 +22,8 @@ pub(super) fn draw(title: &str, stacks: &Stacks) -> io::Result<Vec<u8>> {
     let mut options = flamegraph::Options::default();
     options.title = printable(title).into_owned();
     options.min_width = WIDTH_MIN;
+    // Names are cut for a picture of 1,200 pixels, and the page shows it narrower.
+    options.font_width = 0.72;
     // A function has the same colour in each picture.
     options.hash = true;
     let mut svg = Vec::new();

@@ -94,7 +94,9 @@ impl Stacks {
         // As one word after a tab, a name such as `#1` or `worker 7` has neither a comment nor the thread's id.
         let thread = escaped(header.thread).replace(' ', "_");
         self.script.extend(["\t", &thread, " 0 0: ", Self::EVENT, ":\n"]);
-        for frame in frames {
+        // Failed unwinding can repeat a frame without a name a hundred times.
+        for run in frames.chunk_by(|a, b| !a.is_named() && !b.is_named() && a.label() == b.label()) {
+            let frame = &run[0];
             self.script.extend(["\t0 ", &escaped(&frame.label()), " (file)\n"]);
         }
         self.script.push('\n');
@@ -212,6 +214,13 @@ mod tests {
     fn a_thread_is_one_word_and_no_frame_begins_with_a_parenthesis() {
         let stacks = read("io 1 2: x 1.5: dwarf: \n\t1 (anonymous namespace)::handle (/node)\n\n");
         assert_eq!(stacks.script, "\tio_1_2:_x 0 0: cpu:\n\t0 {anonymous}::handle (file)\n\n");
+    }
+
+    #[test]
+    fn repeated_frames_are_merged_only_if_they_have_no_name() {
+        let frames = "\t1 [unknown] (/node)\n".repeat(3) + &"\t2 walk (/node)\n".repeat(2);
+        let stacks = read(&format!("node 1.5: dwarf: \n{frames}\n"));
+        assert_eq!(["[node]", "walk"].map(|name| stacks.script.matches(name).count()), [1, 2]);
     }
 
     #[test]
