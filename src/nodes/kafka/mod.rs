@@ -244,15 +244,14 @@ impl Kafka {
             Kind::OldMessage(message) => self.insert(&entry.key, offset, message),
             Kind::Watermark => self.note_watermark(offset),
             Kind::Committed => {
-                let key = self.key(&entry.key);
-                key.committed = key.committed.max(Some(offset));
+                self.with_key(&entry.key, |key| key.committed = key.committed.max(Some(offset)))
             }
-            Kind::Complete => self.key(&entry.key).complete_below = offset,
+            Kind::Complete => self.with_key(&entry.key, |key| key.complete_below = offset),
         }
     }
 
     fn insert(&mut self, key: &str, offset: u64, message: Value<'_>) {
-        let log = self.key(key).log;
+        let log = self.with_key(key, |key| key.log);
         self.end = self.end.max(offset + 1);
         if !self.messages.insert(log, offset, message) {
             return;
@@ -269,12 +268,13 @@ impl Kafka {
         *watermark = offset.max(*watermark);
     }
 
-    /// Returns a key. Adds the key if it is new.
-    fn key(&mut self, name: &str) -> &mut Key {
-        if !self.keys.contains_key(name) {
-            self.keys.insert(name.into(), Key { log: self.keys.len(), committed: None, complete_below: 0 });
+    /// Calls `act` with a key. Adds the key if it is new.
+    fn with_key<T>(&mut self, name: &str, act: impl FnOnce(&mut Key) -> T) -> T {
+        if let Some(key) = self.keys.get_mut(name) {
+            return act(key);
         }
-        self.keys.get_mut(name).expect("it was inserted")
+        let new = Key { log: self.keys.len(), committed: None, complete_below: 0 };
+        act(self.keys.entry(name.into()).or_insert(new))
     }
 
     /// Raises this node's watermark above all received offsets.
