@@ -244,7 +244,7 @@ impl Kafka {
             Kind::OldMessage(message) => self.insert(&entry.key, offset, message),
             Kind::Watermark => self.note_watermark(offset),
             Kind::Committed => {
-                self.with_key(&entry.key, |key| key.committed = key.committed.max(Some(offset)))
+                self.with_key(&entry.key, |key| key.committed = key.committed.max(Some(offset)));
             }
             Kind::Complete => self.with_key(&entry.key, |key| key.complete_below = offset),
         }
