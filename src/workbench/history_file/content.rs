@@ -1,7 +1,8 @@
 //! Compares a completion with the open invocations of a file without processes.
 
 use super::event::Event;
-use super::{queues, registers, shape};
+use super::shape::{self, Step};
+use super::{queues, registers};
 use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::workload::properties::Form;
@@ -11,6 +12,8 @@ use crate::workbench::workload::{Workload, properties};
 #[derive(PartialEq)]
 pub(super) struct Content {
     f: &'static str,
+    /// The direction of a change of a counter, which a value without an amount does not show.
+    step: Option<Step>,
     key: Option<i64>,
     value: Data,
 }
@@ -29,12 +32,13 @@ impl Content {
             Form::Queues => (queues::field_key(event, names), event.value.clone()),
             _ => shape::convert(workload, f, &event.value, names),
         };
-        Self { f, key, value }
+        Self { f, step: Step::of(workload, event.f.as_deref()), key, value }
     }
 
     /// Whether two events can belong to one operation: they are equal in all parts that both have.
     pub(super) fn matches(&self, other: &Self) -> bool {
         self.f == other.f
+            && self.step.zip(other.step).is_none_or(|(own, other)| own == other)
             && self.key.zip(other.key).is_none_or(|(own, other)| own == other)
             && values_match(&self.value, &other.value)
     }

@@ -136,7 +136,12 @@ impl<'a> Pairing<'a> {
 
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = shape::with_key(self.workload, value, event.key(), &self.names);
-        if let Some(step) = step {
+        // Without a process, the `fail` or `info` of a step that lacks its amount can end a step of any amount.
+        let has_any_amount = self.has_invocations
+            && event.process == Process::Unknown
+            && matches!(event.completion, Some(Completion::Fail | Completion::Info))
+            && values::is_missing(&event.value);
+        if let Some(step) = step.filter(|_| !has_any_amount) {
             event.value = step.delta(event.value);
         }
 
