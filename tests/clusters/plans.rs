@@ -103,6 +103,17 @@ fn the_pause_after_init_delays_only_what_is_due_during_it() {
 }
 
 #[test]
+fn a_fault_inside_the_pause_after_init_keeps_its_duration_and_its_text() {
+    let plan = r#"{
+      "workload": "echo", "pause_after_init": "10ms", "faults": ["pause n0 at 1ms for 4ms", "kill n0 at 2ms for 1s"]
+    }"#;
+    let world = run(World::of_plan(Plan::from_json(plan).unwrap()).unwrap());
+    let pause = &world.faults()[0];
+    assert_eq!((pause.to.unwrap() - pause.from).as_micros(), 4_000);
+    assert_eq!(world.left_out(), ["kill n0 at 2ms for 1s was skipped for n0: already killed or paused"]);
+}
+
+#[test]
 fn a_plan_has_the_oldest_version_that_describes_it() {
     let version = |fields: &str| {
         let mut file = Vec::new();

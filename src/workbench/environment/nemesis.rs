@@ -159,7 +159,7 @@ impl Nemesis {
         let mut skipped = Vec::new();
         for fault in &settings.planned_faults {
             if fault.at < time_limit {
-                sources.push(Source::planned(after_pause(fault, settings.search.pause_after_init)));
+                sources.push(Source::planned(fault.clone()));
             } else {
                 let limit = Time(time_limit);
                 skipped.push(format!("{fault} was left out: it begins after the time limit of {limit}"));
@@ -195,9 +195,10 @@ impl Nemesis {
         }
         *delays += 1;
         if let Some(planned) = planned {
+            let (at, lasts) = after_pause(planned, self.options.pause_after_init);
             return match delays {
-                1 => Some(planned.at),
-                2 => planned.lasts,
+                1 => Some(at),
+                2 => lasts,
                 _ => None,
             };
         }
@@ -383,14 +384,11 @@ impl Nemesis {
     }
 }
 
-/// Lets a fault that is due during the pause after `init` begin after the pause, and end at its planned time.
-fn after_pause(fault: &PlannedFault, pause: Duration) -> PlannedFault {
+/// Returns the start and the duration of a planned fault. If it is due during the pause after `init`, it begins after the
+/// pause. It still ends at its planned time, unless that is also in the pause: then it keeps its duration.
+fn after_pause(fault: &PlannedFault, pause: Duration) -> (Duration, Option<Duration>) {
     let late = pause - fault.at;
-    PlannedFault {
-        at: fault.at + late,
-        lasts: fault.lasts.map(|lasts| lasts - late),
-        action: fault.action.clone(),
-    }
+    (fault.at + late, fault.lasts.map(|lasts| if lasts > late { lasts - late } else { lasts }))
 }
 
 /// The shapes of a test's random partitions. Half of the varied tests repeat one shape, which some bugs need.
