@@ -12,10 +12,8 @@ const CAPTURED_MAX: usize = 16 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Capture {
     Nothing,
-    /// The warnings of a node about bad lines, failed handlers and failed tasks. They need no logger, because a library
-    /// must not install one: the program could not install its own afterwards.
-    Failures,
-    /// The lines of `state!`.
+    /// The lines of `state!`, and the warnings of a node about bad lines, failed handlers and failed tasks. They need no
+    /// logger, because a library must not install one: the program could not install its own afterwards.
     States,
     /// All records that the logger of this crate gets. They do not reach the stderr of this process.
     Log,
@@ -60,7 +58,7 @@ pub(crate) fn take_record(record: &[u8]) -> bool {
 
 /// Captures a failure in the format of the logger, unless the logger's own record is captured.
 pub(crate) fn copy_failure(level: Level, text: fmt::Arguments<'_>) {
-    if matches!(CAPTURE.get(), Capture::Failures | Capture::States) {
+    if CAPTURE.get() == Capture::States {
         append(format!("messenger: {}: {text}\n", level.as_str().to_lowercase()).as_bytes());
     }
 }
@@ -92,7 +90,7 @@ mod tests {
             copy_failure(Level::Warn, format_args!("no quorum"));
             take_record(b"messenger: warn: no quorum\n")
         };
-        for lines in [Capture::Failures, Capture::States, Capture::Log] {
+        for lines in [Capture::States, Capture::Log] {
             assert_eq!(
                 capture(lines, fail),
                 (lines == Capture::Log, b"messenger: warn: no quorum\n".to_vec())

@@ -117,9 +117,11 @@ pub(crate) trait Surroundings {
     /// Whether the test has ended.
     fn is_over(&self) -> bool;
     /// The lines of the nodes' stderr that [`handle_stderr`](Self::handle_stderr) gets.
-    fn capture(&self) -> Capture;
+    fn capture(&self) -> Capture {
+        Capture::Nothing
+    }
     /// Takes a line of a node's stderr.
-    fn handle_stderr(&mut self, now: Instant, node: usize, line: &str);
+    fn handle_stderr(&mut self, _now: Instant, _node: usize, _line: &str) {}
 }
 
 /// A node with its disk.

@@ -6,7 +6,6 @@ use std::collections::VecDeque;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::telemetry::capture::Capture;
 use crate::time::Instant;
 use crate::wire::lines::NextLine;
 use crate::wire::out::OutBuffer;
@@ -14,7 +13,6 @@ use crate::workbench::cluster::{Agreements, Cluster};
 use crate::workbench::driver::hosts::Surroundings;
 use crate::workbench::environment::journal::Address;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::text::format::seconds;
 
 /// Maximum messages that the test has not taken.
 const UNTAKEN_MAX: usize = 100_000;
@@ -145,14 +143,5 @@ impl Surroundings for Environment {
 
     fn is_over(&self) -> bool {
         self.cluster.failure.is_some() || !self.cluster.protocol_errors.is_empty()
-    }
-
-    fn capture(&self) -> Capture {
-        Capture::Failures
-    }
-
-    /// Uses `eprintln!`, because `cargo test` shows its output only if the test fails.
-    fn handle_stderr(&mut self, now: Instant, node: usize, line: &str) {
-        eprintln!("{} n{node}: {line}", seconds(now - Instant::START));
     }
 }

@@ -62,7 +62,6 @@
 //!
 //! The methods panic if a node violates the protocol, if an [`always!`](crate::always) fails, or if an argument is
 //! invalid, such as the name of a node that does not run. The message says what was expected and what was found.
-//! The warnings of a node, such as the error of a background task, go to stderr.
 
 #![allow(clippy::missing_panics_doc, reason = "the text above says when the methods panic")]
 
