@@ -254,6 +254,5 @@ pub fn run_with<H: Handler>(handler: H, config: Config, options: &Options) -> st
     if options.log_panics {
         reactor::log_panics();
     }
-    // If `main` returns the error, Rust prints it inside `Custom { .. }`.
-    reactor::run(&mut node::Node::new(handler, config), options).inspect_err(|error| log::error!("{error}"))
+    reactor::run(&mut node::Node::new(handler, config), options).inspect_err(store::log_error)
 }

@@ -74,6 +74,14 @@ impl From<StoreError> for std::io::Error {
     }
 }
 
+/// Logs an error that comes from a store. If `main` returns it, Rust prints its text only inside `Custom { .. }`.
+#[cfg(unix)]
+pub(crate) fn log_error(error: &std::io::Error) {
+    if let Some(sentence) = error.get_ref().and_then(|cause| cause.downcast_ref::<Sentence>()) {
+        log::error!("{sentence}");
+    }
+}
+
 /// An error whose debug format is its text. Rust prints that format if `main` returns the error.
 struct Sentence(StoreError);
 

@@ -21,6 +21,8 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
+#[cfg(unix)]
+pub(crate) use self::backend::log_error;
 pub use self::backend::{Store, StoreError, TakeRecord};
 pub use self::folder::Folder;
 pub use self::memory::Memory;
