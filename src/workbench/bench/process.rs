@@ -48,7 +48,7 @@ pub(super) fn spawn(program: &Program) -> io::Result<Running> {
     let mut command = program.command(0)?;
     // With these variables, nodes of this crate wait for the disk, and write the lines of `state!` and `agree!`.
     command.env_remove("MESSENGER_DATA").env_remove(WORKBENCH);
-    program.spawn_command(command)
+    program.spawn_command(command, Running::OUTSIDE_TEST)
 }
 
 impl<'a> Process<'a> {

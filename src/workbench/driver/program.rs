@@ -48,13 +48,14 @@ impl Program {
 
     /// Starts a node in real time.
     pub(super) fn spawn(&self, node: usize) -> io::Result<Running> {
-        self.spawn_command(self.command(node)?)
+        self.spawn_command(self.command(node)?, WORKBENCH)
     }
 
-    /// Starts a [command](Self::command) of this program, with pipes for stdin, stdout and stderr.
-    pub(crate) fn spawn_command(&self, mut command: Command) -> io::Result<Running> {
+    /// Starts a [command](Self::command) of this program, with pipes for stdin, stdout and stderr. `variable` is as in
+    /// [`Running::spawn`].
+    pub(crate) fn spawn_command(&self, mut command: Command, variable: &str) -> io::Result<Running> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Running::spawn(&mut command).map_err(|error| start_error::explain(&self.path, &error))
+        Running::spawn(&mut command, variable).map_err(|error| start_error::explain(&self.path, &error))
     }
 }
 

@@ -11,9 +11,6 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// The environment variable by which the children of a process are found, even if they leave its group.
-const MARK: &str = "MESSENGER_PROCESS_MARK";
-
 /// How often the exit status is polled, and the pause after each poll.
 const EXIT_POLLS: u32 = 20;
 const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
@@ -21,19 +18,23 @@ const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
 /// A process. Dropping it kills the process and its children.
 pub(crate) struct Running {
     child: Child,
-    /// The value of [`MARK`] in the environment of the process and its children.
+    /// An entry `name=value` in the environment, by which the children of the process are found, even if they leave its group.
     mark: String,
 }
 
 impl Running {
-    pub(crate) fn spawn(command: &mut Command) -> io::Result<Self> {
+    /// The variable for the mark of a process that is no node of a test.
+    pub(crate) const OUTSIDE_TEST: &str = "MESSENGER_PROCESS_MARK";
+
+    /// Starts a process, with a unique value in the environment variable `variable`.
+    pub(crate) fn spawn(command: &mut Command, variable: &str) -> io::Result<Self> {
         static STARTED: AtomicU64 = AtomicU64::new(0);
 
-        let mark = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
+        let value = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
 
         // A separate process group, which Ctrl-C in the terminal does not reach.
-        let child = command.process_group(0).env(MARK, &mark).spawn()?;
-        Ok(Self { child, mark })
+        let child = command.process_group(0).env(variable, &value).spawn()?;
+        Ok(Self { child, mark: format!("{variable}={value}") })
     }
 
     /// Takes the stdin, stdout and stderr of the process, if all three are pipes.
@@ -122,7 +123,6 @@ fn find_processes(matches: impl Fn(&Path) -> bool) -> impl Iterator<Item = Pid> 
 
 /// Whether a process has this mark in its environment.
 fn has_mark(process: &Path, mark: &str) -> bool {
-    let entry = format!("{MARK}={mark}").into_bytes();
     let environment = fs::read(process.join("environ")).unwrap_or_default();
-    environment.split(|&byte| byte == 0).any(|variable| variable == entry)
+    environment.split(|&byte| byte == 0).any(|entry| entry == mark.as_bytes())
 }

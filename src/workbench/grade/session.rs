@@ -65,9 +65,9 @@ impl<'a> Session<'a> {
     ) -> io::Result<Self> {
         let path = PathBuf::from(command.get_program());
         start_error::check_script(&path)?;
-        command.env(WORKBENCH, "1").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process =
-            Running::spawn(&mut command).map_err(|error| start_error::explain(&path, &error))?;
+            Running::spawn(&mut command, WORKBENCH).map_err(|error| start_error::explain(&path, &error))?;
         let (stdin, stdout, stderr) =
             process.pipes().ok_or_else(|| io::Error::other("the program has no stdin, stdout or stderr"))?;
 

@@ -177,12 +177,12 @@ impl<'a> Perf<'a> {
     ) -> io::Result<Self> {
         let (stdout, writer) = io::pipe()?;
         let stderr = File::create(&log).map_err(with_path(&log))?;
-        let running = Running::spawn(command.stdin(stdin).stdout(writer).stderr(stderr)).map_err(
-            |error| match error.kind() {
+        command.stdin(stdin).stdout(writer).stderr(stderr);
+        let running =
+            Running::spawn(&mut command, Running::OUTSIDE_TEST).map_err(|error| match error.kind() {
                 ErrorKind::NotFound => io::Error::other(NOT_FOUND),
                 _ => io::Error::other(format!("--flamegraph: cannot start perf: {error}")),
-            },
-        )?;
+            })?;
         Ok(Self { running, stdout, log, observer })
     }
 
