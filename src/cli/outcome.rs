@@ -139,8 +139,7 @@ fn wrong_operations(report: &Report<'_>) -> Option<String> {
     };
     let operations: Vec<_> =
         results.offending(world.history()).into_iter().filter_map(describe).take(LISTED_MAX).collect();
-    (!operations.is_empty())
-        .then(|| format!("see operation {}: `logs --during wrong`", operations.join(", ")))
+    Some(format!("see operation {}: `logs {}`", operations.join(", "), report.logs_arguments()?))
 }
 
 /// Returns the lines after a summary: the commands that explain an invalid test, and the path of its page.

@@ -81,6 +81,15 @@ impl<'a> Report<'a> {
         states
     }
 
+    /// The options of `messenger logs` that show where the test went wrong, quoted for a shell.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn logs_arguments(&self) -> Option<String> {
+        let Self { world, results, cut_short, .. } = *self;
+        let is_anomaly =
+            results.verdict == Verdict::Invalid && results.failure.is_none() && cut_short.is_none();
+        (is_anomaly && !results.offending(world.history()).is_empty()).then(|| "--during wrong".to_owned())
+    }
+
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.
     pub fn verdict(&self) -> &'static str {
         if self.cut_short.is_some() { "incomplete" } else { self.results.verdict.name() }

@@ -104,6 +104,8 @@ pub struct Results {
     pub(crate) logged: Logged,
     /// The states of the nodes as sentences. Empty if a report shows them.
     pub(crate) states: Vec<String>,
+    /// How the test differs from the same test without one of its faults, in at most 4 lines. Only a reduction sets it.
+    pub(crate) experiment: Vec<String>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// The workload's name.
@@ -431,6 +433,7 @@ impl Results {
             errors: errors::describe(world.journal(), &names),
             logged: Logged::default(),
             states: Vec::new(),
+            experiment: Vec::new(),
             names,
             is_test: !world.is_recorded(),
             workload,
