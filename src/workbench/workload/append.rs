@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, Workload};
+use super::contract::{Detail, Finding, Generator, Headline, Workload};
 use super::lin_kv::STEPS_MAX;
 use super::properties::{Form, Properties};
 use super::rpc::Rpc;
@@ -105,6 +105,10 @@ impl Finding for StringResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        Some(Headline::nonlinearizable(self.wrong.total, self.keys, "key"))
     }
 
     fn anomalies(&self) -> Vec<String> {

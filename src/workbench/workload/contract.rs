@@ -19,7 +19,7 @@ use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
-use crate::workbench::text::format::thousands;
+use crate::workbench::text::format::{counted, thousands};
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
 pub const PATIENCE: Duration = Duration::from_secs(5);
@@ -253,6 +253,12 @@ pub trait Finding: fmt::Debug {
         self.anomalies().into_iter().next()
     }
 
+    /// Names and counts the anomaly of the first sentence. The verdict must be invalid.
+    #[doc(hidden)]
+    fn headline(&self) -> Option<Headline> {
+        None
+    }
+
     /// The indices of the operations that together are the anomaly of the first sentence.
     fn first_witnesses(&self, history: &[Invocation]) -> Vec<usize> {
         self.offending(history).into_iter().take(1).collect()
@@ -303,6 +309,39 @@ pub trait Finding: fmt::Debug {
     /// Pictures for the report.
     fn pictures(&self, _: &[Invocation]) -> Vec<Picture> {
         Vec::new()
+    }
+}
+
+/// The most severe anomaly of a history. The type is not exported, so only checkers of this crate return it.
+#[derive(Clone, Debug)]
+pub struct Headline {
+    /// The name of the anomaly in `docs/verdicts.md`.
+    pub(crate) name: &'static str,
+    /// What is wrong, and how often.
+    pub(crate) sentence: String,
+    /// Sentences that prove the first example.
+    pub(crate) proof: Vec<String>,
+}
+
+impl Headline {
+    pub(super) const fn new(name: &'static str, sentence: String) -> Self {
+        Self { name, sentence, proof: Vec::new() }
+    }
+
+    /// Creates a headline such as `2 of 5 final reads are wrong`. `verbs` has the singular and the plural.
+    pub(super) fn share(
+        name: &'static str,
+        count: usize,
+        total: usize,
+        noun: &str,
+        verbs: [&str; 2],
+    ) -> Self {
+        let verb = verbs[usize::from(count != 1)];
+        Self::new(name, format!("{} of {} {verb}", thousands(count), counted(total, noun)))
+    }
+
+    pub(super) fn nonlinearizable(count: usize, total: usize, noun: &str) -> Self {
+        Self::share("nonlinearizable", count, total, noun, ["is not linearizable", "are not linearizable"])
     }
 }
 

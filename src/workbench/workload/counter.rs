@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::contract::{Detail, Finding, Generator, Workload};
+use super::contract::{Detail, Finding, Generator, Headline, Workload};
 use super::properties::{Form, Order, Properties};
 use super::reads_and_writes::{FINAL_PHASE, reads_and_writes};
 use super::rpc::Shape::Integer;
@@ -187,6 +187,11 @@ impl Finding for counter::CounterResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let verbs = ["has a wrong sum", "have a wrong sum"];
+        Some(Headline::share("wrong-value", self.wrong.total, self.reads, "final read", verbs))
     }
 
     fn anomalies(&self) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
+use super::contract::{Detail, Finding, Generator, GeneratorContext, Headline, UnknownCause, Workload};
 use super::properties::{Order, Properties};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
@@ -10,6 +10,7 @@ use crate::workbench::checker::{Verdict, echo};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, Outcome, answered_at};
+use crate::workbench::text::format::counted;
 
 static ECHO: Rpc = Rpc::new(
     "echo",
@@ -97,6 +98,15 @@ impl Finding for echo::EchoResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        Some(if self.mismatches.is_empty() {
+            Headline::new("refused-echo", format!("{} failed", counted(self.refused.total, "echo request")))
+        } else {
+            let verbs = ["has another value than its request", "have another value than their requests"];
+            Headline::share("wrong-echo", self.mismatches.total, self.answered, "response", verbs)
+        })
     }
 
     fn anomalies(&self) -> Vec<String> {

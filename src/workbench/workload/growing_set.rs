@@ -6,7 +6,7 @@ use std::iter;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, Picture, UnknownCause};
+use super::contract::{Detail, Finding, Generator, Headline, Picture, UnknownCause};
 use super::pictures;
 use super::reads_and_writes::reads_and_writes;
 use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question};
@@ -95,6 +95,18 @@ impl Finding for set_full::SetFullResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let values = |count| counted(count, "value");
+        Some(if !self.lost.is_empty() {
+            Headline::share("lost", self.lost.total, self.attempts, "value", ["is lost", "are lost"])
+        } else if !self.denied.is_empty() {
+            Headline::new("denied", format!("reads show {} whose add failed", values(self.denied.total)))
+        } else {
+            let unexpected = values(self.unexpected.total);
+            Headline::new("unexpected", format!("reads show {unexpected} that no client added"))
+        })
     }
 
     fn explain_without_maelstrom(&self) -> Vec<String> {

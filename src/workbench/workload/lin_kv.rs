@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::contract::{
-    CallFailure, Client, CompletedTest, Detail, Finding, Generator, GeneratorContext, Picture, Step,
-    UnknownCause, Workload,
+    CallFailure, Client, CompletedTest, Detail, Finding, Generator, GeneratorContext, Headline, Picture,
+    Step, UnknownCause, Workload,
 };
 use super::pictures;
 use super::properties::{Form, Initial, Properties};
@@ -415,6 +415,10 @@ impl Finding for linearizable::LinearizableResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        Some(Headline::nonlinearizable(self.anomalies.total, self.keys, "key"))
     }
 
     fn anomalies(&self) -> Vec<String> {

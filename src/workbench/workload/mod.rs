@@ -50,7 +50,7 @@ pub use self::contract::{
     CallFailure, Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, PATIENCE, Picture,
     Step, Workload,
 };
-pub(crate) use self::contract::{CompletedTest, Foreign, UnknownCause};
+pub(crate) use self::contract::{CompletedTest, Foreign, Headline, UnknownCause};
 use self::properties::Properties;
 pub use self::rpc::{ErrorReply, Field, MalformedReply, Reply, RequestBody, Rpc, Shape};
 pub use crate::workbench::history::data::Data;

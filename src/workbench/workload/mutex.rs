@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::contract::{Detail, Finding, Generator, Workload};
+use super::contract::{Detail, Finding, Generator, Headline, Workload};
 use super::lin_kv::STEPS_MAX;
 use super::properties::{Form, Properties};
 use super::rpc::Rpc;
@@ -82,6 +82,10 @@ impl Finding for MutexResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        Some(Headline::nonlinearizable(self.registers.anomalies.total, self.registers.keys, "lock"))
     }
 
     fn anomalies(&self) -> Vec<String> {

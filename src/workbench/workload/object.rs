@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::contract::{Detail, Finding, UnknownCause};
+use super::contract::{Detail, Finding, Headline, UnknownCause};
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::object::ObjectResults;
 use crate::workbench::history::Invocation;
+use crate::workbench::text::format::counted;
 
 impl Finding for ObjectResults {
     fn verdict(&self) -> Verdict {
@@ -18,6 +19,11 @@ impl Finding for ObjectResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let sentence = format!("the history has {}", counted(self.wrong.total, "wrong result"));
+        Some(Headline::new(self.wrong.listed.first()?.anomaly, sentence))
     }
 
     fn anomalies(&self) -> Vec<String> {

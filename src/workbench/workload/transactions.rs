@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::contract::{
-    Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Picture, Step, UnknownCause,
+    Client, Detail, Fact, FinalStep, Finding, Generator, GeneratorContext, Headline, Picture, Step,
+    UnknownCause,
 };
 use super::key_pool::KeyPool;
 use super::pictures;
@@ -22,6 +23,7 @@ use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, Outcome};
+use crate::workbench::text::format::counted;
 
 pub(super) const TXN: &str = "txn";
 
@@ -456,6 +458,13 @@ impl Finding for IsolationResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let (finding, example) = self.simplest()?;
+        let name = finding.anomaly.name();
+        let sentence = format!("the transactions have {} of {name}", counted(finding.total, "case"));
+        Some(Headline { name, sentence, proof: example.sentences.iter().skip(1).cloned().collect() })
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {

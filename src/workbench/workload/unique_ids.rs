@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::contract::{Detail, Finding, Generator, GeneratorContext, UnknownCause, Workload};
+use super::contract::{Detail, Finding, Generator, GeneratorContext, Headline, UnknownCause, Workload};
 use super::properties::{Order, Properties};
 use super::rpc::Shape::Any;
 use super::rpc::{Field, Rpc};
@@ -13,6 +13,7 @@ use crate::workbench::checker::{Verdict, unique_ids};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation, answered_at};
+use crate::workbench::text::format::counted;
 
 static GENERATE: Rpc = Rpc::new("generate", "generate_ok", "Requests an id that no node has returned")
     .returns(&[Field::new("id", Any, "the new id, any value", "\"n1-7\"")]);
@@ -75,6 +76,11 @@ impl Finding for unique_ids::UniqueIdsResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let sentence = format!("the nodes returned {} more than once", counted(self.duplicated.total, "id"));
+        Some(Headline::new("duplicate-id", sentence))
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {

@@ -34,7 +34,9 @@ use self::generator::Logs;
 use self::messages::{COMMIT, LIST, POLL, SEND};
 use self::pictures::draw;
 use self::value::{assign, expected_form, keys_of};
-use super::contract::{Client, Detail, Finding, Foreign, Generator, Picture, UnknownCause, Workload};
+use super::contract::{
+    Client, Detail, Finding, Foreign, Generator, Headline, Picture, UnknownCause, Workload,
+};
 use super::properties::{Order, Properties};
 use super::reads_and_writes::FINAL_PHASE;
 use super::rpc::Rpc;
@@ -45,6 +47,7 @@ use crate::workbench::checker::{Findings, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
+use crate::workbench::text::format::counted;
 
 /// See the [module](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -197,6 +200,14 @@ impl Finding for kafka::KafkaResults {
 
     fn explain(&self) -> Vec<String> {
         self.explain()
+    }
+
+    fn headline(&self) -> Option<Headline> {
+        let (kind, findings) = self.anomalies.first_key_value()?;
+        Some(Headline::new(
+            kind.name(),
+            format!("the logs have {} of {kind}", counted(findings.total, "case")),
+        ))
     }
 
     /// An operation has the same index in the checker's input as in the history.
