@@ -140,10 +140,14 @@ impl WorkloadArgs {
 }
 
 #[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are options")]
 pub(super) struct LoggingArgs {
     /// Show what the nodes write to stderr
     #[arg(long)]
     pub(super) log_stderr: bool,
+    /// Print the full summary on a terminal too
+    #[arg(long)]
+    pub(super) verbose: bool,
     /// Log each message that is sent
     #[arg(long)]
     log_net_send: bool,

@@ -25,8 +25,15 @@ const SUMMARY_MEBIBYTES_MAX: usize = 16;
 /// Options that do not change the test of any seed, and so can differ between shards. The first group has values.
 const LOCAL_OPTIONS: [&str; 9] =
     ["--shard", "--summary", "--store", "--junit", "--jobs", "--seeds", "--test-count", "--for", "--shrink"];
-const LOCAL_FLAGS: [&str; 6] =
-    ["--keep-going", "--json", "--junit-stable-names", "--log-stderr", "--log-net-send", "--log-net-recv"];
+const LOCAL_FLAGS: [&str; 7] = [
+    "--keep-going",
+    "--json",
+    "--verbose",
+    "--junit-stable-names",
+    "--log-stderr",
+    "--log-net-send",
+    "--log-net-recv",
+];
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct Summary {

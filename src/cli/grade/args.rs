@@ -56,6 +56,9 @@ pub(crate) struct GradeArgs {
     /// Print the grade as JSON
     #[arg(long)]
     pub(super) json: bool,
+    /// Print each task with its full reason on a terminal too
+    #[arg(long)]
+    pub(super) verbose: bool,
     /// Write the points to this file as CSV, with a row for each submission
     #[arg(long, value_name = "FILE")]
     pub(super) csv: Option<PathBuf>,

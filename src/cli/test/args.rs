@@ -55,6 +55,9 @@ pub(crate) struct TestArgs {
     /// Print the results as JSON, one test per line
     #[arg(long)]
     pub(super) json: bool,
+    /// Add the field `diagnostic`, which `grade` reads
+    #[arg(long, hide = true, requires = "json")]
+    pub(super) json_diagnostic: bool,
     /// Write the verdicts to this file as JUnit XML
     #[expect(clippy::doc_markdown, reason = "the comment is the text of --help")]
     #[arg(long, value_name = "FILE")]
