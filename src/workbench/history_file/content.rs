@@ -12,8 +12,8 @@ use crate::workbench::workload::{Workload, properties};
 #[derive(PartialEq)]
 pub(super) struct Content {
     f: &'static str,
-    /// The direction of a change of a counter, which a value without an amount does not show.
-    step: Option<Step>,
+    /// The direction of a change of a counter. Its value has no sign.
+    pub(super) step: Option<Step>,
     key: Option<i64>,
     value: Data,
 }

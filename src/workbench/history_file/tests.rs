@@ -286,6 +286,7 @@ fn without_processes_nil_is_a_missing_value_unless_an_invocation_has_it() {
     for (workload, events) in [
         (&LinKv as &dyn Workload, &[("invoke", "cas", "[3 [1 2]]"), ("fail", "cas", "[3 nil]")][..]),
         (&PnCounter, &[("invoke", "increment", "5"), ("info", "increment", "nil")]),
+        (&PnCounter, &[("invoke", "inc", "nil"), ("invoke", "inc", "5"), ("fail", "inc", "nil")]),
         (
             &PnCounter,
             &[("invoke", "decrement", "5"), ("invoke", "increment", "1"), ("fail", "decrement", "nil")],
@@ -311,7 +312,7 @@ fn without_processes_a_failed_step_without_an_amount_is_not_taken_for_a_step_of_
         "{:type :invoke :f :increment :value 1}",
         "{:type :fail :f :increment :value nil}",
     ];
-    let error = recorded(&PnCounter, &lines).unwrap_err().to_string();
+    let error = recorded(&PnCounter, &lines).unwrap_err();
     assert!(error.contains("2 open operations that it can complete"), "{error}");
 }
 

@@ -19,11 +19,6 @@ pub(super) fn pair(list: &Data) -> Option<(Data, Data)> {
     Some((key.into_owned(), list.item(1)?.into_owned()))
 }
 
-/// Whether a value is nil or `[key, nil]`.
-pub(super) fn is_missing(value: &Data) -> bool {
-    *value == Data::Null || matches!(pair(value), Some((_, Data::Null)))
-}
-
 /// Returns the value with a number for each name.
 pub(super) fn numbers(value: &Data, names: &mut Names) -> Data {
     match value {
