@@ -85,7 +85,8 @@ pub fn run<H: Handler>(node: &mut Node<H>, options: &Options) -> io::Result<()> 
 
     let result = match reactor.run(node) {
         Err(error) if matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset) => {
-            node.shut_down(reactor.now(), &mut reactor.out);
+            let now = reactor.now();
+            reactor.signals.interruptible(|| node.shut_down(now, &mut reactor.out));
             reactor.make_durable(node)
         }
         result => result,
