@@ -10,20 +10,21 @@ use std::{env, io};
 pub(super) use self::args::BenchArgs;
 use self::args::CommandLine;
 use self::progress::Progress;
-use super::interrupt::Interrupts;
+use super::interrupt::catch_signals;
 use super::outcome::{create_folder, publish};
 use super::own_node::OwnNode;
 use super::shell::{program_name, quoted_command};
 use super::terminal::{print, print_note, print_styled, verdict_status};
 use super::text::Text;
 use crate::workbench::bench::{self, Candidate, Report, Settings};
+use crate::workbench::driver::interrupt;
 use crate::workbench::processes::Program;
 
 pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let settings = args.settings()?;
     if cfg!(debug_assertions) {
         print_note(
-            &"messenger itself is a debug build, which is slow: build it with --release to measure throughput",
+            &"this program is a debug build, which is slow: build it with --release to measure throughput",
         );
     }
 
@@ -38,14 +39,14 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
         }
     }
 
-    let interrupts = Interrupts::new()?;
-    let outcome = interrupts.suspend(|| bench::run(&candidates, &settings, &Progress::new(total_time)?))?;
+    catch_signals(|_| {})?;
+    let outcome = bench::run(&candidates, &settings, &Progress::new(total_time))?;
 
     let report = Report { settings: &settings, outcome };
     report.write(&folder)?;
     publish(&args.store, workload, &folder);
     print_report(&report, &folder, args.json)?;
-    Ok(verdict_status(report.verdict()).into())
+    interrupt::check().map(|()| verdict_status(report.verdict()).into())
 }
 
 /// Returns the node of `--bin` or this program's own node, and then the nodes of `--against`.
