@@ -1,15 +1,26 @@
-//! Handles the signals that end a test, while no driver handles them. Also handles the signal of the file size limit.
+//! Handles the signals that end a command. Also handles the signal of the file size limit.
 
-use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+use std::{io, process, thread};
 
 use signal_hook::consts::SIGXFSZ;
-use signal_hook::flag;
-use signal_hook::iterator::{Handle, Signals};
+use signal_hook::iterator::Signals;
+use signal_hook::{flag, low_level};
 
+use super::terminal::{NO_VERDICT, print_error};
 use crate::reactor::ending_signals;
+use crate::workbench::driver::interrupt;
+use crate::workbench::driver::running::Running;
+use crate::workbench::driver::subject::Driver;
+use crate::workbench::processes::interrupted;
+
+/// Signals within this time count as one. `timeout` sends two, and a wrapper can pass on a Ctrl-C that both have got.
+const SAME_SIGNAL: Duration = Duration::from_millis(250);
+
+/// Time after a signal in which a simulated test has to stop. Nothing can interrupt a handler that loops.
+pub(super) const HANDLER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Makes a write above the file size limit return an error. Without this call, the write ends the process.
 pub(super) fn survive_file_size_limit() {
@@ -17,60 +28,68 @@ pub(super) fn survive_file_size_limit() {
     let _ = flag::register(SIGXFSZ, Arc::default());
 }
 
-/// Gives signals their default effect, except while a [`Guard`] exists or [`suspend`](Self::suspend) runs.
+/// Lets the first signal end the running tests and call `on_first`. A second signal ends this process and its nodes.
 ///
-/// The driver of processes installs signal handlers, which stay installed. Without this type, signals would have no effect
-/// after the driver has returned.
-pub(super) struct Interrupts {
-    is_default: Arc<AtomicBool>,
+/// The command has to [check](interrupt::check) for the first signal, and end when it has written its results.
+pub(super) fn catch_signals(on_first: impl FnOnce(i32) + Send + 'static) -> io::Result<()> {
+    let ending = ending_signals();
+    // The actions of a signal run in this order, so it is noted before the thread wakes.
+    ending.iter().try_for_each(|&signal| interrupt::catch(signal))?;
+    let mut signals = Signals::new(ending)?;
+
+    thread::spawn(move || {
+        let mut signals = signals.forever();
+        let Some(first) = interrupt::signal().or_else(|| signals.next()) else { return };
+        let arrived = Instant::now();
+        interrupt::abandon_tests();
+        // The callback can block on its output.
+        thread::spawn(move || on_first(first));
+
+        if let Some(second) = signals.find(|_| arrived.elapsed() > SAME_SIGNAL) {
+            end_by(second);
+        }
+    });
+    Ok(())
 }
 
-impl Interrupts {
-    pub(super) fn new() -> io::Result<Self> {
-        let is_default = Arc::new(AtomicBool::new(true));
-        for signal in ending_signals() {
-            flag::register_conditional_default(signal, Arc::clone(&is_default))?;
-        }
-        Ok(Self { is_default })
+/// After a signal, ends a command in virtual time by that signal. In real time, its exit status is [`NO_VERDICT`].
+pub(super) fn pass_on_signal(driver: Driver) {
+    if let Some(signal) = interrupt::signal().filter(|_| driver.is_virtual()) {
+        end_by(signal);
     }
+}
 
-    /// Suspends the default effect until `run` returns.
-    pub(super) fn suspend<T>(&self, run: impl FnOnce() -> T) -> T {
-        self.is_default.store(false, Ordering::SeqCst);
-        let returned = run();
-        self.is_default.store(true, Ordering::SeqCst);
-        returned
-    }
+fn end_by(signal: i32) {
+    Running::kill_all_and_exit(|| drop(low_level::emulate_default_handler(signal)));
+}
 
-    /// While the guard exists, the first signal only calls `callback`. The next signal has its default effect.
-    pub(super) fn on_first_signal(
-        &self,
-        callback: impl FnOnce(i32) + Send + 'static,
-    ) -> io::Result<Guard<'_>> {
-        let mut signals = Signals::new(ending_signals())?;
-        self.is_default.store(false, Ordering::SeqCst);
+/// Runs `work`, which a signal may not stop. From `limit` after a signal, a text of `give_up` ends the process.
+///
+/// The text follows `interrupted by SIGINT` in the error message.
+pub(super) fn with_deadline<T>(
+    driver: Driver,
+    limit: Duration,
+    give_up: impl Fn() -> Option<String> + Send,
+    work: impl FnOnce() -> T,
+) -> T {
+    const INTERVAL: Duration = Duration::from_millis(100);
 
-        let handle = signals.handle();
-        let is_default = Arc::clone(&self.is_default);
-        thread::spawn(move || {
-            if let Some(signal) = signals.forever().next() {
-                is_default.store(true, Ordering::SeqCst);
-                callback(signal);
+    thread::scope(|scope| {
+        // The end of `work` drops the sender, also in a panic.
+        let (_sender, receiver) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            let mut since = None;
+            while receiver.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                if let Some(signal) = interrupt::signal()
+                    && since.get_or_insert_with(Instant::now).elapsed() > limit
+                    && let Some(text) = give_up()
+                {
+                    print_error(&format_args!("{} {text}", interrupted(signal)));
+                    pass_on_signal(driver);
+                    process::exit(NO_VERDICT.into());
+                }
             }
         });
-        Ok(Guard { is_default: &self.is_default, handle })
-    }
-}
-
-/// Keeps the signal handler of [`Interrupts::on_first_signal`].
-pub(super) struct Guard<'a> {
-    is_default: &'a AtomicBool,
-    handle: Handle,
-}
-
-impl Drop for Guard<'_> {
-    fn drop(&mut self) {
-        self.handle.close();
-        self.is_default.store(true, Ordering::SeqCst);
-    }
+        work()
+    })
 }

@@ -7,9 +7,9 @@ use crate::workbench::environment::fault::{Fault, Group};
 use crate::workbench::explore::search::{Coverage, DataFolder, IdleNetwork};
 use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 
-/// Returns the last lines of a search that found nothing.
-pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder) -> Vec<String> {
-    let Coverage { tried, ineffective, missed, disabled, idle_network, has_calls_to_services } = coverage;
+/// Returns the lines that name the injected kinds with and without an effect.
+pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
+    let Coverage { tried, ineffective, idle_network, .. } = coverage;
     let names = if tried.is_empty() { "no faults".to_owned() } else { join(tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
 
@@ -23,7 +23,13 @@ pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder
     for fault in ineffective.iter().filter(|fault| !is_explained(fault)) {
         lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0, 0)));
     }
+    lines
+}
 
+/// Returns the last lines of a search that found nothing.
+pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder) -> Vec<String> {
+    let Coverage { tried, ineffective, missed, disabled, has_calls_to_services, .. } = coverage;
+    let mut lines = effects(coverage);
     if data_folder == DataFolder::Empty && tried.iter().chain(ineffective).any(|fault| fault.needs_files()) {
         let line = "  power and disk faults had nothing to act on: the data folder (MESSENGER_DATA) stayed empty in a \
                     test without faults";

@@ -120,6 +120,13 @@ pub(super) fn no_failure(findings: &Findings) -> String {
     }
 }
 
+/// Returns the line that states the verdict of an interrupted search in which no seed failed.
+pub(super) fn interrupted(findings: &Findings) -> String {
+    let valid = findings.seeds - findings.unknown.count();
+    let seeds = counted(findings.seeds, "seed");
+    format!("no seed failed, but the result is UNKNOWN: interrupted after {seeds}, {valid} of them valid")
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

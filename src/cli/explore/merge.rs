@@ -8,11 +8,11 @@ use std::{fs, io};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::lines;
 use super::summary::{self, Summary};
+use super::{coverage, lines};
 use crate::cli::terminal::{invalid, print, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
-use crate::workbench::explore::search::Findings;
+use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::format::{counted, with_path};
 
 #[derive(Args)]
@@ -158,6 +158,7 @@ impl Merged {
                 lines::fault_list(faults)
             ),
         ];
+        lines.extend(Coverage::of_shards(&self.findings).iter().flat_map(coverage::effects));
         lines.extend(lines::sometimes(&self.findings));
         lines.extend(lines::unknown(unknown));
 

@@ -2,6 +2,7 @@
 
 mod args;
 mod coverage;
+mod interrupted;
 mod lines;
 pub(super) mod merge;
 mod output;
@@ -19,18 +20,23 @@ use self::args::{print_line, print_text};
 use self::output::Output;
 use self::reduction::reduce_and_print;
 use self::summary::Stage;
+use super::interrupt::{HANDLER_TIME_MAX, catch_signals, pass_on_signal, with_deadline};
 use super::nodes::check_positional;
 use super::options::read_plan;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::progress::with_progress_lines;
 use super::slips::note_slips;
-use super::terminal::{invalid, verdict_status};
+use super::terminal::{invalid, print_error, verdict_status};
 use super::tested::Tested;
 use super::text::Text;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
-use crate::workbench::explore::search::{Coverage, DIFFERENCE, Findings, Found, Runner, search};
+use crate::workbench::driver::interrupt;
+use crate::workbench::driver::subject::Driver;
+use crate::workbench::explore::search::{
+    Coverage, DIFFERENCE, DataFolder, Findings, Found, Runner, Seeds, search,
+};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
@@ -58,7 +64,10 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
 
     // The files are also written after an error.
     let started = Clock::now();
-    let conclusion = explore(&args, own, plan, &mut findings);
+    let tested = tested(&args, own);
+    let driver = tested.as_ref().map(Tested::driver).ok();
+    let conclusion = tested.and_then(|tested| explore(&args, tested, plan, &mut findings));
+    let conclusion = conclusion.and_then(|conclusion| interrupt::check().map(|()| conclusion));
     let written =
         summary::write(&args, &findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
     if let Some(path) = &args.junit {
@@ -66,6 +75,12 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
         let name = format!("explore {workload}");
         let case = Case { name, took: started.elapsed(), outcome: junit_outcome(&conclusion) };
         write_junit(path, workload, &[case])?;
+    }
+    if let (Some(driver), Some(_), Err(error)) = (driver, interrupt::signal(), &conclusion)
+        && driver.is_virtual()
+    {
+        print_error(error);
+        pass_on_signal(driver);
     }
     let verdict = conclusion?.verdict;
     written.map(|()| ExitCode::from(verdict_status(verdict)))
@@ -77,12 +92,7 @@ struct Conclusion {
     reason: String,
 }
 
-fn explore(
-    args: &ExploreArgs,
-    own: OwnNode<'_>,
-    plan: Option<Plan>,
-    findings: &mut Findings,
-) -> io::Result<Conclusion> {
+fn tested<'a>(args: &'a ExploreArgs, own: OwnNode<'a>) -> io::Result<Tested<'a>> {
     let tested = Tested {
         bin: args.bin.as_deref(),
         own,
@@ -91,17 +101,49 @@ fn explore(
         is_virtual: args.bin.is_none() || is_virtual(args)?,
         shows_stderr: args.logging.log_stderr,
     };
-    tested.check()?;
-    let mut seeds = seeds::from_options(args, tested.driver(), plan)?;
-    let tested = Tested { own: own.for_test(tested.workload.name(), &seeds.swarm.fixed), ..tested };
+    tested.check().map(|()| tested)
+}
+
+fn explore(
+    args: &ExploreArgs,
+    tested: Tested<'_>,
+    plan: Option<Plan>,
+    findings: &mut Findings,
+) -> io::Result<Conclusion> {
+    let driver = tested.driver();
+    let mut seeds = seeds::from_options(args, driver, plan)?;
+    let tested = Tested { own: tested.own.for_test(tested.workload.name(), &seeds.swarm.fixed), ..tested };
     let subject = tested.subject(&seeds.swarm.fixed)?;
-    print_line(args, &format!("testing {}", tested.describe()))?;
+
+    catch_signals(|_| {})?;
+    let first_seed = args.shard.seed(args.search_options(seeds.swarm.fixed.seed).first_seed, 0);
+    print_line(args, &format!("testing {}; seeds from {first_seed}", tested.describe()))?;
     let runner = Runner::new(&subject, &args.store);
-    let data_folder = seeds::complete_faults(args, &runner, &mut seeds.swarm)?;
+    let data_folder = match seeds::complete_faults(args, &runner, &mut seeds.swarm) {
+        Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
+        checked => checked?,
+    };
 
     let output = Output::new(args, tested, &subject);
+    let give_up = || {
+        let seed = interrupt::running_seeds().pop().filter(|_| driver == Driver::Simulated)?;
+        let progress = output.progress.message();
+        Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
+    };
+    let search = || search_and_print(&runner, &output, &seeds, data_folder, findings);
+    with_deadline(driver, HANDLER_TIME_MAX, give_up, search)
+}
+
+fn search_and_print(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    seeds: &Seeds,
+    data_folder: DataFolder,
+    findings: &mut Findings,
+) -> io::Result<Conclusion> {
+    let args = output.args;
     let options = args.search_options(seeds.swarm.fixed.seed);
-    let found = with_progress_lines(&output.progress, || search(&runner, &seeds, options, &output, findings));
+    let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
     output.progress.finish_and_clear();
     let found = found?;
 
@@ -113,12 +155,13 @@ fn explore(
     }
     if !found.is_empty() {
         print_text(args, &Text::from_iter(text))?;
-        return reduce_all(&runner, &output, found, findings);
+        return reduce_all(runner, output, found, findings);
     }
 
-    let reason = lines::no_failure(findings);
+    let is_interrupted = interrupt::signal().is_some();
+    let reason = if is_interrupted { lines::interrupted(findings) } else { lines::no_failure(findings) };
     text.push(reason.clone());
-    text.extend(coverage::lines(&Coverage::new(&seeds.swarm.fixed, findings), tested.driver(), data_folder));
+    text.extend(coverage::lines(&Coverage::new(&seeds.swarm.fixed, findings), runner.driver(), data_folder));
     text.extend(coverage::shared_starts(findings.shared_starts));
     print_text(args, &Text::from_iter(text))?;
     Ok(Conclusion { verdict: findings.verdict(), reason })

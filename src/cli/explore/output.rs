@@ -31,7 +31,7 @@ pub(super) enum Size {
 
 pub(super) struct Output<'a> {
     pub(super) args: &'a ExploreArgs,
-    tested: Tested<'a>,
+    pub(super) tested: Tested<'a>,
     subject: &'a Subject<'a>,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,

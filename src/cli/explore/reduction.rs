@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use super::args::{print_line, print_text};
+use super::interrupted;
 use super::output::{Output, Size};
 use crate::cli::progress::with_progress_lines;
 use crate::cli::text::Text;
@@ -54,6 +55,10 @@ pub(super) fn reduce_and_print(
             print_line(args, &line)?;
             (run, Size::Original)
         }
+        Reduction::Interrupted(smallest) => {
+            interrupted::print_failure(runner, output, failure, &smallest, first_summary, failures)?;
+            return Ok(Verdict::Invalid);
+        }
         Reduction::NotRepeated => {
             failures.set_unconfirmed(&failure.signature);
             let line =
@@ -90,7 +95,7 @@ fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
 }
 
 /// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
-fn size(plan: &Plan) -> String {
+pub(super) fn size(plan: &Plan) -> String {
     let Settings { nodes, workers, planned_faults, time_limit, .. } = &plan.settings;
     let operations = plan.operations.as_ref().map_or(0, Vec::len);
 

@@ -2,6 +2,7 @@
 
 mod args;
 mod output;
+mod progress;
 mod stop;
 mod submission;
 mod suite;
@@ -16,11 +17,12 @@ use std::sync::{Arc, mpsc};
 use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
+use self::progress::Progress;
 use self::stop::Stop;
 use self::submission::Submission;
 use self::suite::Checked;
 use self::task::Grader;
-use super::interrupt::Interrupts;
+use super::interrupt::catch_signals;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::terminal::{NO_VERDICT, invalid, print, print_styled};
@@ -43,16 +45,16 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     check_folder("--junit", args.junit.as_deref())?;
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
 
-    let interrupts = Interrupts::new()?;
     let stop = Arc::new(Stop::default());
-    let _guard = interrupts.on_first_signal({
+    catch_signals({
         let stop = Arc::clone(&stop);
         move |signal| stop.stop(signal)
     })?;
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
-    fill(&mut table, &Grader { args, stop: &stop, command: own.command() }, &submissions, &tasks);
+    let grader = Grader { args, stop: &stop, progress: Progress::new(), command: own.command() };
+    grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
     if stop.is_stopped() {
         return Ok(ExitCode::from(NO_VERDICT));
     }
@@ -145,7 +147,7 @@ fn grade_in_order<'a>(
             while !grader.stop.is_stopped()
                 && let Some(graded) = waiting.remove(&handled)
             {
-                handle(graded);
+                grader.progress.suspend(|| handle(graded));
                 handled += 1;
             }
         }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::args::GradeArgs;
+use super::progress::Progress;
 use super::stop::Stop;
 use super::submission::Submission;
 use super::suite::Checked;
@@ -38,6 +39,7 @@ const INTERPRETERS: [(&str, &[&str]); 5] = [
 pub(super) struct Grader<'a> {
     pub(super) args: &'a GradeArgs,
     pub(super) stop: &'a Stop,
+    pub(super) progress: Progress,
     /// The command that starts this program, for the user.
     pub(super) command: String,
 }
@@ -80,24 +82,33 @@ impl Grader<'_> {
 
 impl Attempt<'_> {
     fn run(&self, test: Option<&Test>, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
-        let Grader { args, stop, .. } = self.grader;
+        let Grader { args, stop, progress, .. } = self.grader;
         let program = self.program_path()?;
-        for conversation in &graded.task.conversations {
+        let task = graded.task;
+        let name = match self.submission.folder {
+            Some(_) => format!("{} of {}", task.name, self.submission.name),
+            None => task.name.clone(),
+        };
+
+        for (number, conversation) in (1..).zip(&task.conversations) {
             let command = self.command(&program);
-            let outcome = conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
+            let step = format!("{name}: conversation {number} of {}", task.conversations.len());
+            let run = || conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
+            let outcome = progress.step(&step, run);
             if outcome != CaseOutcome::Passed {
                 return Ok(outcome);
             }
         }
 
         let Some(test) = test else { return Ok(CaseOutcome::Passed) };
-        for &seed in &test.seeds {
+        for (number, &seed) in (1..).zip(&test.seeds) {
             // A report can have tens of megabytes, so only that of the last seed is kept.
             if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
                 fs::remove_dir_all(folder).map_err(with_path(folder))?;
             }
 
-            let outcome = self.run_seed(test, seed, graded)?;
+            let step = format!("{name}: test {number} of {}, seed {seed}", test.seeds.len());
+            let outcome = progress.step(&step, || self.run_seed(test, seed, graded))?;
             if outcome != CaseOutcome::Passed {
                 return Ok(outcome);
             }

@@ -147,7 +147,7 @@ impl TestArgs {
         Ok(settings)
     }
 
-    const fn driver(&self) -> Driver {
+    pub(super) const fn driver(&self) -> Driver {
         Driver::new(self.sim, self.bin.is_some())
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 pub(super) use self::args::TestArgs;
 use self::runner::run_all;
-use super::interrupt::Interrupts;
+use super::interrupt::pass_on_signal;
 use super::nodes::check_positional;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
@@ -30,12 +30,11 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
     }
     args.args.splice(..0, args.positional.drain(..));
 
-    let interrupts = Interrupts::new()?;
     note_slips(&args.nodes);
 
     // The JUnit file is also written after an error.
     let mut cases = Vec::new();
-    let status = run_all(&args, own, &interrupts, &mut cases);
+    let status = run_all(&args, own, &mut cases);
     if let Some(path) = &args.junit {
         let suite = if args.plan.is_some() { "plan" } else { args.load.workload.name() };
         if let Err(error) = &status {
@@ -43,6 +42,9 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
             cases.push(Case { name: suite.to_owned(), took: Duration::ZERO, outcome });
         }
         write_junit(path, suite, &cases)?;
+    }
+    if status.is_ok() {
+        pass_on_signal(args.driver());
     }
     status.map(ExitCode::from)
 }

@@ -1,9 +1,13 @@
 //! Shows the progress of a test.
 
+use std::fmt;
+
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::progress::with_progress_lines;
 use crate::time::{Duration, Instant};
+use crate::workbench::checker::Completion;
+use crate::workbench::history::Invocation;
 use crate::workbench::text::format::counted;
 use crate::workbench::world::World;
 
@@ -14,14 +18,19 @@ const UPDATE_INTERVAL_MS: u64 = 100;
 pub(super) struct Progress {
     bar: ProgressBar,
     is_recovering: bool,
+    failures: Failures,
 }
 
 impl Progress {
     pub(super) fn new(time_limit: Duration) -> Self {
-        let style = ProgressStyle::with_template("{bar:30} {msg}").expect("the template is well formed");
+        let style = ProgressStyle::with_template("{bar:15} {msg}").expect("the template is well formed");
         let bar =
             ProgressBar::new(time_limit.as_millis()).with_style(style).with_finish(ProgressFinish::AndClear);
-        Self { bar: bar.with_message("starting the nodes"), is_recovering: false }
+        Self {
+            bar: bar.with_message("starting the nodes"),
+            is_recovering: false,
+            failures: Failures::default(),
+        }
     }
 
     /// Runs a test. Prints the progress as lines if the bar is not drawn.
@@ -40,6 +49,41 @@ impl Progress {
         let phase = if self.is_recovering { ", waiting for recovery" } else { "" };
         self.bar.set_position(elapsed_ms);
         let operations = counted(world.history().len(), "operation");
-        self.bar.set_message(format!("{} s, {operations}{phase}", elapsed_ms / 1000));
+        self.failures.update(world.history());
+        self.bar.set_message(format!("{} s, {operations}{}{phase}", elapsed_ms / 1000, self.failures));
+    }
+}
+
+/// Counts the operations that have not succeeded, without reading the whole history for each update.
+#[derive(Default)]
+struct Failures {
+    failed: usize,
+    indeterminate: usize,
+    /// The length of the history at the last update, and the indices of its open operations.
+    seen: usize,
+    open: Vec<usize>,
+}
+
+impl Failures {
+    fn update(&mut self, history: &[Invocation]) {
+        self.open.extend(self.seen..history.len());
+        self.seen = history.len();
+        for index in self.open.extract_if(.., |index| history[*index].interval.completed != Instant::END) {
+            match history[index].outcome.completion() {
+                Completion::Ok => {}
+                Completion::Fail => self.failed += 1,
+                Completion::Info => self.indeterminate += 1,
+            }
+        }
+    }
+}
+
+impl fmt::Display for Failures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.failed, self.indeterminate) {
+            (0, 0) => Ok(()),
+            (failed, 0) => write!(f, " ({failed} failed)"),
+            (failed, indeterminate) => write!(f, " ({failed} failed, {indeterminate} indeterminate)"),
+        }
     }
 }

@@ -9,7 +9,7 @@ use super::args::TestArgs;
 use super::progress::Progress;
 use super::replay::{self, Origin};
 use crate::cli::faults::check_faults;
-use crate::cli::interrupt::{Guard, Interrupts};
+use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, with_deadline};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::shell::quoted;
@@ -19,21 +19,20 @@ use crate::cli::terminal::{
 use crate::cli::tested::Tested;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
+use crate::workbench::driver::interrupt;
 use crate::workbench::driver::subject::{Driver, Subject};
-use crate::workbench::processes::{Ending, interrupted};
+use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::{self, Report, last_line};
 use crate::workbench::verdict::Results;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
+/// Time after a signal in which the check of a test has to end.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+
 /// Runs tests until one is not valid, and returns the last exit status. Adds each test to `cases`.
-pub(super) fn run_all(
-    args: &TestArgs,
-    own: OwnNode<'_>,
-    interrupts: &Interrupts,
-    cases: &mut Vec<Case>,
-) -> io::Result<u8> {
+pub(super) fn run_all(args: &TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) -> io::Result<u8> {
     // The plan is read once, because each test changes `store/latest`.
     let first = args.to_plan(own.workloads, fastrand::u64(..1 << 32))?;
     let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..own };
@@ -58,7 +57,8 @@ pub(super) fn run_all(
     let is_regression_test = !origin.is_some_and(|origin| origin.is_unknown());
     let planned_operations = first.operations.as_ref().map(Vec::len).filter(|_| is_regression_test);
     let subject = tested.subject(&first.settings)?;
-    let runner = Runner { args, tested, subject, planned_operations, interrupts };
+    let runner = Runner { args, tested, subject, planned_operations };
+    catch_signals(|_| {})?;
 
     for (number, mut plan) in (0..args.test_count).zip(iter::repeat(first)) {
         plan.settings.set_seed(plan.settings.seed.wrapping_add(number));
@@ -77,7 +77,6 @@ struct Runner<'a> {
     subject: Subject<'a>,
     /// The number of operations of the plan, if the tests are regression tests.
     planned_operations: Option<usize>,
-    interrupts: &'a Interrupts,
 }
 
 impl Runner<'_> {
@@ -95,13 +94,17 @@ impl Runner<'_> {
 
         let folder = create_folder(&args.store, workload)?;
         link(&args.store, "current", &folder);
-        let ending = self.run_nodes(&mut world, &folder)?;
+        let command = command_line(std::env::args_os(), world.settings().seed);
+        let mut ending = self.run_nodes(&mut world, &folder, &command)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
-        let guard = self.exit_on_signal(&folder)?;
         let recorded = report::write_recordings(&world, &folder);
-        let results = Results::of_command(&world, self.planned_operations);
-        let command = command_line(std::env::args_os(), world.settings().seed);
+        let results = self.check(&world, &folder);
+        if let Err(error) = interrupt::check()
+            && results.verdict == Verdict::Valid
+        {
+            ending.cut_short = Some(error.to_string());
+        }
         let report = Report {
             cut_short: ending.cut_short.as_deref(),
             hints: &ending.hints,
@@ -114,7 +117,6 @@ impl Runner<'_> {
         let shown = if args.json { Ok(()) } else { print_styled(&summary(&report, args.sim)) };
         let json = self.tested.results(&report);
         let written = recorded.and(report.write_with_results(&folder, &json));
-        drop(guard);
 
         let number = args.junit_stable_names.then_some(cases.len() + 1);
         cases.push(junit_case(&report, number, started.elapsed()));
@@ -135,12 +137,13 @@ impl Runner<'_> {
             print_styled(&footer(&report, &folder, &self.tested.own.command()))?;
         }
 
-        let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
+        let is_complete =
+            ending.cut_short.is_none() && interrupt::signal().is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
     }
 
-    /// Runs the nodes of a test. Shows the progress of processes.
-    fn run_nodes(&self, world: &mut World, folder: &Path) -> io::Result<Ending> {
+    /// Runs the nodes of a test. Shows the progress of processes. `command` repeats the test.
+    fn run_nodes(&self, world: &mut World, folder: &Path, command: &str) -> io::Result<Ending> {
         let [data, logs] = ["data", "node-logs"].map(|name| folder.join(name));
         let time_limit = world.settings().time_limit;
         let run = |world: &mut World, progress: &mut Progress| {
@@ -148,12 +151,17 @@ impl Runner<'_> {
         };
 
         let ending = match self.subject.driver() {
-            Driver::Simulated => self.subject.run(world, &data, &logs, None, |_, _| {}),
+            Driver::Simulated => {
+                let give_up =
+                    || Some(format!("while a handler of a node does not return; repeat with: {command}"));
+                let simulate = || self.subject.run(world, &data, &logs, None, |_, _| {});
+                with_deadline(Driver::Simulated, HANDLER_TIME_MAX, give_up, simulate)
+            }
             Driver::Traced => {
                 world.event_log().is_exact = true;
                 Progress::new(time_limit).with_lines(|progress| run(world, progress))
             }
-            Driver::RealTime => self.interrupts.suspend(|| run(world, &mut Progress::new(time_limit))),
+            Driver::RealTime => run(world, &mut Progress::new(time_limit)),
         };
         if let Some(hint) = self.subject.take_slow_start_hint() {
             print_note(&hint);
@@ -163,14 +171,11 @@ impl Runner<'_> {
         ending
     }
 
-    /// While the guard exists, a signal prints the folder of the recordings and ends the process.
-    fn exit_on_signal(&self, folder: &Path) -> io::Result<Guard<'_>> {
-        let folder = folder.display().to_string();
-        self.interrupts.on_first_signal(move |signal| {
-            let reason = interrupted(signal);
-            print_error(&format_args!("{reason} before the verdict: the recordings are in {folder}"));
-            std::process::exit(NO_VERDICT.into());
-        })
+    /// Checks a test whose recordings are in this folder.
+    fn check(&self, world: &World, folder: &Path) -> Results {
+        let give_up = || Some(format!("before the verdict: the recordings are in {}", folder.display()));
+        let check = || Results::of_command(world, self.planned_operations);
+        with_deadline(self.subject.driver(), CHECK_TIME_MAX, give_up, check)
     }
 }
 
@@ -186,7 +191,7 @@ fn has_crashed(report: &Report<'_>, ending: &Ending) -> bool {
 /// Returns the lines that are printed before a test.
 fn heading(world: &World, tested: &str) -> Text {
     let settings = world.settings();
-    let mut text = Text::from_line(format_args!("testing {tested}"));
+    let mut text = Text::from_line(format_args!("testing {tested}; seed {}", settings.seed));
     for (number, name) in settings.node_numbers().zip(&settings.node_names) {
         text.push(format_args!("  n{number} is {name}"));
     }

@@ -1,11 +1,13 @@
 //! A process that is killed together with its children.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, ExitStatus};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
@@ -14,6 +16,9 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 /// How often the exit status is polled, and the pause after each poll.
 const EXIT_POLLS: u32 = 20;
 const EXIT_POLL_PAUSE: Duration = Duration::from_millis(5);
+
+/// The process group of each [`Running`] process, by its mark.
+static GROUPS: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
 
 /// A process. Dropping it kills the process and its children.
 pub(crate) struct Running {
@@ -33,8 +38,23 @@ impl Running {
         let value = format!("{}-{}", std::process::id(), STARTED.fetch_add(1, Ordering::Relaxed));
 
         // A separate process group, which Ctrl-C in the terminal does not reach.
-        let child = command.process_group(0).env(variable, &value).spawn()?;
-        Ok(Self { child, mark: format!("{variable}={value}") })
+        command.process_group(0).env(variable, &value);
+
+        // With the lock, no process starts unlisted during `kill_all_and_exit`.
+        let mut groups = groups();
+        let running = Self { child: command.spawn()?, mark: format!("{variable}={value}") };
+        groups.insert(running.mark.clone(), running.group());
+        Ok(running)
+    }
+
+    /// Kills all running processes and their children, and calls `exit`, which runs no destructors.
+    #[cfg(feature = "cli")]
+    pub(crate) fn kill_all_and_exit(exit: impl FnOnce()) {
+        let groups = groups();
+        for (mark, &group) in groups.iter() {
+            kill_family(group, mark);
+        }
+        exit();
     }
 
     /// Takes the stdin, stdout and stderr of the process, if all three are pipes.
@@ -78,38 +98,52 @@ impl Running {
 
     /// Kills the process and its children.
     pub(crate) fn kill(&mut self) {
-        // A process may start another process before it is killed.
-        const ROUNDS: usize = 10;
-
-        for _ in 0..ROUNDS {
-            if !self.signal(Signal::KILL) {
-                break;
-            }
-        }
+        kill_family(self.group(), &self.mark);
         let _ = self.child.wait();
     }
 
-    /// Sends a signal to the process, its group, and other processes with its mark. Returns whether it found others.
-    pub(super) fn signal(&self, signal: Signal) -> bool {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        if let Some(pid) = pid {
-            // The process may have exited.
-            let _ = kill_process_group(pid, signal);
-        }
-
-        let marked = find_processes(|folder| has_mark(folder, &self.mark));
-        let others: Vec<Pid> = marked.filter(|&other| Some(other) != pid).collect();
-        for &other in &others {
-            let _ = kill_process(other, signal);
-        }
-        !others.is_empty()
+    /// Sends a signal to the process and its children.
+    pub(super) fn signal(&self, signal: Signal) {
+        signal_family(self.group(), &self.mark, signal);
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
         self.kill();
+        groups().remove(&self.mark);
     }
+}
+
+fn groups() -> MutexGuard<'static, BTreeMap<String, u32>> {
+    GROUPS.lock().expect("no thread panics while it has the lock")
+}
+
+fn kill_family(group: u32, mark: &str) {
+    // A process may start another process before it is killed.
+    const ROUNDS: usize = 10;
+
+    for _ in 0..ROUNDS {
+        if !signal_family(group, mark, Signal::KILL) {
+            break;
+        }
+    }
+}
+
+/// Sends a signal to a group, and to the processes with a mark. Returns whether it found others than the group's leader.
+fn signal_family(group: u32, mark: &str, signal: Signal) -> bool {
+    let pid = i32::try_from(group).ok().and_then(Pid::from_raw);
+    if let Some(pid) = pid {
+        // The process may have exited.
+        let _ = kill_process_group(pid, signal);
+    }
+
+    let marked = find_processes(|folder| has_mark(folder, mark));
+    let others: Vec<Pid> = marked.filter(|&other| Some(other) != pid).collect();
+    for &other in &others {
+        let _ = kill_process(other, signal);
+    }
+    !others.is_empty()
 }
 
 /// Returns the processes whose folder in `/proc` matches. Systems without `/proc` return no processes.

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use super::interrupt;
 use super::processes::{self, Ending};
 use super::program::Program;
 use super::slow_start::{Starts, Stopwatch};
@@ -53,8 +54,29 @@ impl Subject<'_> {
     /// `each_turn` is called while processes run, with the time of the test. For `originals`, see [`traced::run_with`].
     ///
     /// # Errors
-    /// If a node cannot be started at the beginning. A later error is in [`Ending::cut_short`].
+    /// If a node cannot be started at the beginning. A later error, or a signal, is in [`Ending::cut_short`], and
+    /// [abandons](World::abandon) the world.
     pub(crate) fn run(
+        &self,
+        world: &mut World,
+        data: &Path,
+        logs: &Path,
+        originals: Option<&mut Originals>,
+        each_turn: impl FnMut(&World, Instant),
+    ) -> io::Result<Ending> {
+        let driven = interrupt::run(world, |world| self.drive(world, data, logs, originals, each_turn));
+        let ending = match interrupt::check() {
+            Ok(()) => driven.expect("only a signal prevents the start")?,
+            // The signal can also have ended a node, or its start.
+            Err(error) => Ending { cut_short: Some(error.to_string()), ..Ending::default() },
+        };
+        if ending.cut_short.is_some() {
+            world.abandon();
+        }
+        Ok(ending)
+    }
+
+    fn drive(
         &self,
         world: &mut World,
         data: &Path,

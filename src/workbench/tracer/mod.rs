@@ -224,6 +224,9 @@ impl Tracer {
 
     fn handle_tick(&mut self, running_node: usize) -> io::Result<()> {
         nix::sys::ptrace::cont(self.ticker.tid, None)?;
+        // The turn of a node that computes can take seconds.
+        #[cfg(feature = "cli")]
+        super::driver::interrupt::check()?;
         if let Some(node) = &mut self.nodes[running_node] {
             node.handle_tick()?;
             if node.effort.is_endless() {

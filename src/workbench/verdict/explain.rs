@@ -59,6 +59,21 @@ impl Results {
         sentences
     }
 
+    /// The findings of a test that ended early, without sentences about what it has not shown.
+    pub(crate) fn explain_so_far(&self, causes: &[Why]) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for reason in &self.reasons {
+            self.explain_nodes(reason, &mut sentences);
+        }
+        if self.reasons.contains(&Reason::Anomaly) {
+            self.explain_finding(causes, &mut sentences);
+        }
+        sentences.extend_from_slice(&self.notes);
+        sentences.extend(self.error_sentences());
+        sentences.extend_from_slice(&self.logged.others);
+        sentences
+    }
+
     pub(crate) fn error_sentences(&self) -> impl Iterator<Item = String> {
         self.errors.iter().map(|line| line.sentence.clone())
     }

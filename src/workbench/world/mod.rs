@@ -10,6 +10,7 @@ pub(crate) mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 pub(crate) use self::clients::is_served;
@@ -46,7 +47,7 @@ pub struct World {
     waits: Waits,
     is_recorded: bool,
     /// See [`abandon`](Self::abandon).
-    is_abandoned: AtomicBool,
+    is_abandoned: Arc<AtomicBool>,
 }
 
 impl World {
@@ -81,7 +82,7 @@ impl World {
             starved: BTreeSet::new(),
             waits: Waits::default(),
             is_recorded: false,
-            is_abandoned: AtomicBool::new(false),
+            is_abandoned: Arc::default(),
         })
     }
 
@@ -192,10 +193,16 @@ impl World {
         self.clients.are_done() || self.failure().is_some() || self.is_abandoned()
     }
 
-    /// Ends a test whose results are not needed. The callback of a driver can call this.
+    /// Ends the test before it is complete, so it has no verdict. The callback of a driver can call this.
     #[cfg(all(unix, feature = "cli"))]
     pub(crate) fn abandon(&self) {
         self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the flag with which another thread can [abandon](Self::abandon) the test.
+    #[cfg(all(unix, feature = "cli"))]
+    pub(crate) fn share_is_abandoned(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.is_abandoned)
     }
 
     pub(crate) fn is_abandoned(&self) -> bool {

@@ -32,28 +32,38 @@ pub(crate) enum IdleNetwork {
 impl Coverage {
     /// `fixed` are the settings of the search, before a seed draws some of them.
     pub(crate) fn new(fixed: &Settings, findings: &Findings) -> Self {
+        let mut coverage = Self::of_injected(findings);
+        let is_injected = |kind: &Fault| coverage.tried.contains(kind) || coverage.ineffective.contains(kind);
+        let others = Fault::EVERY.iter().copied().filter(|kind| fixed.allows(*kind) && !is_injected(kind));
+        (coverage.missed, coverage.disabled) =
+            others.partition(|&kind| fixed.has_fault(|fault| fault == kind));
+        coverage
+    }
+
+    /// Returns the injected kinds of merged shards. `None` if the summary of a shard lacks the effects.
+    pub(crate) fn of_shards(findings: &Findings) -> Option<Self> {
+        (findings.effects.seeds == findings.seeds).then(|| Self::of_injected(findings))
+    }
+
+    fn of_injected(findings: &Findings) -> Self {
+        let effects = &findings.effects;
         let was_injected = |fault: Fault| findings.faults.contains_key(fault.name());
         // A power loss is also a kill.
         let has_killed = Fault::EVERY.iter().any(|&fault| fault.kills() && was_injected(fault));
 
-        let mut coverage = Self { has_calls_to_services: findings.has_calls_to_services, ..Self::default() };
-        for &kind in Fault::EVERY.iter().filter(|&&kind| fixed.allows(kind)) {
-            let list = if findings.effective.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
-                &mut coverage.tried
+        let mut coverage = Self { has_calls_to_services: effects.has_calls_to_services, ..Self::default() };
+        for &kind in Fault::EVERY {
+            if effects.faults.contains(kind.name()) || (kind == Fault::Kill && has_killed) {
+                coverage.tried.push(kind);
             } else if was_injected(kind) {
-                &mut coverage.ineffective
-            } else if fixed.has_fault(|fault| fault == kind) {
-                &mut coverage.missed
-            } else {
-                &mut coverage.disabled
-            };
-            list.push(kind);
+                coverage.ineffective.push(kind);
+            }
         }
 
         if Group::Network.faults().any(was_injected) {
-            if findings.has_connected_nodes {
+            if effects.has_connected_nodes {
                 coverage.idle_network = Some(IdleNetwork::Sockets);
-            } else if !findings.has_messages_between_nodes {
+            } else if !effects.has_messages_between_nodes {
                 coverage.idle_network = Some(IdleNetwork::NoMessages);
             }
         }

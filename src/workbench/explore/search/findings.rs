@@ -24,6 +24,9 @@ pub(crate) struct Findings {
     pub(crate) faults: BTreeMap<String, usize>,
     /// The counts for each text of `sometimes!`.
     pub(crate) sometimes: BTreeMap<String, Sometimes>,
+    /// Older summaries lack this field.
+    #[serde(default)]
+    pub(super) effects: Effects,
 
     /// The virtual time of all tests.
     #[serde(skip)]
@@ -33,16 +36,40 @@ pub(crate) struct Findings {
     /// The number of seeds that had the start seed of their group.
     #[serde(skip)]
     pub(crate) shared_starts: u64,
+}
+
+/// What the faults could act on, and which of them did.
+#[derive(Clone, Default, Deserialize, Serialize)]
+pub(super) struct Effects {
+    /// The number of seeds that the other fields cover.
+    pub(super) seeds: usize,
     /// The kinds of faults that had an effect in any seed.
-    #[serde(skip)]
-    pub(super) effective: BTreeSet<&'static str>,
+    pub(super) faults: BTreeSet<String>,
     /// Whether nodes connected to each other by sockets in any seed.
-    #[serde(skip)]
     pub(super) has_connected_nodes: bool,
-    #[serde(skip)]
     pub(super) has_messages_between_nodes: bool,
-    #[serde(skip)]
     pub(super) has_calls_to_services: bool,
+}
+
+impl Effects {
+    fn of(tried: &Tried) -> Self {
+        let effective = tried.effects.iter().filter(|&(_, &effect)| effect > 0);
+        Self {
+            seeds: 1,
+            faults: effective.map(|(&fault, _)| fault.to_owned()).collect(),
+            has_connected_nodes: tried.has_connected_nodes,
+            has_messages_between_nodes: tried.has_messages_between_nodes,
+            has_calls_to_services: tried.has_calls_to_services,
+        }
+    }
+
+    fn add(&mut self, other: Self) {
+        self.seeds = self.seeds.saturating_add(other.seeds);
+        self.faults.extend(other.faults);
+        self.has_connected_nodes |= other.has_connected_nodes;
+        self.has_messages_between_nodes |= other.has_messages_between_nodes;
+        self.has_calls_to_services |= other.has_calls_to_services;
+    }
 }
 
 /// The number of seeds that checked a condition, and the number of seeds in which it was true.
@@ -59,11 +86,7 @@ impl Findings {
         self.messages += tried.messages;
         self.simulated += Duration::from(tried.simulated);
 
-        self.has_connected_nodes |= tried.has_connected_nodes;
-        self.has_messages_between_nodes |= tried.has_messages_between_nodes;
-        self.has_calls_to_services |= tried.has_calls_to_services;
-        self.effective
-            .extend(tried.effects.iter().filter(|&(_, &effect)| effect > 0).map(|(fault, _)| fault));
+        self.effects.add(Effects::of(tried));
         for (&fault, &count) in &tried.faults {
             self.add_faults(fault.to_owned(), count);
         }
@@ -78,6 +101,7 @@ impl Findings {
         self.failures.add_shard(shard.failures);
         self.unknown.add_shard(shard.unknown);
         self.messages = self.messages.saturating_add(shard.messages);
+        self.effects.add(shard.effects);
         for (fault, count) in shard.faults {
             self.add_faults(fault, count);
         }

@@ -5,6 +5,7 @@
 mod copy_check;
 mod coverage;
 mod data_folder;
+mod experiment;
 mod failures;
 mod findings;
 mod recovery;
@@ -43,7 +44,6 @@ use super::{FoundFailure, Swarm, Tried, difference, first_difference};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::journal::Logging;
-use crate::workbench::environment::settings::Settings;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum reports for each kind of failure if the search goes on after a failure. Most seeds of a night can fail.
@@ -101,6 +101,8 @@ pub(crate) enum Found<S> {
 }
 
 /// Runs the seeds, and adds each to `findings`, which stay valid after an error. Returns the failures to reduce.
+///
+/// A signal ends the search without an error. The seeds that it interrupts are not counted.
 pub(crate) fn search<O: Observer>(
     runner: &Runner<'_>,
     seeds: &Seeds,
@@ -294,8 +296,8 @@ impl<'a, O: Observer> Search<'a, O> {
         }
 
         let mut plan = self.plan(settings.seed);
-        plan.settings = Settings { journal_size: Settings::default().journal_size, ..settings.clone() };
-        self.observer.write_report(&self.runner.run(plan))
+        plan.settings = settings.clone();
+        self.observer.write_report(self.runner.simulate_for_report(plan).as_ref().unwrap_or(run))
     }
 }
 

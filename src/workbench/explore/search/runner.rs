@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::starts::{REACHES_MACHINE, Sharing};
+use crate::workbench::driver::interrupt;
 use crate::workbench::driver::processes::Ending;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::driver::traced::Originals;
@@ -36,7 +37,7 @@ pub(crate) struct Runner<'a> {
     subject: &'a Subject<'a>,
     /// The folder in which each test of processes has a temporary folder.
     store: &'a Path,
-    /// Why the search stopped early: a signal, or a program that cannot be started.
+    /// Why the search stopped early, unless a signal is the reason: a program cannot be started, for example.
     stopped: Mutex<Option<io::Error>>,
     pub(super) sharing: Sharing,
 }
@@ -100,6 +101,14 @@ impl<'a> Runner<'a> {
         self.run_prepared(plan, Start::New, |world| world.event_log().is_exact = true, &|| true)
     }
 
+    /// Runs a test of simulated nodes to its end, also after a signal. Returns `None` for processes.
+    pub(crate) fn simulate_for_report(&self, mut plan: Plan) -> Option<Run> {
+        let Subject::Simulated(simulate) = self.subject else { return None };
+        plan.settings.journal_size = Settings::default().journal_size;
+        let (world, results) = run_plan(plan, simulate);
+        Some(Run { world, results, output: None })
+    }
+
     fn run_prepared(
         &self,
         plan: Plan,
@@ -123,7 +132,7 @@ impl<'a> Runner<'a> {
         has_time: &dyn Fn() -> bool,
     ) -> Option<ProcessOutput> {
         if let Subject::Simulated(simulate) = self.subject {
-            simulate(world);
+            interrupt::run(world, simulate);
             return None;
         }
 
@@ -202,13 +211,14 @@ impl<'a> Runner<'a> {
         self.stopped.lock().expect("no thread panicked").get_or_insert(error);
     }
 
-    /// Takes the error that has stopped the search, if there is one.
+    /// Takes the error that has stopped the search, if there is one. A signal is no error: the findings so far count.
     pub(super) fn check_stopped(&self) -> io::Result<()> {
-        self.stopped.lock().expect("no thread panicked").take().map_or(Ok(()), Err)
+        let stopped = self.stopped.lock().expect("no thread panicked").take();
+        stopped.filter(|_| interrupt::signal().is_none()).map_or(Ok(()), Err)
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        self.stopped.lock().expect("no thread panicked").is_some()
+        interrupt::signal().is_some() || self.stopped.lock().expect("no thread panicked").is_some()
     }
 }
 

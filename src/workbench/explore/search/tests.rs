@@ -13,6 +13,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::driver::simulation::{self, ScriptedNode};
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::fault::{Fault, Group};
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::Swarm;
 use crate::workbench::workload::g_set::GSet;
 use crate::workbench::world::World;

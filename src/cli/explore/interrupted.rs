@@ -1,0 +1,54 @@
+//! Prints a failure whose reduction a signal has ended.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write as _};
+use std::path::Path;
+
+use super::args::{print_line, print_text};
+use super::output::{Output, Size};
+use super::reduction::size;
+use crate::cli::text::Text;
+use crate::workbench::checker::Verdict;
+use crate::workbench::explore::FoundFailure;
+use crate::workbench::explore::search::{Failures, Runner};
+use crate::workbench::text::format::with_path;
+use crate::workbench::world::plan::Plan;
+
+/// Prints the failure as its seed has shown it, and saves the `smallest` plan. No process runs, because that can take long.
+pub(super) fn print_failure(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    failure: &FoundFailure,
+    smallest: &Plan,
+    mut summary: Option<Text>,
+    failures: &mut Failures,
+) -> io::Result<()> {
+    let args = output.args;
+    let seed = failure.plan.settings.seed;
+    print_line(args, &format!("seed {seed} fails: {}; its reduction was interrupted", failure.signature))?;
+
+    if size(smallest) != size(&failure.plan) {
+        let path = args.store.join(format!("reduced-{}-{seed}.json", smallest.workload.name()));
+        write_plan(smallest, &path).map_err(with_path(&path))?;
+        print_line(args, &format!("  smallest plan so far: {}", size(smallest)))?;
+        print_line(args, &format!("  run it with: {}", output.tested.command_for(&path)))?;
+    }
+
+    // A failure of simulated nodes can lack a report.
+    if summary.is_none()
+        && let Some(run) = runner.simulate_for_report(failure.plan.clone())
+        && run.results.verdict == Verdict::Invalid
+    {
+        let (references, text) = output.report(&run, Size::Original)?;
+        failures.set_references(&failure.signature, references);
+        summary = Some(text);
+    }
+    print_text(args, &summary.unwrap_or_default())
+}
+
+fn write_plan(plan: &Plan, path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path.parent().unwrap_or(path))?;
+    let mut file = BufWriter::new(File::create(path)?);
+    plan.write(&mut file)?;
+    file.flush()
+}

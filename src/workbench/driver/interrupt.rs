@@ -1,0 +1,58 @@
+//! Ends the running tests of this process after a signal. The command line installs the handler.
+//!
+//! A driver needs no check of its own: its world [is over](World::is_over).
+
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
+
+use signal_hook::flag;
+
+use super::processes::interrupted;
+use crate::workbench::world::World;
+
+/// The latest signal, or 0.
+static SIGNAL: LazyLock<Arc<AtomicUsize>> = LazyLock::new(Arc::default);
+
+/// The running tests with their seeds, and the flags that abandon them.
+static RUNNING: Mutex<Vec<(u64, Arc<AtomicBool>)>> = Mutex::new(Vec::new());
+
+/// Replaces the default effect of a signal: [`signal`] returns it.
+pub(crate) fn catch(signal: i32) -> io::Result<()> {
+    flag::register_usize(signal, Arc::clone(&SIGNAL), signal.unsigned_abs() as usize).map(drop)
+}
+
+/// The signal that has interrupted this process, if there is one.
+pub(crate) fn signal() -> Option<i32> {
+    i32::try_from(SIGNAL.load(Ordering::SeqCst)).ok().filter(|&signal| signal != 0)
+}
+
+/// Returns an error such as `interrupted by SIGINT` after a signal.
+pub(crate) fn check() -> io::Result<()> {
+    signal().map_or(Ok(()), |signal| Err(io::Error::other(interrupted(signal))))
+}
+
+/// Runs a test that [`abandon_tests`] can end. After a signal, it does not start the test and returns `None`.
+pub(crate) fn run<T>(world: &mut World, drive: impl FnOnce(&mut World) -> T) -> Option<T> {
+    let is_abandoned = world.share_is_abandoned();
+    // The test is listed first, so that no signal arrives between the check and the entry.
+    running().push((world.settings().seed, Arc::clone(&is_abandoned)));
+    let result = signal().is_none().then(|| drive(world));
+    running().retain(|(_, other)| !Arc::ptr_eq(other, &is_abandoned));
+    result
+}
+
+/// Ends each running test when its current turn is over.
+pub(crate) fn abandon_tests() {
+    for (_, is_abandoned) in running().iter() {
+        is_abandoned.store(true, Ordering::Relaxed);
+    }
+}
+
+pub(crate) fn running_seeds() -> Vec<u64> {
+    running().iter().map(|&(seed, _)| seed).collect()
+}
+
+fn running() -> MutexGuard<'static, Vec<(u64, Arc<AtomicBool>)>> {
+    RUNNING.lock().expect("no thread panics while it has the lock")
+}
