@@ -7,5 +7,6 @@ pub(crate) mod lines;
 pub(crate) mod log_line;
 pub(crate) mod pattern;
 pub(crate) mod stack_trace;
+mod starter;
 pub(crate) mod svg;
 pub(crate) mod text_file;

@@ -1,5 +1,13 @@
 //! Recognizes the lines of stack traces on a node's stderr.
 
+use std::fmt;
+
+use super::starter;
+use crate::json::text::beginning;
+
+/// Maximum characters of a line of source code.
+const SOURCE_MAX: usize = 80;
+
 /// Maximum callers in a place. The innermost frames are often helpers, such as those that write a response.
 const CALLERS_MAX: usize = 2;
 
@@ -90,29 +98,37 @@ impl<'a> Excerpt<'a> {
         self.after.get(1).is_some_and(|line| LINKS.iter().any(|link| line.starts_with(link)))
     }
 
-    /// Returns the innermost frames of an error outside libraries, such as `node.py:12, called from node.py:40`.
+    /// Returns the text of Python's warning about a missing `await`, without its place.
+    pub(crate) fn missing_await(self) -> Option<&'a str> {
+        let start = self.line.find("RuntimeWarning: coroutine ")?;
+        self.line.ends_with(" was never awaited").then(|| &self.line[start..])
+    }
+
+    /// Returns the innermost frames of the user's code, such as ``node.py:12 `total += n`, called from node.py:40``.
+    ///
+    /// Only Python prints lines of source code. If all frames are of a starter's runtime, this returns these.
     pub(crate) fn place(self) -> Option<String> {
         let is_of_go = self.line.starts_with("panic: ") || self.line.starts_with("fatal error: ");
-        let go =
-            if is_of_go { first_goroutine(self.after) } else { &[] }.iter().filter_map(|line| go_frame(line));
+        let go = if is_of_go { first_goroutine(self.after) } else { &[] };
+        let go = go.windows(2).filter_map(|lines| go_frame(lines[0], lines[1]));
 
         let frames =
             self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(self.frames_below());
-        let frames = frames.filter(|(path, _)| !is_of_library(path));
-        let mut frames =
-            frames.filter_map(|(path, number)| Some(format!("{}:{number}", path.rsplit('/').next()?)));
-        let innermost = frames.next()?;
-        let callers: Vec<_> = frames.take(CALLERS_MAX).collect();
-        Some(if callers.is_empty() {
-            innermost
-        } else {
-            format!("{innermost}, called from {}", callers.join(", "))
-        })
+        let frames: Vec<_> = frames.filter(|frame| !is_of_library(frame.path)).collect();
+        let (innermost, callers) = starter::frames_of_user(&frames).split_first()?;
+
+        let mut place = innermost.to_string();
+        if !innermost.source.is_empty() {
+            place = format!("{place} `{}`", beginning(innermost.source, SOURCE_MAX));
+        }
+        let callers: Vec<_> = callers.iter().take(CALLERS_MAX).map(Frame::to_string).collect();
+        Some(if callers.is_empty() { place } else { format!("{place}, called from {}", callers.join(", ")) })
     }
 
     fn python_frames(self) -> impl Iterator<Item = Frame<'a>> {
-        let trace = self.before.iter().rev().take_while(|line| line.starts_with(' '));
-        trace.filter_map(|line| python_frame(line))
+        let trace =
+            (0..self.before.len()).rev().take_while(move |&index| self.before[index].starts_with(' '));
+        trace.filter_map(move |index| python_frame(self.before[index], self.before.get(index + 1).copied()))
     }
 
     /// The text of an error can have several lines, so its frames need not follow at once.
@@ -124,16 +140,40 @@ impl<'a> Excerpt<'a> {
         self.after[text.count()..].iter().take_while(|line| is_frame(line)).filter_map(|line| frame(line))
     }
 
-    /// Returns the place that Ruby and Rust print in the line of the error.
+    /// Returns the place that Ruby, Rust and Python's warnings print in the line of the error.
     fn own_frame(self) -> Option<Frame<'a>> {
+        if let Some(text) = self.missing_await() {
+            let (path, number) = self.line.strip_suffix(text)?.strip_suffix(": ")?.rsplit_once(':')?;
+            // Without the line of code, the place is in the interpreter.
+            let source = self.after.first()?.strip_prefix("  ")?;
+            return Some(Frame { source, ..Frame::new(path, number)? });
+        }
+
         let rust = self.line.split_once(" panicked at ").map(|(_, place)| place);
         let mut parts = rust.or_else(|| Some(self.line.split_once(":in ")?.0))?.split(':');
-        Some((parts.next()?, parts.next()?.parse().ok()?))
+        Frame::new(parts.next()?, parts.next()?)
     }
 }
 
-/// A file and a line in it.
-type Frame<'a> = (&'a str, u32);
+/// A line of a file. `function` and `source` are empty if the trace lacks them.
+pub(super) struct Frame<'a> {
+    pub(super) path: &'a str,
+    number: u32,
+    pub(super) function: &'a str,
+    pub(super) source: &'a str,
+}
+
+impl<'a> Frame<'a> {
+    fn new(path: &'a str, number: &str) -> Option<Self> {
+        Some(Self { path, number: number.parse().ok()?, function: "", source: "" })
+    }
+}
+
+impl fmt::Display for Frame<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.path.rsplit('/').next().unwrap_or_default(), self.number)
+    }
+}
 
 /// Returns the lines of the goroutine that has the error. After a recovered panic, the frames of the recovery are left out.
 fn first_goroutine<'a>(trace: &'a [&'a str]) -> &'a [&'a str] {
@@ -143,26 +183,30 @@ fn first_goroutine<'a>(trace: &'a [&'a str]) -> &'a [&'a str] {
     &lines[lines.iter().position(|line| line.starts_with("panic(")).unwrap_or(0)..]
 }
 
-/// Parses `  File "/home/ann/node.py", line 12, in on_read`.
-fn python_frame(line: &str) -> Option<Frame<'_>> {
+/// Parses `  File "/home/ann/node.py", line 12, in on_read`, and the line of code below it.
+fn python_frame<'a>(line: &'a str, next: Option<&'a str>) -> Option<Frame<'a>> {
     let (path, rest) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
-    Some((path, rest.split(',').next()?.parse().ok()?))
+    let (number, function) = rest.split_once(", in ").unwrap_or((rest, ""));
+    let source = next.and_then(|next| next.strip_prefix("    ")).unwrap_or_default().trim();
+    Some(Frame { function, source, ..Frame::new(path, number.trim_end())? })
 }
 
-/// Parses `\t/home/ann/main.go:12 +0x1d`.
-fn go_frame(line: &str) -> Option<Frame<'_>> {
+/// Parses `main.read(0x1)` and `\t/home/ann/main.go:12 +0x1d`.
+fn go_frame<'a>(call: &'a str, line: &'a str) -> Option<Frame<'a>> {
     let (path, number) = line.strip_prefix('\t')?.split(" +0x").next()?.rsplit_once(':')?;
-    Some((path, number.parse().ok()?))
+    let function = call.rsplit_once('(').map_or(call, |(function, _)| function);
+    Some(Frame { function, ..Frame::new(path, number)? })
 }
 
 /// Parses `at read (/home/ann/node.js:12:3)`, `at /home/ann/node.js:12:3` or `at Node.read(Node.java:12)`.
 fn frame(line: &str) -> Option<Frame<'_>> {
     let frame = line.trim().strip_prefix("at ").filter(|frame| !frame.starts_with("java."))?;
-    let place =
-        frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).map_or(frame, |(_, place)| place);
+    let (function, place) =
+        frame.strip_suffix(')').and_then(|frame| frame.split_once('(')).unwrap_or(("", frame));
     let (rest, last) = place.rsplit_once(':')?;
-    let with_column = rest.rsplit_once(':').and_then(|(path, number)| Some((path, number.parse().ok()?)));
-    with_column.or_else(|| Some((rest, last.parse().ok()?)))
+    let with_column = rest.rsplit_once(':').and_then(|(path, number)| Frame::new(path, number));
+    let function = function.trim_start_matches("async ").trim_end();
+    Some(Frame { function, ..with_column.or_else(|| Frame::new(rest, last))? })
 }
 
 fn is_of_library(path: &str) -> bool {
@@ -218,6 +262,39 @@ mod tests {
             ("Error: mismatch\nExpected: 1\nActual: 2\n    at f (/a/node.js:4:1)", "node.js:4"),
         ] {
             assert_eq!(place_in(stderr).as_deref(), Some(expected), "{stderr}");
+        }
+    }
+
+    #[test]
+    fn the_runtime_of_a_starter_is_left_out() {
+        let python = |frames: &[(u32, &str, &str)]| {
+            let frames = frames.iter().map(|(line, name, source)| {
+                format!("  File \"/a/set.py\", line {line}, in {name}\n    {source}\n")
+            });
+            frames.collect::<Vec<_>>().concat() + "TypeError: no"
+        };
+        let attempt = (163, "attempt", "result = function(*args)");
+        let write =
+            (190, "write", r#"await node.call(self.service, {"type": "write", "key": key, "value": value})"#);
+        for (stderr, expected) in [
+            (python(&[attempt, (253, "on_add", "await kv.write(1, a)"), write]), "set.py:253 `await kv.write(1, a)`"),
+            (python(&[attempt, (253, "on_add", "send(a)"), (240, "send", "b[a]")]), "set.py:240 `b[a]`, called from set.py:253"),
+            (python(&[attempt]), "set.py:163 `result = function(*args)`"),
+            (
+                "TypeError: no\n    at send (/a.js:48:1)\n    at Kv.write (/a.js:119:1)\n    at Object.read (/a.js:200:3)\n    \
+                 at dispatch (/a.js:148:1)\n    at /a.js:165:1\n    at async spawn (/a.js:79:1)"
+                    .to_owned(),
+                "a.js:200",
+            ),
+            ("TypeError: no\n    at send (/a.js:4:1)\n    at f (/a.js:9:1)".to_owned(), "a.js:4, called from a.js:9"),
+            (
+                "panic: no\ngoroutine 7 [running]:\nmain.encode({0x1})\n\t/a/node.go:59 +0x1\nmain.handle(0x1)\n\
+                 \t/a/main.go:31 +0x1d\nmain.attempt(0x1)\n\t/a/node.go:196 +0x1"
+                    .to_owned(),
+                "main.go:31",
+            ),
+        ] {
+            assert_eq!(place_in(&stderr).as_deref(), Some(expected), "{stderr}");
         }
     }
 

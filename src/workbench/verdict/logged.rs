@@ -109,6 +109,11 @@ impl Stderr<'_> {
                 line: without_date(self.lines[line]).trim_end(),
                 after: &self.lines[line + 1..self.lines.len().min(line + 1 + TRACE_MAX)],
             };
+            if let Some(text) = excerpt.missing_await() {
+                let (at, text, place) = (self.times[line], text.to_owned(), excerpt.place());
+                return Some(Error { node, at, line, class: Class::Bug, is_exception: false, text, place });
+            }
+
             let is_exception = excerpt.is_exception() && !excerpt.is_handled();
             let place = is_exception.then(|| excerpt.place()).flatten();
             let class = classify(excerpt.line, is_exception, place.is_some())?;
@@ -120,7 +125,7 @@ impl Stderr<'_> {
 /// How sure it is that an error is a mistake of the node. The surest comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
-    /// An exception, or an error of the protocol that no fault causes.
+    /// An exception, a missing `await`, or an error of the protocol that no fault causes.
     Bug,
     /// Any other error. Correct nodes also log errors when a fault makes a peer unreachable.
     Other,
@@ -314,6 +319,20 @@ mod tests {
         ] {
             let found: Vec<_> = errors(&stderr).into_iter().map(|error| (error.class, error.text)).collect();
             assert_eq!(found, [(Class::Bug, expected.to_owned())]);
+        }
+    }
+
+    #[test]
+    fn a_missing_await_is_a_bug_with_its_line() {
+        let warning = "RuntimeWarning: coroutine 'save' was never awaited";
+        let hint = "RuntimeWarning: Enable tracemalloc to get the object allocation traceback";
+        for (stderr, place) in [
+            (format!("/a/node.py:14: {warning}\n  save(total)\n{hint}"), Some("node.py:14 `save(total)`")),
+            (format!("sys:1: {warning}\n{hint}"), None),
+        ] {
+            let found: Vec<_> =
+                errors(&stderr).into_iter().map(|error| (error.class, error.text, error.place)).collect();
+            assert_eq!(found, [(Class::Bug, warning.to_owned(), place.map(str::to_owned))]);
         }
     }
 
