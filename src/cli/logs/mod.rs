@@ -16,9 +16,9 @@ use super::terminal::{invalid, print_note};
 use crate::args::seconds;
 use crate::time::Duration;
 use crate::workbench::events::log::Log;
-use crate::workbench::events::record::{self, Kind};
-use crate::workbench::events::{causes, files, released};
-use crate::workbench::text::format::counted;
+use crate::workbench::events::record::{self, Kind, Record};
+use crate::workbench::events::{causes, excerpt, files, released};
+use crate::workbench::text::format::{self, counted};
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -29,6 +29,9 @@ pub(super) struct LogsArgs {
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     store: PathBuf,
+    /// Show only about 50 events around the moment at which the test went wrong
+    #[arg(long, conflicts_with_all = ["op", "during", "at"])]
+    moment: bool,
     /// Show only the events that lead to this operation: its number, or `wrong` for those of the verdict
     #[arg(long, visible_alias = "operation", value_name = "NUMBER", value_parser = target)]
     op: Option<Target>,
@@ -49,6 +52,7 @@ pub(super) struct LogsArgs {
 }
 
 const EXAMPLES: &str = "Examples:
+  messenger logs --moment
   messenger logs --type stderr,operation,fault
   messenger logs --node n2 --from 1.5 --to 2 --hide heartbeat
   messenger logs --during wrong
@@ -81,6 +85,7 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     let mut records = match (args.op, args.during) {
         (Some(target), _) => causes::of_operations(&log, &operations(&log, "--op", target)?),
         (_, Some(target)) => causes::during_operations(&log, &operations(&log, "--during", target)?),
+        _ if args.moment => moment_events(&log)?,
         _ => log.records.iter().collect(),
     };
     records.retain(|record| args.filter.matches(record, &log));
@@ -91,9 +96,25 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     if args.json {
         return print::json(&records, &log, BufWriter::new(io::stdout().lock()));
     }
-    let folded = (!args.full && !args.filter.selects_content()).then(|| folding::fold(&records));
+    let folded =
+        (!args.full && !args.moment && !args.filter.selects_content()).then(|| folding::fold(&records));
     let records = folded.as_ref().map_or(records, |folded| folded.iter().map(AsRef::as_ref).collect());
     print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
+}
+
+/// Returns the events of `--moment`, and prints a note that they are not all.
+fn moment_events(log: &Log) -> io::Result<Vec<&Record>> {
+    let moment = log.moment.as_ref().ok_or_else(|| {
+        invalid("--moment: this report names no moment: its verdict is about no single event, or an earlier version wrote it")
+    })?;
+    let records = excerpt::of_moment(log, moment);
+    print_note(&format_args!(
+        "{} of {}, chosen for the moment at {} s; --from and --to list all events of a span",
+        records.len(),
+        counted(log.records.len(), "event"),
+        format::seconds(Duration::from_micros(moment.place.time_us)),
+    ));
+    Ok(records)
 }
 
 fn print_states(args: &LogsArgs, log: &Log, time: Duration, bodies: Bodies) -> io::Result<()> {
@@ -125,7 +146,7 @@ fn read(folder: &Path) -> io::Result<Log> {
     let results = files::read_results(folder)?;
     if folder.join(record::FILE).exists() {
         let records = files::read_events(folder, messages.len())?;
-        return Ok(Log::new(records, messages, results.wrong_operations));
+        return Ok(Log::new(records, messages, results));
     }
 
     print_note(&format_args!(
@@ -133,7 +154,7 @@ fn read(folder: &Path) -> io::Result<Log> {
         record::FILE
     ));
     let records = released::records(folder, &messages, &results.faults)?;
-    Ok(Log::new(records, messages, results.wrong_operations))
+    Ok(Log::new(records, messages, results))
 }
 
 /// Returns the numbers of the operations that an option names.

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::log::Message;
+use super::moment::Moment;
 use super::record::{self, Record};
 use crate::workbench::text::format::{thousands, with_path};
 use crate::workbench::text::lines::{Event, read_lines};
@@ -32,6 +33,7 @@ const LINES_MAX: usize = 4_000_000;
 pub(crate) struct Results {
     pub(crate) faults: Vec<Fault>,
     pub(crate) wrong_operations: Vec<usize>,
+    pub(crate) moment: Option<Moment>,
 }
 
 #[derive(Deserialize)]

@@ -3,6 +3,8 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::files::Results;
+use super::moment::Moment;
 use super::record::{Kind, Record};
 use crate::json::value::Value;
 
@@ -11,6 +13,7 @@ pub(crate) struct Log {
     messages: Vec<Message>,
     /// The numbers of the operations that the verdict is about.
     pub(crate) wrong: Vec<usize>,
+    pub(crate) moment: Option<Moment>,
 }
 
 /// A line of `journal.jsonl`.
@@ -27,7 +30,7 @@ pub(crate) struct Message {
 
 impl Log {
     /// Gives each event of a message its node and its type. The messages must exist.
-    pub(crate) fn new(mut records: Vec<Record>, messages: Vec<Message>, wrong: Vec<usize>) -> Self {
+    pub(crate) fn new(mut records: Vec<Record>, messages: Vec<Message>, results: Results) -> Self {
         for record in &mut records {
             record.version = None;
             if let Some(message) = record.message.map(|id| &messages[id]) {
@@ -36,7 +39,7 @@ impl Log {
                 record.name = message.kind().map(Into::into);
             }
         }
-        Self { records, messages, wrong }
+        Self { records, messages, wrong: results.wrong_operations, moment: results.moment }
     }
 
     pub(crate) fn message(&self, record: &Record) -> Option<&Message> {

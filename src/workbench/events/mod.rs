@@ -3,9 +3,12 @@
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod causes;
 #[cfg(all(unix, feature = "cli"))]
+pub(crate) mod excerpt;
+#[cfg(all(unix, feature = "cli"))]
 pub(crate) mod files;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod log;
+pub(crate) mod moment;
 pub(crate) mod record;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod released;

@@ -1,14 +1,14 @@
-//! The state of the nodes at the first error of a test.
+//! The state of the nodes at the [moment](super::moment) at which a test went wrong.
 
 use std::collections::BTreeMap;
 
+use super::moment::{Moment, Place};
 use super::state::{self, State, for_each_update};
-use super::{EventKind, events};
+use super::{Event, EventKind, events};
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::text::format::{counted, seconds};
 use crate::workbench::verdict::Results;
-use crate::workbench::verdict::focus::Focus;
 use crate::workbench::world::World;
 
 /// Maximum nodes that are shown.
@@ -36,15 +36,13 @@ impl States {
             return Self::default();
         }
 
-        let focus = Focus::of(world, results).map(|focus| focus.at_end_of_anomaly(world, results));
+        let moment = Moment::of(world, results);
         let mut states = BTreeMap::<usize, State>::new();
-        let mut at_focus = None;
+        let mut at_moment = None;
         let mut first_nodes = BTreeMap::new();
         for event in events(world) {
-            if at_focus.is_none()
-                && let Some(at) = focus.as_ref().and_then(|focus| end_of_focus(focus, event.at, event.kind))
-            {
-                at_focus = Some((at, states.clone()));
+            if at_moment.is_none() && moment.as_ref().is_some_and(|moment| is_past(event, moment.place)) {
+                at_moment = Some(states.clone());
             }
             for_each_update(event.kind, world, |node, update| {
                 let state = states.entry(node).or_default();
@@ -57,14 +55,10 @@ impl States {
 
         let notes =
             first_nodes.iter().map(|(omission, node)| format!("n{node}: {}", omission.note())).collect();
-        match (focus, at_focus) {
-            (Some(focus), Some((at, states))) => {
-                Self { notes, ..Self::at(world, results, &focus, at, &states) }
-            }
-            (Some(focus @ Focus { operation: None, at, .. }), None) => {
-                Self { notes, ..Self::at(world, results, &focus, at, &states) }
-            }
-            _ => Self { notes, ..Self::default() },
+        // An operation can lack its last event, if the list has reached its limit.
+        match moment.filter(|moment| at_moment.is_some() || moment.place.operation.is_none()) {
+            Some(moment) => Self { notes, ..Self::at(world, &moment, &at_moment.unwrap_or(states)) },
+            None => Self { notes, ..Self::default() },
         }
     }
 
@@ -86,17 +80,12 @@ impl States {
         self.notes.into_iter().chain(title).chain(lines).collect()
     }
 
-    fn at(
-        world: &World,
-        results: &Results,
-        focus: &Focus,
-        at: Instant,
-        states: &BTreeMap<usize, State>,
-    ) -> Self {
-        let operation = focus.operation.map(|index| format!(", at the end of operation {index}"));
-        let title = format!("state at {} s{}", seconds(at - Instant::START), operation.unwrap_or_default());
+    fn at(world: &World, moment: &Moment, states: &BTreeMap<usize, State>) -> Self {
+        let time = seconds(moment.place.at() - Instant::START);
+        let operation = moment.place.operation.map(|index| format!(", at the end of operation {index}"));
+        let title = format!("state at {time} s{}", operation.unwrap_or_default());
 
-        let nodes = shown_nodes(world, results, focus);
+        let nodes = shown_nodes(world, moment);
         let describe = |node: &usize| {
             format!("n{node} {}", states.get(node).unwrap_or(&State::default()).describe(VALUE_MAX))
         };
@@ -105,29 +94,26 @@ impl States {
     }
 }
 
-/// Returns the time of the focus, if this event ends its operation or is later than its error.
-fn end_of_focus(focus: &Focus, at: Instant, event: EventKind<'_>) -> Option<Instant> {
-    match focus.operation {
-        Some(operation) => (event == EventKind::Complete { operation }).then_some(at),
-        None => (at > focus.at).then_some(focus.at),
+/// Whether an event ends the operation of a place, or is later than a place without an operation.
+fn is_past(event: Event<'_>, place: Place) -> bool {
+    match place.operation {
+        Some(operation) => event.kind == EventKind::Complete { operation },
+        None => event.at > place.at(),
     }
 }
 
-/// Returns all nodes of a small cluster, or else those of the first error and its first cause.
-fn shown_nodes(world: &World, results: &Results, focus: &Focus) -> Vec<usize> {
+/// Returns all nodes of a small cluster, or else those of the moment and its evidence.
+fn shown_nodes(world: &World, moment: &Moment) -> Vec<usize> {
     if world.settings().nodes <= NODES_MAX {
         return world.settings().node_numbers().collect();
     }
 
-    let why = results.why.first();
-    let operations = why.map_or_else(|| results.offending(world.history()), |why| why.operations.clone());
-    let of_operations = operations.iter().filter_map(|&index| Some(world.history().get(index)?.node));
-    let messages = world.journal().entries().iter();
-    let messages = messages.filter(|entry| why.is_some_and(|why| why.messages.contains(&entry.id)));
+    let of_operations = moment.operations.iter().map(|&index| world.history()[index].node);
+    let messages = world.journal().entries().iter().filter(|entry| moment.messages.contains(&entry.id));
     let of_messages = messages.flat_map(|entry| [entry.src.node(), entry.dest.node()]).flatten();
 
     let mut nodes = Vec::new();
-    for node in focus.node.into_iter().chain(of_operations).chain(of_messages) {
+    for node in moment.place.node.into_iter().chain(of_operations).chain(of_messages) {
         if nodes.len() < NODES_MAX && node != UNKNOWN_NODE && !nodes.contains(&node) {
             nodes.push(node);
         }

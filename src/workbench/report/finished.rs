@@ -40,7 +40,11 @@ impl<'a> Report<'a> {
     /// Like [`explain`](Self::explain), with only these causes.
     pub(super) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
         if let Some(reason) = self.cut_short {
-            return vec![format!("the test ended early and has no verdict: {reason}")];
+            let mut sentences = vec![format!("the test ended early and has no verdict: {reason}")];
+            if self.world.is_abandoned() {
+                sentences.extend(self.results.explain_so_far(causes));
+            }
+            return sentences;
         }
 
         let mut sentences = Vec::from_iter(self.explain_starvation());
@@ -71,7 +75,7 @@ impl<'a> Report<'a> {
         ))
     }
 
-    /// The states of the nodes at the first error.
+    /// The states of the nodes at the moment at which the test went wrong.
     pub(crate) fn states(&self) -> States {
         let mut states = States::of(self.world, self.results);
         if self.cut_short.is_some() {
@@ -87,7 +91,7 @@ impl<'a> Report<'a> {
         let Self { world, results, cut_short, .. } = *self;
         let is_anomaly =
             results.verdict == Verdict::Invalid && results.failure.is_none() && cut_short.is_none();
-        (is_anomaly && !results.offending(world.history()).is_empty()).then(|| "--during wrong".to_owned())
+        (is_anomaly && !results.offending(world.history()).is_empty()).then(|| "--moment".to_owned())
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.

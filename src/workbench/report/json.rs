@@ -8,6 +8,7 @@ use crate::workbench::checker::stats::{Counts, Stats};
 use crate::workbench::checker::{Quantiles, Verdict};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::events::moment::Moment;
 use crate::workbench::text::format::millis;
 use crate::workbench::verdict::effects::{self, KindEffect};
 use crate::workbench::world::Failure;
@@ -27,6 +28,8 @@ pub(super) fn results(report: &Report<'_>) -> Value {
         "stderr_cause": results.logged.cause.as_ref().map(|cause| &cause.sentence),
         "causes": results.why.iter().map(|why| &why.sentence).collect::<Vec<_>>(),
         "wrong_operations": wrong_operations(report),
+        "moment": Moment::of(world, results).filter(|_| report.cut_short.is_none()),
+        "experiment": results.experiment,
         "failure": results.failure.as_ref().map(|failure| failure_json(report, failure)),
         "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
         "workload": {

@@ -49,10 +49,10 @@ pub(super) fn missing_recovery(world: &World) -> Option<String> {
     ))
 }
 
-/// Lists what files lost in power losses.
-pub(super) fn losses(world: &World) -> Vec<String> {
+/// Lists what files lost in the power losses up to this time. Later ones cannot explain the verdict.
+pub(super) fn losses(world: &World, until: Instant) -> Vec<String> {
     let mut sentences = Vec::new();
-    for (window, node, effect) in disk_effects(world) {
+    for (window, node, effect) in disk_effects(world).filter(|(window, ..)| window.from <= until) {
         let (name, at) = (window.fault.name(), Seconds(window.from));
         sentences.extend(effect.sentences().map(|loss| format!("{name} at {at}: on n{node}, {loss}")));
     }

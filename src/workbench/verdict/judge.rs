@@ -38,7 +38,8 @@ impl Results {
             self.logged = Logged::of(world, self.deadlines(world), &self.names);
         }
         if self.verdict == Verdict::Invalid {
-            self.losses = faults::losses(world);
+            let until = self.deadlines(world).map_or(Instant::END, |deadlines| deadlines.bug);
+            self.losses = faults::losses(world, until);
             self.why = self.find_causes(world);
         } else {
             self.notes.extend(faults::missing_recovery(world));

@@ -7,6 +7,7 @@ mod explain;
 mod faults;
 mod file;
 pub(crate) mod focus;
+mod incomplete;
 mod judge;
 mod logged;
 mod order;
@@ -106,6 +107,8 @@ pub struct Results {
     pub(crate) states: Vec<String>,
     /// How the test differs from the same test without one of its faults, in at most 4 lines. Only a reduction sets it.
     pub(crate) experiment: Vec<String>,
+    /// The node and the time of the first difference that `experiment` describes.
+    pub(crate) difference: Option<(usize, Instant)>,
     pub(crate) names: Arc<Names>,
     is_test: bool,
     /// The workload's name.
@@ -434,6 +437,7 @@ impl Results {
             logged: Logged::default(),
             states: Vec::new(),
             experiment: Vec::new(),
+            difference: None,
             names,
             is_test: !world.is_recorded(),
             workload,
@@ -441,7 +445,11 @@ impl Results {
             excuse: None,
             stall: None,
         };
-        results.judge(world, verdict, purpose);
+        if world.is_abandoned() {
+            results.judge_incomplete(world);
+        } else {
+            results.judge(world, verdict, purpose);
+        }
         results
     }
 

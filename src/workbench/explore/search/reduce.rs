@@ -3,11 +3,13 @@
 use std::time::{Duration as RealDuration, Instant};
 use std::{io, thread};
 
+use super::experiment;
 use super::recovery::run_with_long_recovery;
 use super::runner::{Run, Runner};
 use super::starts::start_seed_of_group;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
+use crate::workbench::driver::interrupt;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
@@ -45,6 +47,8 @@ pub(crate) enum Reduction {
     OnlySlow(Box<Run>),
     /// The test did not fail again.
     NotRepeated,
+    /// A signal has ended the reduction. This is the smallest plan so far, which has not run again.
+    Interrupted(Box<Plan>),
 }
 
 /// Reduces a failed test. The run in the result has a journal, for its report.
@@ -81,6 +85,7 @@ impl Reducer<'_> {
         let took = self.started.elapsed();
         runner.check_stopped()?;
 
+        let smallest = Box::new(shrunk.plan.clone());
         let attempts = if runner.driver().is_virtual() { 1 } else { REAL_TIME_ATTEMPTS };
         let mut runs = (0..attempts).map(|_| runner.run_for_report(with_journal(&shrunk.plan)));
         let reduction = match runs.find(|run| fails_with(run, &failure.signature)) {
@@ -88,12 +93,17 @@ impl Reducer<'_> {
             Some(run) if run_with_long_recovery(runner, &run).is_some() => {
                 Reduction::OnlySlow(Box::new(runner.run_for_report(with_journal(&failure.plan))))
             }
-            Some(run) => {
-                let is_repeatable = runner.driver() != Driver::Traced || self.repeats(&shrunk.plan, &run);
+            Some(mut run) => {
+                let repeats = runner.driver().is_virtual() && self.repeats(&shrunk.plan, &run);
+                if repeats {
+                    experiment::explain(runner, &with_journal(&shrunk.plan), &mut run);
+                }
+                let is_repeatable = repeats || runner.driver() != Driver::Traced;
                 Reduction::Reduced { run: Box::new(run), shrunk, took, is_repeatable }
             }
         };
-        runner.check_stopped().map(|()| reduction)
+        runner.check_stopped()?;
+        Ok(if interrupt::signal().is_some() { Reduction::Interrupted(smallest) } else { reduction })
     }
 
     /// Whether a second run of a plan gives the same test. A run of copies is quicker, but can differ by itself.
@@ -112,7 +122,8 @@ impl Reducer<'_> {
         let quick = forms.iter().find_map(|form| self.shrink_with_short_recovery(form));
         let quick_tries = quick.as_ref().map_or(0, |quick| quick.tries);
         // The work so far depends on this test, so it has no time limit.
-        let mut shrunk = match quick.filter(|quick| self.fails_while(&quick.plan, &|| true)) {
+        let holds = |quick: &Shrunk| self.fails_while(&quick.plan, &|| true) || self.runner.is_stopped();
+        let mut shrunk = match quick.filter(holds) {
             Some(quick) if quick.is_minimal => return quick,
             Some(quick) => self.shrink_from(quick.plan, Vec::new(), self.limits.time),
             None => {

@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::time::{Duration, Instant};
+use crate::workbench::events::moment::Moment;
 use crate::workbench::report::finished::Report;
 use crate::workbench::text::format::printable;
 use crate::workbench::verdict::focus::Focus;
@@ -13,7 +14,9 @@ const LABELLED_MAX: usize = 3;
 /// Minimum time before the first and after the last item.
 const MARGIN_MIN: Duration = Duration::from_millis(50);
 
-/// Returns the first error, the operations and messages that explain it, and a span of time that contains them all.
+/// Returns the first error, its moment, the operations and messages that explain it, and a span of time.
+///
+/// The span contains them all, except for a final read that has only noticed the damage.
 pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     let Report { world, results, .. } = report;
     let focus = Focus::of(world, results)?;
@@ -25,16 +28,24 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
     operations.truncate(LABELLED_MAX);
     messages.truncate(LABELLED_MAX);
 
+    let moment = Moment::of(world, results)?;
+    let place = moment.place;
+    let is_damage = place.time_us < moment.noticed_us;
+    let noticed = focus.operation.map(|index| world.history()[index].interval.invoked).filter(|_| is_damage);
+
     let mut times = vec![focus.at];
-    for invocation in
-        operations.iter().chain(&focus.operation).filter_map(|&index| world.history().get(index))
-    {
-        times.extend([invocation.interval.invoked, invocation.interval.completed]);
+    let indices = operations.iter().chain(&focus.operation).chain(&place.operation);
+    for invocation in indices.filter_map(|&index| world.history().get(index)) {
+        if !(is_damage && invocation.is_final) {
+            times.extend([invocation.interval.invoked, invocation.interval.completed]);
+        }
     }
     for entry in world.journal().entries().iter().filter(|entry| messages.contains(&entry.id)) {
         times.push(entry.sent);
         times.extend(&entry.received);
     }
+    times.retain(|&time| noticed.is_none_or(|noticed| time < noticed));
+    times.push(place.at());
 
     let from = *times.iter().min()?;
     let to = end.min(*times.iter().max()?).max(from);
@@ -47,7 +58,12 @@ pub(super) fn opening(report: &Report<'_>, end: Instant) -> Option<Json> {
         "operation": focus.operation,
         "reason": reason.as_deref().map(printable),
         "node": focus.node.map(|node| format!("n{node}")),
-        "at": focus.at.as_micros(),
+        "moment": {
+            "operation": place.operation,
+            "message": place.message,
+            "node": place.node.map(|node| format!("n{node}")),
+            "at": place.time_us,
+        },
         "operations": operations,
         "messages": messages,
         "from": from.as_micros().saturating_sub(margin),

@@ -67,6 +67,20 @@ const evidenceDetail = (place) => {
     " " + one.type + ", ", fateOf(one));
 };
 
+// What is wrong with the first wrong operation, and the messages that explain it.
+const reasonDetail = () => [
+  ...(data.opening.reason ? [element("p", { class: "fail" }, data.opening.reason.split("; ")[0])] : []),
+  ...evidence.places.map(evidenceDetail),
+];
+
+// Leads from the moment of the damage to the operation that shows it.
+const momentDetail = () => {
+  const wrong = operations[data.opening?.operation];
+  if (!wrong || selected.address !== momentAddress || selected.operation === wrong) return [];
+  const name = link("op=" + wrong.index, "operation " + wrong.index + ": " + cut(requestText(wrong), 120));
+  return [element("p", {}, "The verdict is about ", name, "."), ...reasonDetail()];
+};
+
 /** @param {Operation} operation */
 const operationDetail = (operation) => {
   const { index, client, invoked, completed, type } = operation, node = data.nodes[operation.node];
@@ -76,8 +90,7 @@ const operationDetail = (operation) => {
     element("h3", {}, "Operation " + index + ": " + requestText(operation)),
     element("p", {}, client + (node ? " → " + node : "") + span + ": ",
       element("strong", { class: isWrong ? "fail" : type }, type + (isWrong ? ", wrong" : "")), result === type ? "" : " → " + spaced(result)),
-    ...(index === data.opening?.operation && data.opening.reason ? [element("p", { class: "fail" }, data.opening.reason.split("; ")[0])] : []),
-    ...(index === data.opening?.operation ? evidence.places.map(evidenceDetail) : []),
+    ...(index === data.opening?.operation ? reasonDetail() : []),
     ...stderrDetail("stderr of " + node + " during the operation", stderrDuring(operation)),
     ...messagesDetail(selected.places),
   ];
@@ -107,5 +120,5 @@ const showDetail = () => {
     : selected.message ? messageDetail(selected.message)
     : selected.event !== null ? eventDetail(selected.event)
     : [element("p", { class: "note" }, HELP)];
-  $("timeline-detail").replaceChildren(...parts);
+  $("timeline-detail").replaceChildren(...parts.slice(0, 2), ...momentDetail(), ...parts.slice(2));
 };

@@ -1,17 +1,5 @@
 // Opens the page.
 
-// Returns the address of the wrong operation, or else of the faulty node's last event up to its error.
-/** @param {Opening} opening */
-const openingAddress = ({ operation, node, at }) => {
-  if (operations[operation]) return "op=" + operation;
-  /** @param {number} event */
-  const isCandidate = (event) => concerns(event, node) && !isOfOperation(event);
-  /** @param {number} event */
-  const isOutput = (event) => events.kinds[event] === NOTE || events.kinds[event] === SEND;
-  const own = eventsBetween(at, at, isCandidate), event = own.findLast(isOutput) ?? own.at(-1);
-  return event === undefined ? null : "event=" + event;
-};
-
 // Scrolls a picture that does not fit to its most important part. In a sequence diagram that is at least the first arrow.
 /** @param {Element} picture */
 const scrollToFocus = (picture) => {
@@ -27,7 +15,7 @@ $("events-node").append(...nodeLanes.map(({ name }) => element("option", {}, nam
 if (!location.hash && data.opening) {
   if (wrong.size) field("timeline-filter").value = "offending";
   view(data.opening.from, Math.min(data.opening.to, last));
-  history.replaceState(null, "", withSpan(openingAddress(data.opening)));
+  history.replaceState(null, "", withSpan(momentAddress));
 }
 
 offerStateKeys();

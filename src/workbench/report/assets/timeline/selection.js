@@ -19,6 +19,23 @@ const evidence = {
   places: (data.opening?.messages ?? []).map(placeOfMessage).filter((place) => place >= 0),
 };
 
+// Returns the address of the operation or message of a moment, or else of its node's last event at that time.
+/** @param {Moment} moment */
+const addressOfMoment = ({ operation, message, node, at }) => {
+  if (operations[operation]) return "op=" + operation;
+  if (message !== null && placeOfMessage(message) >= 0) return "msg=" + message;
+  /** @param {number} event */
+  const isCandidate = (event) => concerns(event, node) && !isOfOperation(event);
+  /** @param {number} event */
+  const isOutput = (event) => events.kinds[event] === NOTE || events.kinds[event] === SEND;
+  const own = eventsBetween(at, at, isCandidate), event = own.findLast(isOutput) ?? own.at(-1);
+  // The time of a first difference can be that of an event of the other test.
+  const nearest = event ?? lowerBound(events.times, at);
+  return nearest < events.count ? "event=" + nearest : null;
+};
+
+const momentAddress = data.opening ? addressOfMoment(data.opening.moment) : null;
+
 /** @param {Operation} operation */
 const selectionOfOperation = (operation) => {
   const places = causedBy(operation), ends = endsOf(operation);

@@ -24,6 +24,14 @@ interface Fault {
   to: number | null;
 }
 
+/** Where the test went wrong. */
+interface Moment {
+  operation: number | null;
+  message: number | null;
+  node: string | null;
+  at: number;
+}
+
 /** What the page shows first. */
 interface Opening {
   operation: number | null;
@@ -32,7 +40,7 @@ interface Opening {
   operations: number[];
   messages: number[];
   node: string | null;
-  at: number;
+  moment: Moment;
   from: number;
   to: number;
 }
