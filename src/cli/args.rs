@@ -3,10 +3,12 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches};
 use log::LevelFilter;
 
 use super::shell::program_name;
+use super::short_help::shorten;
 use super::terminal::{INVALID_ARGUMENTS, exit_code, print_error};
 use crate::workbench::workload;
 
@@ -28,7 +30,12 @@ pub(super) fn parse_command_line<C: FromArgMatches>(command: &clap::Command) -> 
         return Err(INVALID_ARGUMENTS.into());
     }
 
-    let matches = command.clone().try_get_matches();
+    let mut matches = command.clone().try_get_matches();
+    if matches.as_ref().is_err_and(|error| error.kind() == ErrorKind::DisplayHelp)
+        && given.iter().find(|word| matches!(word.as_str(), "-h" | "--help")).is_some_and(|word| word == "-h")
+    {
+        matches = shorten(command.clone()).try_get_matches();
+    }
     let error = match matches.and_then(|matches| C::from_arg_matches(&matches)) {
         Ok(args) => return Ok(args),
         Err(error) => error,

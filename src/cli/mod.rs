@@ -22,6 +22,7 @@ mod parse;
 mod progress;
 mod serve;
 mod shell;
+mod short_help;
 mod slips;
 mod terminal;
 mod test;
