@@ -8,7 +8,10 @@ use std::sync::Arc;
 
 use clap::Args;
 
+use super::brief::add_meaning;
 use super::options::{count_to, workloads};
+use super::screen::{Rank, Screen};
+use super::shell::program_name;
 use super::terminal::{invalid, print, print_styled, verdict_status};
 use super::text::Text;
 use crate::workbench::checker::Verdict;
@@ -45,6 +48,9 @@ pub(super) struct CheckArgs {
     /// Print the findings as JSON
     #[arg(long)]
     json: bool,
+    /// Print all findings on a terminal too
+    #[arg(long)]
+    verbose: bool,
     /// Also write a page with a timeline and pictures into this folder
     #[arg(long, value_name = "DIR", conflicts_with = "edn")]
     report: Option<PathBuf>,
@@ -127,7 +133,11 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     if args.json {
         print_json(&worst, &names)?;
     } else {
-        print_styled(&summary(&worst, history_count, &names))?;
+        let size = size(&worst, history_count, &names);
+        print_styled(&match Screen::of_stdout(args.verbose) {
+            Some(screen) => brief(screen, &worst.judgement, &size),
+            None => summary(&worst.judgement, &size),
+        })?;
     }
 
     let verdict = worst.judgement.verdict;
@@ -161,25 +171,52 @@ fn print_json(checked: &Checked, names: &Names) -> io::Result<()> {
     print(format!("{json:#}\n").as_bytes())
 }
 
-fn summary(checked: &Checked, history_count: usize, names: &Names) -> Text {
-    let Checked { key, history, judgement } = checked;
-
-    let word = if judgement.verdict == Verdict::Invalid { "INVALID" } else { judgement.verdict.name() };
+/// Returns the end of the line of the verdict.
+fn size(checked: &Checked, history_count: usize, names: &Names) -> String {
+    let Checked { key, history, .. } = checked;
     let plural = if history.len() == 1 { "" } else { "s" };
     let mut size = format!(": {} operation{plural}", history.len());
     if let Some(key) = key {
         let _ = write!(size, " of key {}, one of {history_count} keys", names.value(*key));
     }
+    size
+}
 
-    let mut text = Text::from_verdict("", judgement.verdict, word, &size);
-    for (label, items) in [("anomalies", judgement.finding.anomalies()), ("not", judgement.finding.refuted())]
-    {
-        if !items.is_empty() {
-            text.push(format_args!("  {label}: {}", items.join(", ")));
-        }
+const fn verdict_word(verdict: Verdict) -> &'static str {
+    if matches!(verdict, Verdict::Invalid) { "INVALID" } else { verdict.name() }
+}
+
+/// Returns the names of the anomalies and of the violated models, each with their label.
+fn lists(judgement: &Judgement) -> impl Iterator<Item = (&'static str, String)> {
+    let lists = [("anomalies", judgement.finding.anomalies()), ("not", judgement.finding.refuted())];
+    lists.into_iter().filter(|(_, items)| !items.is_empty()).map(|(label, items)| (label, items.join(", ")))
+}
+
+fn summary(judgement: &Judgement, size: &str) -> Text {
+    let mut text = Text::from_verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
+    for (label, items) in lists(judgement) {
+        text.push(format_args!("  {label}: {items}"));
     }
     for sentence in judgement.explain() {
         text.push(format_args!("  {sentence}"));
     }
     text
+}
+
+fn brief(mut screen: Screen, judgement: &Judgement, size: &str) -> Text {
+    screen.verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
+    let Some(diagnostic) = judgement.diagnostic() else {
+        for note in judgement.explain() {
+            screen.paragraph("note", &note);
+        }
+        return screen.finish();
+    };
+
+    screen.diagnostic(&diagnostic, |_| {});
+    screen.blank_line(Rank::Detail);
+    for (label, items) in lists(judgement) {
+        screen.prose(Rank::Events, label, &items);
+    }
+    add_meaning(&mut screen, &diagnostic, &program_name());
+    screen.finish()
 }

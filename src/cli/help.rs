@@ -9,14 +9,16 @@ use clap::{Args, Command};
 
 use super::anomalies;
 use super::options::with_workloads;
-use super::terminal::{invalid, print};
+use super::screen::Screen;
+use super::terminal::{invalid, print, print_styled};
 use crate::workbench::history::address::Service;
+use crate::workbench::verdict::catalog;
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(super) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data or verdicts; or an anomaly, such as G1b
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data or verdicts; or a finding, such as lost or G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
@@ -44,8 +46,8 @@ const TOPICS: [Topic; 4] = [
     },
     Topic {
         name: "verdicts",
-        about: "Each verdict and anomaly, with its usual cause",
-        text: anomalies::VERDICTS,
+        about: "Each finding, with its usual cause and next step",
+        text: catalog::PAGE,
     },
 ];
 
@@ -56,9 +58,9 @@ pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Co
     let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
     let mut topics: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
     topics.extend(all.iter().map(|workload| workload.name().to_owned()));
-    let anomalies = anomalies::names();
+    let findings = catalog::names();
     let others = TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name));
-    for name in others.chain(anomalies.iter().map(String::as_str)) {
+    for name in others.chain(findings.iter().map(String::as_str)) {
         if !topics.iter().any(|topic| topic == name) {
             topics.push(name.to_owned());
         }
@@ -77,11 +79,15 @@ pub(super) fn run(
     all: &[&'static dyn Workload],
 ) -> io::Result<ExitCode> {
     program.build();
-    let text = match &args.topic {
-        None => overview(&mut program, all),
-        Some(topic) => topic_help(topic, &mut program, all)?,
+    let Some(topic) = &args.topic else {
+        return print(overview(&mut program, all).as_bytes()).map(|()| ExitCode::SUCCESS);
     };
-    print(text.as_bytes())?;
+    if let Some(text) = topic_help(topic, &mut program, all) {
+        print(text.as_bytes())?;
+    } else {
+        let text = anomalies::help(topic, Screen::of_stdout(false));
+        print_styled(&text.ok_or_else(|| invalid(format!("no help for {topic}")))?)?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -101,19 +107,16 @@ fn topic_list(prefix: &str) -> String {
     TOPICS.map(|Topic { name, about, .. }| format!("  {prefix}{name:<15} {about}\n")).concat()
 }
 
-fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload]) -> io::Result<String> {
+fn topic_help(topic: &str, program: &mut Command, all: &[&'static dyn Workload]) -> Option<String> {
     if let Some(subcommand) = program.find_subcommand_mut(topic) {
-        return Ok(subcommand.render_long_help().to_string());
+        return Some(subcommand.render_long_help().to_string());
     }
     // `lin-kv` is both a workload and a service.
     if let Some(workload) = all.iter().find(|workload| workload.name() == topic) {
-        return Ok(format!("{}\nSee also:\n{}", manual(*workload), topic_list("help ")));
+        return Some(format!("{}\nSee also:\n{}", manual(*workload), topic_list("help ")));
     }
     if Service::ALL.map(Service::name).contains(&topic) {
-        return Ok(SERVICES.text.to_owned());
+        return Some(SERVICES.text.to_owned());
     }
-    match TOPICS.iter().find(|known| known.name == topic) {
-        Some(known) => Ok(known.text.to_owned()),
-        None => anomalies::help(topic).ok_or_else(|| invalid(format!("no help for {topic}"))),
-    }
+    TOPICS.iter().find(|known| known.name == topic).map(|known| known.text.to_owned())
 }

@@ -3,6 +3,7 @@
 mod anomalies;
 mod args;
 mod bench;
+mod brief;
 mod check;
 mod explore;
 mod faults;
@@ -20,6 +21,7 @@ mod outcome;
 mod own_node;
 mod parse;
 mod progress;
+mod screen;
 mod serve;
 mod shell;
 mod short_help;
@@ -30,6 +32,7 @@ mod tested;
 mod text;
 mod trace;
 mod workbench;
+mod wrap;
 
 use std::ffi::OsString;
 use std::io;

@@ -1,4 +1,4 @@
-//! The result of a test: its folder in the store, and its summary on the terminal.
+//! The result of a test: its folder in the store, and its full summary.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -6,7 +6,6 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use super::anomalies;
 use super::shell::quoted;
 use super::terminal::print_error;
 use super::text::Text;
@@ -17,7 +16,7 @@ use crate::workbench::history::Invocation;
 use crate::workbench::report::junit::{self, Case};
 use crate::workbench::report::{Report, runs};
 use crate::workbench::text::format::{brief, with_path};
-use crate::workbench::verdict::{Results, effects};
+use crate::workbench::verdict::{Results, catalog, effects};
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
@@ -81,7 +80,7 @@ pub(super) fn write_junit(path: &Path, suite: &str, cases: &[Case]) -> io::Resul
     fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
 }
 
-/// The summary for the terminal. `is_repeatable` adds the command that runs the test again.
+/// The full summary, for pipes and `--verbose`. `is_repeatable` adds the command that runs the test again.
 pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
     let Report { world, results, last_words, command, .. } = *report;
 
@@ -151,7 +150,7 @@ pub(super) fn references(report: &Report<'_>, folder: &Path, command: &str) -> V
     }
 
     let anomaly = report.results.finding.first_anomaly().filter(|_| report.results.failure.is_none());
-    let topic = anomaly.filter(|name| anomalies::help(name).is_some());
+    let topic = anomaly.filter(|name| catalog::rows_of(name).next().is_some());
     let meaning = format!("  meaning: {command} help {}", topic.as_deref().unwrap_or("verdicts"));
     vec![meaning, events, page]
 }

@@ -2,12 +2,12 @@
 
 use std::fmt::{Display, Write as _};
 
-use anstyle::AnsiColor;
+use anstyle::{AnsiColor, Style};
 
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::{printable, printable_with_tabs};
 
-/// Whole lines, whose only control characters are their line breaks, tabs and the colours of verdicts.
+/// Whole lines, whose only control characters are their line breaks, tabs and the colours of verdicts and labels.
 #[derive(Clone, Default)]
 pub(super) struct Text(String);
 
@@ -31,6 +31,17 @@ impl Text {
     /// Appends a line.
     pub(super) fn push(&mut self, line: impl Display) {
         let _ = writeln!(self.0, "{}", printable(&line.to_string()));
+    }
+
+    /// Appends an indented line that starts with a coloured label, such as `why: `. The label can be empty.
+    pub(super) fn push_labelled(&mut self, indent: usize, label: &str, rest: &str) {
+        let style = if label.is_empty() { Style::new() } else { AnsiColor::Cyan.on_default() };
+        let [label, rest] = [label, rest].map(printable);
+        let _ = writeln!(self.0, "{:indent$}{style}{label}{style:#}{rest}", "");
+    }
+
+    pub(super) fn append(&mut self, other: &Self) {
+        self.0 += &other.0;
     }
 
     /// Appends a line that a node wrote. Its tabs are kept, because they indent stack traces.

@@ -26,8 +26,13 @@ pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
     lines
 }
 
-/// Returns the last lines of a search that found nothing.
-pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder) -> Vec<String> {
+/// Returns the last lines of a search that found nothing. With `is_brief`, one line has all disabled kinds.
+pub(super) fn lines(
+    coverage: &Coverage,
+    driver: Driver,
+    data_folder: DataFolder,
+    is_brief: bool,
+) -> Vec<String> {
     let Coverage { tried, ineffective, missed, disabled, has_calls_to_services, .. } = coverage;
     let mut lines = effects(coverage);
     if data_folder == DataFolder::Empty && tried.iter().chain(ineffective).any(|fault| fault.needs_files()) {
@@ -45,7 +50,12 @@ pub(super) fn lines(coverage: &Coverage, driver: Driver, data_folder: DataFolder
             not_tried(Group::Services, disabled, driver) + "; try them first: the nodes call a service",
         );
     }
-    lines.extend(groups.into_iter().map(|group| not_tried(group, disabled, driver)));
+    if !is_brief {
+        lines.extend(groups.into_iter().map(|group| not_tried(group, disabled, driver)));
+    } else if !groups.is_empty() {
+        let kinds = groups.into_iter().flat_map(Group::faults).filter(|kind| disabled.contains(kind));
+        lines.push(format!("  not tried: {}", join(&kinds.collect::<Vec<_>>(), ", ")));
+    }
     lines
 }
 

@@ -8,6 +8,7 @@ pub(super) mod merge;
 mod output;
 mod reduction;
 mod seeds;
+mod steps;
 mod summary;
 mod task;
 
@@ -161,7 +162,8 @@ fn search_and_print(
     let is_interrupted = interrupt::signal().is_some();
     let reason = if is_interrupted { lines::interrupted(findings) } else { lines::no_failure(findings) };
     text.push(reason.clone());
-    text.extend(coverage::lines(&Coverage::new(&seeds.swarm.fixed, findings), runner.driver(), data_folder));
+    let coverage = Coverage::new(&seeds.swarm.fixed, findings);
+    text.extend(coverage::lines(&coverage, runner.driver(), data_folder, output.screen().is_some()));
     text.extend(coverage::shared_starts(findings.shared_starts));
     print_text(args, &Text::from_iter(text))?;
     Ok(Conclusion { verdict: findings.verdict(), reason })

@@ -10,7 +10,9 @@ use serde_json::json;
 use super::args::ExploreArgs;
 use super::lines;
 use super::summary::{self, Stage};
+use crate::cli::brief;
 use crate::cli::outcome::{self, create_folder, publish};
+use crate::cli::screen::Screen;
 use crate::cli::terminal::{print, print_note};
 use crate::cli::tested::Tested;
 use crate::cli::text::Text;
@@ -21,6 +23,9 @@ use crate::workbench::report::{Report, write_recordings};
 
 /// Time after which the next seed updates the file of `--summary`.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Rows above the summary of a test that is not reduced, for the lines that say why.
+const PREFACE_ROWS: usize = 4;
 
 /// Whether a test is that of a seed, or the result of a reduction.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,8 +58,24 @@ impl<'a> Output<'a> {
         }
     }
 
+    /// Returns `None` if the summaries have their full form.
+    pub(super) fn screen(&self) -> Option<Screen> {
+        Screen::of_stdout(self.args.logging.verbose || self.args.json)
+    }
+
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
     pub(super) fn report(&self, run: &Run, size: Size) -> io::Result<(References, Text)> {
+        let screen = self.screen().map(|screen| screen.clone().with_rows(screen.rows() - PREFACE_ROWS));
+        self.report_on(screen, run, size)
+    }
+
+    /// Like [`report`](Self::report). With a screen, the summary is short and follows the parts of that screen.
+    pub(super) fn report_on(
+        &self,
+        screen: Option<Screen>,
+        run: &Run,
+        size: Size,
+    ) -> io::Result<(References, Text)> {
         let (store, workload) = (&self.args.store, self.tested.workload);
         let folder = create_folder(store, workload)?;
         let command = self.tested.command_for(&folder.join("plan.json"));
@@ -69,10 +90,15 @@ impl<'a> Output<'a> {
         write_recordings(&run.world, &folder).and(report.write_with_results(&folder, &results))?;
         publish(store, workload, &folder);
 
-        let mut summary = outcome::summary(&report, true);
-        for line in outcome::references(&report, &folder, &self.tested.own.command()) {
-            summary.push(line);
-        }
+        let program = self.tested.own.command();
+        let summary = if let Some(mut screen) = screen {
+            brief::add(&mut screen, &report, &folder, &program, true);
+            screen.finish()
+        } else {
+            let mut summary = outcome::summary(&report, true);
+            summary.append(&Text::from_iter(outcome::references(&report, &folder, &program)));
+            summary
+        };
         let page = folder.join("index.html").display().to_string();
         Ok((References { command: Some(command), report: Some(page) }, summary))
     }

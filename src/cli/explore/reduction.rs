@@ -4,20 +4,27 @@ use std::io;
 use std::time::Duration;
 
 use super::args::{print_line, print_text};
-use super::interrupted;
 use super::output::{Output, Size};
+use super::{interrupted, steps};
 use crate::cli::progress::with_progress_lines;
+use crate::cli::screen::{Rank, Screen};
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::FoundFailure;
-use crate::workbench::explore::search::{Failures, Reduction, ReductionLimits, Runner, reduce};
+use crate::workbench::explore::search::{Failures, Reduction, ReductionLimits, Run, Runner, reduce};
 use crate::workbench::explore::shrink::Shrunk;
 use crate::workbench::text::format::counted;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum number of remaining faults that are listed.
 const LISTED_MAX: usize = 10;
+
+/// The same on a terminal, for a test that has too many steps.
+const BRIEF_LISTED_MAX: usize = 3;
+
+const NOT_REPEATABLE: &str =
+    "two runs of this test differ, so it can pass when it is repeated: see --check-determinism";
 
 /// Reduces a failed test, writes its report and prints its summary. Updates its kind in `failures`.
 ///
@@ -38,22 +45,27 @@ pub(super) fn reduce_and_print(
     let reduction = with_progress_lines(&output.progress, || reduce(runner, failure, limits))?;
     output.note_slow_start();
 
-    let (run, size) = match reduction {
+    let (references, summary) = match reduction {
         Reduction::Reduced { run, shrunk, took, is_repeatable } => {
-            print_text(args, &describe(&failure.plan, &shrunk, took))?;
-            if !is_repeatable {
-                print_line(
-                    args,
-                    "  two runs of this test differ, so it can pass when it is repeated: see --check-determinism",
-                )?;
+            let mut screen = output.screen();
+            if let Some(screen) = &mut screen {
+                add_reduction(screen, &failure.plan, &shrunk, &run);
+                if !is_repeatable {
+                    screen.paragraph("note", NOT_REPEATABLE);
+                }
+            } else {
+                print_text(args, &describe(&failure.plan, &shrunk, took))?;
+                if !is_repeatable {
+                    print_line(args, &format!("  {NOT_REPEATABLE}"))?;
+                }
             }
-            (run, Size::Reduced)
+            output.report_on(screen, &run, Size::Reduced)?
         }
         Reduction::OnlySlow(run) => {
             let line =
                 format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
             print_line(args, &line)?;
-            (run, Size::Original)
+            output.report(&run, Size::Original)?
         }
         Reduction::Interrupted(smallest) => {
             interrupted::print_failure(runner, output, failure, &smallest, first_summary, failures)?;
@@ -69,10 +81,32 @@ pub(super) fn reduce_and_print(
         }
     };
 
-    let (references, summary) = output.report(&run, size)?;
     failures.set_references(&failure.signature, references);
     print_text(args, &summary)?;
     Ok(Verdict::Invalid)
+}
+
+/// Adds how far a plan was reduced, and the steps of a small test or else its faults.
+fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
+    let [(operations, faults), (operations_left, faults_left)] = [plan, &shrunk.plan]
+        .map(|plan| (plan.operations.as_ref().map_or(0, Vec::len), plan.settings.planned_faults.len()));
+    let remark = if shrunk.is_minimal { "" } else { "; stopped at the time limit of --shrink" };
+    screen.heading(&format!(
+        "seed {} fails; reduced from {} to {operations_left}, and from {} to {faults_left}{remark}",
+        plan.settings.seed,
+        counted(operations, "operation"),
+        counted(faults, "fault"),
+    ));
+
+    if let Some(steps) = steps::lines(run) {
+        screen.group(Rank::Steps, steps, 1);
+    } else if faults_left <= BRIEF_LISTED_MAX {
+        screen.group(
+            Rank::Steps,
+            shrunk.plan.settings.planned_faults.iter().map(|fault| format!("fault: {fault}")),
+            1,
+        );
+    }
 }
 
 /// Returns the lines that compare a plan with its reduced form.

@@ -1,6 +1,7 @@
 //! `messenger grade`: grades programs in any language with a suite of tasks.
 
 mod args;
+mod brief;
 mod output;
 mod progress;
 mod stop;
@@ -17,6 +18,7 @@ use std::sync::{Arc, mpsc};
 use std::{fs, io, thread};
 
 pub(super) use self::args::GradeArgs;
+use self::brief::Brief;
 use self::progress::Progress;
 use self::stop::Stop;
 use self::submission::Submission;
@@ -25,6 +27,7 @@ use self::task::Grader;
 use super::interrupt::catch_signals;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
+use super::screen::Screen;
 use super::terminal::{NO_VERDICT, invalid, print, print_styled};
 use super::text::Text;
 use crate::workbench::grade::csv::{Dialect, csv};
@@ -100,9 +103,14 @@ fn fill<'a>(table: &mut Table<'a>, grader: &Grader<'_>, submissions: &[Submissio
     let width =
         submissions.iter().map(|submission| submission.name.chars().count()).max().unwrap_or_default();
 
+    let screen = Screen::of_stdout(args.verbose).filter(|_| args.submissions.is_none());
+    let mut brief = screen.map(|screen| Brief::new(screen, tasks.len()));
+
     let mut cells = Vec::new();
     grade_in_order(grader, submissions, tasks, |graded| {
-        if args.submissions.is_none() {
+        if let Some(brief) = &mut brief {
+            show(args, &brief.add(&graded));
+        } else if args.submissions.is_none() {
             show(args, &output::task_lines(&graded));
         }
         cells.push(graded);
@@ -116,6 +124,9 @@ fn fill<'a>(table: &mut Table<'a>, grader: &Grader<'_>, submissions: &[Submissio
         }
         table.rows.push(row);
     });
+    if let Some(brief) = brief {
+        grader.progress.suspend(|| show(args, &brief.finish()));
+    }
 }
 
 /// Grades several tasks at a time. Passes them to `handle` by submission, and within it in the order of the suite.

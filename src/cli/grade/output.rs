@@ -54,14 +54,19 @@ fn seed_range(seeds: &[u64]) -> Option<String> {
     }
 }
 
+/// Returns the colour and the word of a task's outcome.
+pub(super) const fn verdict_word(graded: &Graded<'_>) -> (Verdict, &'static str) {
+    match graded.outcome {
+        CaseOutcome::Passed => (Verdict::Valid, "pass"),
+        CaseOutcome::Failed(_) => (Verdict::Invalid, "FAIL"),
+        CaseOutcome::Error(_) => (Verdict::Unknown, "ERROR"),
+    }
+}
+
 /// Returns the line of a task. After a failure, more lines give the reason.
 pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
-    let Task { name, about, hint, .. } = graded.task;
-    let (word, verdict) = match graded.outcome {
-        CaseOutcome::Passed => ("pass", Verdict::Valid),
-        CaseOutcome::Failed(_) => ("FAIL", Verdict::Invalid),
-        CaseOutcome::Error(_) => ("ERROR", Verdict::Unknown),
-    };
+    let Task { name, about, .. } = graded.task;
+    let (verdict, word) = verdict_word(graded);
     let mut text = Text::from_verdict("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {about}"));
     let Some(reason) = graded.reason() else { return text };
 
@@ -73,9 +78,7 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
         text.push(format_args!("{BELOW}stderr: {line}"));
     }
 
-    // Advice on the algorithm does not help a program that did not run.
-    let has_run = verdict == Verdict::Invalid || graded.report.is_some();
-    if has_run && !hint.is_empty() {
+    if let Some(hint) = graded.hint() {
         text.push(format_args!("{BELOW}look at: {hint}"));
     }
     if let Some(report) = &graded.report {

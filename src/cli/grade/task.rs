@@ -70,6 +70,7 @@ impl Grader<'_> {
             command: None,
             details: Vec::new(),
             stderr: Vec::new(),
+            diagnostic: None,
         };
         let started = Instant::now();
         graded.outcome = attempt
@@ -163,6 +164,7 @@ impl Attempt<'_> {
         graded.stderr = stderr.filter_map(Value::as_str).map(str::to_owned).collect();
 
         graded.details = details(&results);
+        graded.diagnostic = serde_json::from_value(results["diagnostic"].clone())?;
 
         Ok(match graded.task.judge(&results) {
             Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
@@ -201,7 +203,7 @@ impl Attempt<'_> {
         let Submission { folder, store, .. } = self.submission;
         let store = if folder.is_some() { path::absolute(store)? } else { store.clone() };
         let mut command = self.command(&std::env::current_exe()?);
-        command.args(["test", "--json", "--store"]).arg(store).args(words);
+        command.args(["test", "--json", "--json-diagnostic", "--store"]).arg(store).args(words);
 
         let output = self.grader.stop.run(&mut command, timeout)?;
         serde_json::from_slice(&output.stdout)

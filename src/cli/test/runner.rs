@@ -8,10 +8,12 @@ use std::{io, iter};
 use super::args::TestArgs;
 use super::progress::Progress;
 use super::replay::{self, Origin};
+use crate::cli::brief;
 use crate::cli::faults::check_faults;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, with_deadline};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
+use crate::cli::screen::{Rank, Screen};
 use crate::cli::shell::quoted;
 use crate::cli::terminal::{
     NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
@@ -114,8 +116,9 @@ impl Runner<'_> {
         };
 
         // An error of stdout is returned later, because it must not prevent the report.
-        let shown = if args.json { Ok(()) } else { print_styled(&summary(&report, args.sim)) };
-        let json = self.tested.results(&report);
+        let (summary, footer) = if args.json { Default::default() } else { self.texts(&report, &folder) };
+        let shown = print_styled(&summary);
+        let mut json = self.tested.results(&report);
         let written = recorded.and(report.write_with_results(&folder, &json));
 
         let number = args.junit_stable_names.then_some(cases.len() + 1);
@@ -125,6 +128,9 @@ impl Runner<'_> {
         }
 
         let page = folder.join("index.html");
+        if args.json_diagnostic {
+            json["diagnostic"] = serde_json::to_value(report.diagnostic())?;
+        }
         if args.json {
             print_json(json, &page)?;
         }
@@ -133,13 +139,31 @@ impl Runner<'_> {
             print_error(&format_args!("the report is incomplete: {error}"));
             return Ok(NO_VERDICT);
         }
-        if !args.json {
-            print_styled(&footer(&report, &folder, &self.tested.own.command()))?;
-        }
+        print_styled(&footer)?;
 
         let is_complete =
             ending.cut_short.is_none() && interrupt::signal().is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
+    }
+
+    /// Returns the summary, and the lines that are printed after the report is written.
+    fn texts(&self, report: &Report<'_>, folder: &Path) -> (Text, Text) {
+        let program = self.tested.own.command();
+        let last_line = report.cut_short.is_none().then(|| last_line(report.results.verdict));
+
+        if let Some(mut screen) = Screen::of_stdout(self.args.logging.verbose) {
+            brief::add(&mut screen, report, folder, &program, self.args.sim);
+            if let Some(line) = last_line {
+                screen.blank_line(Rank::Always);
+                screen.heading(line);
+            }
+            return screen.finish_with_footer();
+        }
+        let last_lines = last_line.into_iter().flat_map(|line| [String::new(), line.to_owned()]);
+        (
+            summary(report, self.args.sim),
+            references(report, folder, &program).into_iter().chain(last_lines).collect(),
+        )
     }
 
     /// Runs the nodes of a test. Shows the progress of processes. `command` repeats the test.
@@ -194,16 +218,6 @@ fn heading(world: &World, tested: &str) -> Text {
     let mut text = Text::from_line(format_args!("testing {tested}; seed {}", settings.seed));
     for (number, name) in settings.node_numbers().zip(&settings.node_names) {
         text.push(format_args!("  n{number} is {name}"));
-    }
-    text
-}
-
-/// Returns the lines that are printed after the report is written.
-fn footer(report: &Report<'_>, folder: &Path, command: &str) -> Text {
-    let mut text = Text::from_iter(references(report, folder, command));
-    if report.cut_short.is_none() {
-        text.push("");
-        text.push(last_line(report.results.verdict));
     }
     text
 }

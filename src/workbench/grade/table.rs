@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Task;
 use super::points::Points;
 use crate::workbench::report::junit::CaseOutcome;
+use crate::workbench::verdict::diagnostic::Diagnostic;
 
 /// A row for each program, and a column for each task.
 pub(crate) struct Table<'a> {
@@ -36,6 +37,8 @@ pub(crate) struct Graded<'a> {
     pub(crate) details: Vec<String>,
     /// The last lines of a node that ended the test.
     pub(crate) stderr: Vec<String>,
+    /// The diagnostic of the last test, unless that is valid.
+    pub(crate) diagnostic: Option<Diagnostic>,
 }
 
 impl Table<'_> {
@@ -88,6 +91,12 @@ impl Graded<'_> {
             CaseOutcome::Failed(_) => "fail",
             CaseOutcome::Error(_) => "error",
         }
+    }
+
+    /// The task's advice on the algorithm, which does not help a program that did not run.
+    pub(crate) fn hint(&self) -> Option<&str> {
+        let has_run = matches!(self.outcome, CaseOutcome::Failed(_)) || self.report.is_some();
+        Some(&*self.task.hint).filter(|hint| has_run && !hint.is_empty())
     }
 
     /// Why the task is not passed.

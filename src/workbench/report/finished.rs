@@ -4,6 +4,7 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
+use crate::workbench::verdict::diagnostic::Diagnostic;
 use crate::workbench::verdict::why::Why;
 use crate::workbench::world::World;
 
@@ -51,6 +52,24 @@ impl<'a> Report<'a> {
         sentences.extend(self.results.explain_with(causes));
         sentences.extend_from_slice(self.hints);
         sentences
+    }
+
+    /// The most important finding, its cause and the next step. Returns `None` for a valid test.
+    pub(crate) fn diagnostic(&self) -> Option<Diagnostic> {
+        let Self { world, results, .. } = *self;
+        if self.cut_short.is_none() {
+            let mut diagnostic = results.diagnostic(world)?;
+            diagnostic.causes.splice(..0, self.explain_starvation());
+            diagnostic.notes.splice(..0, self.hints.iter().cloned());
+            return Some(diagnostic);
+        }
+
+        let ended_early = Diagnostic::from_sentences(self.explain_with(&[]));
+        let has_finding = world.is_abandoned() && results.verdict == Verdict::Invalid;
+        Some(match results.diagnostic(world).filter(|_| has_finding) {
+            Some(so_far) => Diagnostic { notes: vec![ended_early.finding], ..so_far },
+            None => ended_early,
+        })
     }
 
     /// Names the nodes that lacked CPU time, because their timeouts can be the cause of all other reasons.

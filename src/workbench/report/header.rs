@@ -9,6 +9,7 @@ use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::{printable, thousands};
 use crate::workbench::verdict::Results;
+use crate::workbench::verdict::diagnostic::Diagnostic;
 use crate::workbench::verdict::why::Why;
 use crate::workbench::workload::Picture;
 use crate::workbench::world::Failure;
@@ -16,8 +17,8 @@ use crate::workbench::world::Failure;
 /// Maximum further errors that are visible, and maximum other sentences. The reader can unfold the rest.
 const SENTENCES_MAX: usize = 2;
 
-/// Maximum causes with links.
-const CAUSES_MAX: usize = 3;
+/// Maximum further causes with links.
+const CAUSES_MAX: usize = 2;
 
 /// Maximum wrong operations. The list of operations below the timeline contains all of them.
 const OFFENDING_MAX: usize = 12;
@@ -51,34 +52,33 @@ fn summary(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
             }
         };
     }
-    if let Some(failure) = &report.results.failure {
-        return failure_section(report, failure);
-    }
 
     let workload = report.world.workload().name();
-    match report.results.verdict {
-        Verdict::Invalid => reason_section(report, picture),
-        Verdict::Unknown => html! {
-            p { "The results do not show whether the nodes are correct for " (workload) "." }
-            (reason_section(report, picture))
-        },
-        Verdict::Valid => html! {
+    let Some(diagnostic) = report.diagnostic() else {
+        return html! {
             p { "Every result is correct for " (workload) "." }
             (bullet_list(&report.explain()))
             (states(report))
-        },
+        };
+    };
+    if let Some(failure) = &report.results.failure {
+        return failure_section(report, failure, &diagnostic);
+    }
+    html! {
+        @if report.results.verdict == Verdict::Unknown {
+            p { "The results do not show whether the nodes are correct for " (workload) "." }
+        }
+        (reason_section(report, &diagnostic, picture))
     }
 }
 
 /// Shows why a node ended the test.
-fn failure_section(report: &Report<'_>, failure: &Failure) -> Markup {
+fn failure_section(report: &Report<'_>, failure: &Failure, diagnostic: &Diagnostic) -> Markup {
     html! {
         section.failure {
-            @if let Some(cause) = &report.results.logged.cause {
-                (lead(&cause.sentence))
-            }
-            h2 { "n" (failure.node) " ended the test after " (report.results.names.time(failure.at)) }
+            h2 { (printable(&diagnostic.finding)) }
             p { (printable(&failure.reason)) }
+            (causes_and_help(report, diagnostic))
             @if let Some(line) = &failure.line {
                 h3 { "The line" }
                 pre { (printable(line)) }
@@ -103,34 +103,32 @@ fn failure_section(report: &Report<'_>, failure: &Failure) -> Markup {
     }
 }
 
-/// Shows the most important error with its cause and its picture, and below them the other evidence and sentences.
-fn reason_section(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
-    let causes = &report.results.why;
-    let mut sentences = report.explain_with(&[]).into_iter();
-    let first = sentences.next().unwrap_or_else(|| "The results are wrong.".to_owned());
-    let is_logged = report.results.logged.cause.as_ref().is_some_and(|cause| cause.sentence == first);
-    let consequence = is_logged.then(|| sentences.next()).flatten();
-
-    let (visible, folded) =
-        split_further(report, causes.iter().skip(CAUSES_MAX).map(Why::line).chain(sentences));
+/// Shows the diagnostic with its picture, and below them the other evidence and sentences.
+fn reason_section(report: &Report<'_>, diagnostic: &Diagnostic, picture: Option<&Picture>) -> Markup {
+    let Diagnostic { finding, example, causes: shown_causes, .. } = diagnostic;
+    let is_new = |sentence: &String| {
+        sentence != finding && example.first() != Some(sentence) && !shown_causes.contains(sentence)
+    };
+    let causes: Vec<_> = report.results.why.iter().filter(|why| is_new(&why.sentence)).collect();
+    let (linked, unlinked) = causes.split_at(causes.len().min(CAUSES_MAX));
+    let sentences = report.explain_with(&[]).into_iter().filter(is_new);
+    let (visible, folded) = split_further(report, unlinked.iter().map(|why| why.line()).chain(sentences));
 
     html! {
         div.evidence {
             section.reason {
-                (lead(&first))
-                @if let Some(sentence) = &consequence {
-                    p { (printable(sentence)) }
+                p.lead { strong { (printable(finding)) } }
+                @if let Some(sentence) = example.first() {
+                    p.example { (printable(sentence)) }
                 }
-                @if let Some(why) = causes.first() {
-                    (cause(why))
-                }
+                (causes_and_help(report, diagnostic))
             }
             @if let Some(picture) = picture {
                 (figure(picture))
             }
         }
         section.further {
-            @for why in causes.iter().take(CAUSES_MAX).skip(1) {
+            @for why in linked {
                 (cause(why))
             }
             (wrong_operations(report))
@@ -162,12 +160,18 @@ fn split_further(report: &Report<'_>, sentences: impl Iterator<Item = String>) -
     (visible, folded)
 }
 
-/// A sentence whose first clause is bold.
-fn lead(sentence: &str) -> Markup {
-    let clause_end = sentence.find("; ").map_or(sentence.len(), |semicolon| semicolon + 1);
-    let (clause, rest) = sentence.split_at(clause_end);
+fn causes_and_help(report: &Report<'_>, diagnostic: &Diagnostic) -> Markup {
     html! {
-        p.lead { strong { (printable(clause)) } (printable(rest)) }
+        @for sentence in &diagnostic.causes {
+            @if let Some(why) = report.results.why.iter().find(|why| why.sentence == *sentence) {
+                (cause(why))
+            } @else {
+                p.why { "why: " (printable(sentence)) }
+            }
+        }
+        @if let Some(help) = &diagnostic.help {
+            p.help { "help: " (with_code(help)) }
+        }
     }
 }
 

@@ -8,6 +8,9 @@ use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::workload::is_in_maelstrom;
 use crate::workbench::world::{Failure, UnexpectedReplies};
 
+pub(super) const ISOLATED: &str =
+    "no node sent a message to another node, so each node has only the values that its own clients wrote";
+
 impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
@@ -79,7 +82,7 @@ impl Results {
     }
 
     /// Adds the sentences of a reason that concerns single nodes. The checker and the counts explain their own results.
-    fn explain_nodes(&self, reason: &Reason, sentences: &mut Vec<String>) {
+    pub(super) fn explain_nodes(&self, reason: &Reason, sentences: &mut Vec<String>) {
         match reason {
             Reason::Ended(_) => self.explain_failure(sentences),
             Reason::ProtocolError => self.explain_protocol_errors(sentences),
@@ -149,7 +152,7 @@ impl Results {
         self.explain_debugger(sentences);
     }
 
-    fn explain_debugger(&self, sentences: &mut Vec<String>) {
+    pub(super) fn explain_debugger(&self, sentences: &mut Vec<String>) {
         if self
             .failure
             .iter()
@@ -165,7 +168,7 @@ impl Results {
         }
     }
 
-    fn explain_swapped(&self, sentences: &mut Vec<String>) {
+    pub(super) fn explain_swapped(&self, sentences: &mut Vec<String>) {
         if let Some((node, client)) = self.swapped {
             sentences.push(format!(
                 "n{node} sent itself a message with src {client}: src and dest may be swapped"
@@ -205,10 +208,7 @@ impl Results {
     /// Adds the sentences of the workload's checker, and the causes of its anomalies.
     fn explain_finding(&self, causes: &[Why], sentences: &mut Vec<String>) {
         if self.is_isolated && self.finding.verdict() == Verdict::Invalid {
-            sentences.push(
-                "no node sent a message to another node, so each node has only the values that its own clients wrote"
-                    .to_owned(),
-            );
+            sentences.push(ISOLATED.to_owned());
             // The isolation of the nodes already explains all missing values.
             if self.finding.is_mere_lack() {
                 return;
@@ -239,7 +239,7 @@ impl Results {
     }
 
     /// The sentences of the workload's checker. They say that Maelstrom passes the test only if all its checks do.
-    fn describe_anomalies(&self) -> Vec<String> {
+    pub(super) fn describe_anomalies(&self) -> Vec<String> {
         let finding = &self.finding;
         let mut sentences =
             if self.is_run_valid() { finding.explain() } else { finding.explain_without_maelstrom() };

@@ -1,5 +1,7 @@
 //! The verdict of a test, and its reasons.
 
+pub(crate) mod catalog;
+pub(crate) mod diagnostic;
 pub(crate) mod effects;
 mod errors;
 mod evidence;

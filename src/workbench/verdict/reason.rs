@@ -42,7 +42,7 @@ pub(crate) enum Reason {
 
 impl Reason {
     /// The best verdict of a test with this reason.
-    const fn verdict(&self) -> Verdict {
+    pub(super) const fn verdict(&self) -> Verdict {
         match self {
             Self::Ended(verdict) => *verdict,
             Self::ProtocolError
@@ -61,6 +61,11 @@ impl Reason {
             | Self::PowerLossNotApplied => Verdict::Unknown,
             Self::Unsupported(_) => Verdict::Valid,
         }
+    }
+
+    /// Whether the reason concerns the machine or the workbench, and not the nodes.
+    pub(super) const fn is_limit(&self) -> bool {
+        matches!(self, Self::RealTime | Self::BusyMachine | Self::PowerLossNotApplied)
     }
 }
 

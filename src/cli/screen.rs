@@ -1,0 +1,317 @@
+//! A summary that fits a terminal. Its parts get rows in the order of their ranks, until the screen is full.
+
+use std::io;
+
+use rustix::termios::tcgetwinsize;
+
+use super::text::Text;
+use super::wrap::{shortened, width, wrap};
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::printable;
+use crate::workbench::verdict::diagnostic::Diagnostic;
+
+/// The size of a terminal that reports none. A terminal with fewer rows scrolls.
+const COLUMNS: usize = 80;
+const ROWS: usize = 24;
+
+/// In a narrower terminal, the labels would leave no room for their texts.
+const COLUMNS_MIN: usize = 40;
+
+/// The indentation below a verdict.
+const INDENT: usize = 2;
+
+/// How much a reader needs a part, the most needed first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// Shown also if the screen is full.
+    Always,
+    Cause,
+    Steps,
+    Example,
+    Events,
+    Evidence,
+    Detail,
+}
+
+impl Rank {
+    /// Maximum rows of a paragraph of a diagnostic, which leave room for the next ranks.
+    const fn rows_max(self) -> usize {
+        if matches!(self, Self::Cause) { 5 } else { 3 }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Screen {
+    columns: usize,
+    rows: usize,
+    parts: Vec<(Rank, Part)>,
+    /// The index of the first part of the footer.
+    footer: Option<usize>,
+}
+
+#[derive(Clone)]
+enum Part {
+    /// Is shortened to the rows that are left.
+    Prose { paragraph: Paragraph, rows_max: usize },
+    /// Is shown whole or not at all.
+    Whole(Rows),
+}
+
+#[derive(Clone)]
+struct Paragraph {
+    indent: usize,
+    /// Such as `why: `. Can be empty.
+    label: String,
+    text: String,
+}
+
+/// Lines, and the number of rows that they take in the terminal.
+#[derive(Clone, Default)]
+struct Rows {
+    text: Text,
+    count: usize,
+}
+
+impl Paragraph {
+    fn new(indent: usize, label: &str, text: &str) -> Self {
+        let label = if label.is_empty() { String::new() } else { format!("{label}: ") };
+        Self { indent, label, text: printable(text).into_owned() }
+    }
+
+    /// Wraps the text below its first word, in at most `rows_max` rows.
+    fn rows(&self, columns: usize, rows_max: usize) -> Rows {
+        let margin = self.indent + width(&self.label);
+        let room = columns.saturating_sub(margin);
+        let count =
+            |text: &str| wrap(text, room).iter().map(|line| rows_of(margin + width(line), columns)).sum();
+        let text = shortened(&self.text, rows_max.saturating_mul(columns), |text| count(text) <= rows_max);
+
+        let mut rows = Rows { text: Text::default(), count: count(&text) };
+        for (number, line) in wrap(&text, room).into_iter().enumerate() {
+            let (indent, label) = if number == 0 { (self.indent, &*self.label) } else { (margin, "") };
+            rows.text.push_labelled(indent, label, line);
+        }
+        rows
+    }
+}
+
+/// Returns the rows that a line takes if the terminal continues it in the next row.
+fn rows_of(width: usize, columns: usize) -> usize {
+    width.div_ceil(columns).max(1)
+}
+
+impl Screen {
+    /// Returns `None` if stdout is not a terminal, or if the user asked for the full text.
+    pub(super) fn of_stdout(is_verbose: bool) -> Option<Self> {
+        let size = tcgetwinsize(io::stdout()).ok().filter(|_| !is_verbose)?;
+        Some(Self::new(size.ws_col.into(), size.ws_row.into()))
+    }
+
+    fn new(columns: usize, rows: usize) -> Self {
+        let columns = if columns == 0 { COLUMNS } else { columns.max(COLUMNS_MIN) };
+        // The last row is for the prompt of the shell.
+        Self { columns, rows: rows.max(ROWS) - 1, parts: Vec::new(), footer: None }
+    }
+
+    /// Returns a screen that breaks no line, for a pipe.
+    pub(super) fn unlimited() -> Self {
+        Self::new(usize::MAX, usize::MAX)
+    }
+
+    pub(super) const fn rows(&self) -> usize {
+        self.rows
+    }
+
+    /// Returns the screen with this number of rows for its parts.
+    pub(super) fn with_rows(self, rows: usize) -> Self {
+        Self { rows, ..self }
+    }
+
+    /// Adds a line with a word in the colour of a verdict.
+    pub(super) fn verdict(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
+        let count = rows_of(width(&printable(&[before, word, after].concat())), self.columns);
+        let text = Text::from_verdict(before, verdict, word, after);
+        self.parts.push((Rank::Always, Part::Whole(Rows { text, count })));
+    }
+
+    /// Like [`verdict`](Self::verdict), but shortens `after` to the end of the row.
+    pub(super) fn table_row(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
+        let room = self.columns.saturating_sub(width(before) + width(word));
+        self.verdict(before, verdict, word, &shortened(&printable(after), room, |text| width(text) <= room));
+    }
+
+    /// Adds a text without indentation that is always shown in full.
+    pub(super) fn heading(&mut self, text: &str) {
+        let rows = Paragraph::new(0, "", text).rows(self.columns, usize::MAX);
+        self.parts.push((Rank::Always, Part::Whole(rows)));
+    }
+
+    pub(super) fn blank_line(&mut self, rank: Rank) {
+        self.parts.push((rank, Part::Whole(Rows { text: Text::from_line(""), count: 1 })));
+    }
+
+    /// Adds a paragraph that is always shown in full.
+    pub(super) fn paragraph(&mut self, label: &str, text: &str) {
+        let paragraph = Paragraph::new(INDENT, label, text);
+        self.parts.push((Rank::Always, Part::Prose { paragraph, rows_max: usize::MAX }));
+    }
+
+    /// Adds a paragraph of a few rows.
+    pub(super) fn prose(&mut self, rank: Rank, label: &str, text: &str) {
+        let paragraph = Paragraph::new(INDENT, label, text);
+        self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
+    }
+
+    /// Adds a command or a path as one line, so that it can be copied.
+    pub(super) fn verbatim(&mut self, rank: Rank, label: &str, line: &str) {
+        let Paragraph { indent, label, text: line } = Paragraph::new(INDENT, label, line);
+        let mut text = Text::default();
+        text.push_labelled(indent, &label, &line);
+        let count = rows_of(indent + width(&label) + width(&line), self.columns);
+        self.parts.push((rank, Part::Whole(Rows { text, count })));
+    }
+
+    /// Adds lines that are shown together or not at all. Each keeps its indentation, and has at most `rows_max` rows.
+    pub(super) fn group(&mut self, rank: Rank, lines: impl IntoIterator<Item = String>, rows_max: usize) {
+        let mut rows = Rows::default();
+        for line in lines {
+            let line = line.replace('\t', "    ");
+            let text = line.trim_start_matches(' ');
+            let indent = (INDENT + line.len() - text.len()).min(self.columns / 2);
+            let next = Paragraph::new(indent, "", text).rows(self.columns, rows_max);
+            rows.text.append(&next.text);
+            rows.count += next.count;
+        }
+        self.parts.push((rank, Part::Whole(rows)));
+    }
+
+    /// Adds a title, and below it lines of a node, each in one row.
+    pub(super) fn excerpt(&mut self, rank: Rank, title: &str, lines: &[String]) {
+        if !lines.is_empty() {
+            let lines = lines.iter().map(|line| format!("  {line}"));
+            self.group(rank, [format!("{title}:")].into_iter().chain(lines), 1);
+        }
+    }
+
+    /// Adds a diagnostic. `evidence` adds further parts between its causes and the next step.
+    pub(super) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
+        let Diagnostic { finding, example, causes, help, notes, .. } = diagnostic;
+        // Without an example, the finding has all the facts.
+        let rows_max = if example.is_empty() { Rank::Cause } else { Rank::Always }.rows_max();
+        self.parts
+            .push((Rank::Always, Part::Prose { paragraph: Paragraph::new(INDENT, "", finding), rows_max }));
+
+        for (number, sentence) in example.iter().enumerate() {
+            let paragraph = Paragraph::new(INDENT + 2, "", sentence);
+            let rank = if number == 0 { Rank::Example } else { Rank::Evidence };
+            self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
+        }
+        for (number, cause) in causes.iter().enumerate() {
+            self.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
+        }
+        evidence(self);
+        for note in notes {
+            self.prose(Rank::Evidence, "note", note);
+        }
+        if let Some(help) = help {
+            self.prose(Rank::Always, "help", help);
+        }
+    }
+
+    /// The following parts are the footer.
+    pub(super) const fn start_footer(&mut self) {
+        self.footer = Some(self.parts.len());
+    }
+
+    /// Returns the text before the footer, and the footer.
+    pub(super) fn finish_with_footer(&self) -> (Text, Text) {
+        let rows = self.lay_out();
+        let (body, footer) = rows.split_at(self.footer.unwrap_or(rows.len()));
+        (join(body), join(footer))
+    }
+
+    pub(super) fn finish(&self) -> Text {
+        join(&self.lay_out())
+    }
+
+    /// Returns the number of rows of the finished text.
+    pub(super) fn height(&self) -> usize {
+        self.lay_out().iter().map(|rows| rows.count).sum()
+    }
+
+    /// Returns the rows of each part.
+    fn lay_out(&self) -> Vec<Rows> {
+        let mut order: Vec<_> = self.parts.iter().enumerate().collect();
+        order.sort_by_key(|(_, (rank, _))| *rank);
+
+        let mut shown = vec![Rows::default(); self.parts.len()];
+        let mut left = self.rows;
+        for (index, (rank, part)) in order {
+            let room = if *rank == Rank::Always { usize::MAX } else { left };
+            shown[index] = match part {
+                Part::Prose { paragraph, rows_max } if room > 0 => {
+                    paragraph.rows(self.columns, room.min(*rows_max))
+                }
+                Part::Whole(rows) if rows.count <= room => rows.clone(),
+                Part::Prose { .. } | Part::Whole(_) => continue,
+            };
+            left = left.saturating_sub(shown[index].count);
+        }
+        shown
+    }
+}
+
+fn join(parts: &[Rows]) -> Text {
+    let mut text = Text::default();
+    for rows in parts {
+        text.append(&rows.text);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lines(screen: &Screen) -> Vec<String> {
+        let text = String::from_utf8(screen.finish().as_bytes().to_vec()).unwrap();
+        anstream::adapter::strip_str(&text).to_string().lines().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn texts_of_any_length_fit_and_commands_stay_whole() {
+        let command = format!("messenger test {}", "--fault 'kill n1 at 1s' ".repeat(10));
+        for word in ["word ", "x", "値", "`a b` ", "\n\u{1b}[2J "] {
+            let long = word.repeat(2_000);
+            let diagnostic = Diagnostic {
+                example: vec![long.clone(); 5],
+                causes: vec![long.clone(); 5],
+                help: Some(long.clone()),
+                notes: vec![long.clone(); 5],
+                ..Diagnostic::new(long.clone())
+            };
+            let mut screen = Screen::new(80, 24);
+            screen.verdict("echo: ", Verdict::Invalid, "INVALID", "");
+            screen.diagnostic(&diagnostic, |screen| screen.excerpt(Rank::Evidence, "stderr", &vec![long; 9]));
+            screen.verbatim(Rank::Always, "repeat with", &command);
+
+            let lines = lines(&screen);
+            assert_eq!(lines.iter().map(|line| rows_of(width(line), 80)).sum::<usize>(), 23, "{lines:#?}");
+            for start in ["echo: INVALID", "  why: ", "  help: ", &format!("  repeat with: {command}")] {
+                assert!(lines.iter().any(|line| line.starts_with(start)), "{start} is not in {lines:#?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_full_screen_drops_the_lowest_rank_and_keeps_the_order() {
+        let mut screen = Screen::new(40, 24).with_rows(3);
+        screen.prose(Rank::Detail, "note", "dropped");
+        screen.prose(Rank::Cause, "why", "a cause that is too long for a single row");
+        screen.prose(Rank::Always, "help", "a\tstep");
+        assert_eq!(
+            lines(&screen),
+            ["  why: a cause that is too long for a", "       single row", r"  help: a\tstep"]
+        );
+    }
+}

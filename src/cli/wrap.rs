@@ -1,0 +1,84 @@
+//! Breaks prose into the rows of a terminal.
+
+/// Units that stay in the row of their number.
+const UNITS: [&str; 3] = ["s", "ms", "%"];
+
+/// Returns the columns that a text takes at most. Each character beyond the alphabets and punctuation counts as wide.
+pub(super) fn width(text: &str) -> usize {
+    text.chars().map(|c| if matches!(c, ..'\u{1100}' | '\u{2000}'..'\u{2300}') { 1 } else { 2 }).sum()
+}
+
+/// Breaks a text between words. A word or a command in backticks that is wider than `columns` has its own line.
+pub(super) fn wrap(text: &str, columns: usize) -> Vec<&str> {
+    let mut lines = Vec::new();
+    let (mut start, mut end) = (0, 0);
+    for next in breaks(text).chain([text.len()]) {
+        if end > start && width(&text[start..next]) > columns {
+            lines.push(&text[start..end]);
+            start = end + 1;
+        }
+        end = next;
+    }
+    lines.push(&text[start..]);
+    lines
+}
+
+/// Returns the positions of the spaces at which a line can end.
+fn breaks(text: &str) -> impl Iterator<Item = usize> {
+    let has_code = text.matches('`').count().is_multiple_of(2);
+    let mut is_in_code = false;
+    text.char_indices().filter_map(move |(index, c)| {
+        is_in_code ^= has_code && c == '`';
+        (c == ' ' && !is_in_code && !is_before_unit(text, index)).then_some(index)
+    })
+}
+
+fn is_before_unit(text: &str, space: usize) -> bool {
+    let word = text[space + 1..].split([' ', ',', ';', ':', '.', ')']).next().unwrap_or_default();
+    text[..space].ends_with(|c: char| c.is_ascii_digit()) && UNITS.contains(&word)
+}
+
+/// Returns the text if it fits, or else a start of it that fits with an ellipsis. `length_max` bounds the search.
+///
+/// The start ends after a clause or a word, unless that loses most of it.
+pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bool) -> String {
+    if fits(text) {
+        return text.to_owned();
+    }
+
+    let ends: Vec<_> = text.char_indices().map(|(index, _)| index).take(length_max).collect();
+    let longest = ends.into_iter().rev().find(|&end| fits(&format!("{} …", &text[..end]))).unwrap_or(0);
+    let start = &text[..longest];
+    let clause = start.rfind("; ").max(start.rfind(". "));
+    let ends = [clause, breaks(text).take_while(|&space| space <= longest).last()];
+    let end = ends.into_iter().flatten().find(|end| 3 * end >= longest).unwrap_or(longest);
+    format!("{} …", &text[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_end_between_words() {
+        assert_eq!(wrap("one two three four", 9), ["one two", "three", "four"]);
+        assert_eq!(wrap("", 9), [""]);
+        assert_eq!(wrap("値値値 値値値", 9), ["値値値", "値値値"]);
+    }
+
+    #[test]
+    fn commands_paths_and_times_are_not_broken() {
+        assert_eq!(wrap("run `a b c d` at 1.5 s, ok", 8), ["run", "`a b c d`", "at", "1.5 s,", "ok"]);
+        assert_eq!(wrap("see store/latest/index.html now", 8), ["see", "store/latest/index.html", "now"]);
+        assert_eq!(wrap("an odd ` is text", 8), ["an odd `", "is text"]);
+    }
+
+    #[test]
+    fn a_long_text_ends_after_a_clause_or_a_word() {
+        let within = |text, columns| shortened(text, columns, |text| width(text) <= columns);
+        assert_eq!(within("it fits", 7), "it fits");
+        assert_eq!(within("the first clause; the second clause", 30), "the first clause …");
+        assert_eq!(within("a; many more words follow", 16), "a; many more …");
+        assert_eq!(within("a ééééééééééééééééééé", 12), "a éééééééé …");
+    }
+}

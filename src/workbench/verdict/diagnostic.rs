@@ -1,0 +1,303 @@
+//! The most important finding of a test, for a reader with little room. Its consequences are left out.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Judgement, Reason, Results, catalog};
+use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
+use crate::workbench::text::format::counted;
+use crate::workbench::workload::{Finding, Headline, UnknownCause};
+use crate::workbench::world::World;
+
+/// A finding with its count, one example, its cause and the next step.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Diagnostic {
+    /// The name of the finding in the [`catalog`].
+    pub(crate) name: Option<String>,
+    /// What is wrong and how often, in one sentence.
+    pub(crate) finding: String,
+    /// One occurrence, and then the evidence for it.
+    pub(crate) example: Vec<String>,
+    /// What the test shows about the cause, the most direct first.
+    pub(crate) causes: Vec<String>,
+    /// The next step.
+    pub(crate) help: Option<String>,
+    /// Further reasons of an unknown verdict, and observations of the driver.
+    pub(crate) notes: Vec<String>,
+}
+
+impl Diagnostic {
+    /// Creates a diagnostic that has only its finding.
+    pub(crate) fn new(finding: String) -> Self {
+        Self { finding, ..Self::default() }
+    }
+
+    /// Creates a diagnostic from a finding and the notes after it.
+    pub(crate) fn from_sentences(sentences: impl IntoIterator<Item = String>) -> Self {
+        let mut sentences = sentences.into_iter();
+        let finding = sentences.next().unwrap_or_else(|| "the checker gave no reason".to_owned());
+        Self { notes: sentences.collect(), ..Self::new(finding) }
+    }
+
+    /// Describes the first anomaly of an invalid history. `sentences` are those of its checker.
+    fn of_anomaly(finding: &dyn Finding, mut sentences: Vec<String>) -> (&'static str, Self) {
+        sentences.truncate(1);
+        match finding.headline() {
+            Some(Headline { name, sentence, proof }) => {
+                (name, Self { example: [sentences, proof].concat(), ..Self::new(sentence) })
+            }
+            None => ("wrong-result", Self::from_sentences(sentences)),
+        }
+    }
+
+    fn named(self, name: &str, workload: &str) -> Self {
+        Self { name: Some(name.to_owned()), help: catalog::next_step(name, workload), ..self }
+    }
+}
+
+impl Judgement {
+    /// Returns `None` for a valid history.
+    #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only `check` prints it"))]
+    pub(crate) fn diagnostic(&self) -> Option<Diagnostic> {
+        let (name, diagnostic) = match self.verdict {
+            Verdict::Valid => return None,
+            Verdict::Invalid => Diagnostic::of_anomaly(&*self.finding, self.finding.explain()),
+            Verdict::Unknown => {
+                let name = match self.finding.unknown_cause() {
+                    UnknownCause::NothingToCheck => "nothing-checked",
+                    UnknownCause::Undecided => "undecided",
+                };
+                (name, Diagnostic::from_sentences(self.explain()))
+            }
+        };
+        Some(diagnostic.named(name, self.workload))
+    }
+}
+
+impl Results {
+    /// Returns `None` for a valid test.
+    pub(crate) fn diagnostic(&self, world: &World) -> Option<Diagnostic> {
+        let reason = self.main_reason()?;
+        let (mut name, mut diagnostic) = match (&self.failure, reason) {
+            (Some(failure), _) => self.diagnose_failure(failure),
+            (None, Reason::ProtocolError) => self.diagnose_protocol_error(self.breaches.first()?),
+            (None, Reason::Anomaly) => self.diagnose_anomaly(),
+            (None, _) => (reason_name(reason), self.diagnose(reason, world)),
+        };
+
+        // An error on stderr that repeats a missing handler is no cause of it.
+        if let Some(logged) = self.logged.cause.as_ref().filter(|_| !matches!(reason, Reason::Unsupported(_)))
+        {
+            diagnostic.causes.insert(0, logged.sentence.clone());
+            name = "exception";
+        }
+        diagnostic.causes.extend(self.losses.first().cloned());
+        Some(diagnostic.named(name, self.workload))
+    }
+
+    /// The first reason that decides the verdict, or the missing handler behind it.
+    fn main_reason(&self) -> Option<&Reason> {
+        let mut reasons = self.reasons.iter();
+        match self.verdict {
+            Verdict::Valid => None,
+            // A limit of the test comes first, because it can cause the missing results.
+            Verdict::Unknown => reasons.clone().find(|reason| reason.is_limit()).or_else(|| reasons.next()),
+            Verdict::Invalid => reasons.find(|reason| {
+                reason.verdict() == Verdict::Invalid || matches!(reason, Reason::Unsupported(_))
+            }),
+        }
+    }
+
+    fn diagnose_failure(&self, failure: &Failure) -> (&'static str, Diagnostic) {
+        let Failure { node, at, reason, line, kind, .. } = failure;
+        let mut diagnostic =
+            Diagnostic::new(format!("n{node} ended the test after {}", self.names.time(*at)));
+        diagnostic.example.push(reason.clone());
+        diagnostic.example.extend(line.iter().map(|line| format!("the line: {line}")));
+
+        let mut name = if failure.verdict == kind.verdict() { failure_name(kind) } else { "real-time" };
+        if self.swapped.is_some() {
+            name = "swapped";
+            self.explain_swapped(&mut diagnostic.causes);
+        } else if let (FailureKind::Timeout(_), Some(breach)) = (kind, self.breaches.first()) {
+            // The line that broke the protocol can be the missing response.
+            name = failure_name(&breach.kind);
+            diagnostic.causes = self.first_protocol_error(breach);
+        }
+        self.explain_debugger(&mut diagnostic.causes);
+        diagnostic.causes.extend(self.first_cause());
+        (name, diagnostic)
+    }
+
+    fn diagnose_protocol_error(&self, breach: &Failure) -> (&'static str, Diagnostic) {
+        let lines = counted(usize::try_from(breach.count).unwrap_or(usize::MAX), "line");
+        let mut diagnostic = Diagnostic::new(format!("{lines} on stdout broke the protocol"));
+        diagnostic.example = self.first_protocol_error(breach);
+        self.explain_debugger(&mut diagnostic.causes);
+        (failure_name(&breach.kind), diagnostic)
+    }
+
+    /// The sentence about the first protocol error, and its line.
+    fn first_protocol_error(&self, breach: &Failure) -> Vec<String> {
+        let mut sentences = self.sentences_of(&Reason::ProtocolError);
+        sentences.truncate(1 + usize::from(breach.line.is_some()));
+        sentences
+    }
+
+    fn diagnose_anomaly(&self) -> (&'static str, Diagnostic) {
+        let (mut name, mut diagnostic) = Diagnostic::of_anomaly(&*self.finding, self.describe_anomalies());
+        if self.is_isolated {
+            diagnostic.causes.push(super::explain::ISOLATED.to_owned());
+        }
+        if self.is_isolated && self.finding.is_mere_lack() {
+            name = "isolated";
+        } else {
+            diagnostic.causes.extend(self.first_cause());
+        }
+        (name, diagnostic)
+    }
+
+    /// Describes a reason that is neither a wrong line nor a wrong result.
+    fn diagnose(&self, reason: &Reason, world: &World) -> Diagnostic {
+        let first_sentence = || self.sentences_of(reason).into_iter().take(1).collect();
+        match reason {
+            Reason::Unresponsive => {
+                let nodes = counted(world.settings().nodes, "node");
+                let finding = format!("{} of {nodes} stopped responding", self.silent.len());
+                // Otherwise the first cause can be that of an anomaly.
+                let is_explained =
+                    self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
+                let causes = Vec::from_iter(self.first_cause().filter(|_| is_explained));
+                Diagnostic { example: first_sentence(), causes, ..Diagnostic::new(finding) }
+            }
+            Reason::Unsupported(kind) => {
+                let count =
+                    world.history().iter().filter(|invocation| invocation.operation.f == *kind).count();
+                let finding = format!("{count} of {} failed", counted(count, &format!("{kind} operation")));
+                Diagnostic { causes: first_sentence(), ..Diagnostic::new(finding) }
+            }
+            Reason::NoRecovery | Reason::Unmet(..) => Diagnostic::from_sentences(first_sentence()),
+            Reason::NoSuccess(_) | Reason::Unavailable => {
+                // The counts have a sentence for each kind without a success, and then one for the availability.
+                let is_other = |kind: &&String| !matches!(reason, Reason::NoSuccess(own) if own == *kind);
+                let index = self.stats.without_success.keys().take_while(is_other).count();
+                let finding = self.stats.explain_with_remark("").into_iter().nth(index);
+                Diagnostic {
+                    example: self.error_sentences().take(1).collect(),
+                    ..Diagnostic::from_sentences(finding)
+                }
+            }
+            _ => {
+                let logged = self.logged.cause.as_ref().map(|cause| &cause.sentence);
+                let sentences = self.explain_with(&[]).into_iter();
+                Diagnostic::from_sentences(sentences.filter(|sentence| Some(sentence) != logged))
+            }
+        }
+    }
+
+    fn sentences_of(&self, reason: &Reason) -> Vec<String> {
+        let mut sentences = Vec::new();
+        self.explain_nodes(reason, &mut sentences);
+        sentences
+    }
+
+    fn first_cause(&self) -> Option<String> {
+        self.why.first().map(|why| why.sentence.clone())
+    }
+
+    /// Whether the first cause is about an operation without a response.
+    fn explains_a_timeout(&self, world: &World) -> bool {
+        let mut timeouts = self.silent.iter().filter_map(|node| node.first_timeout(world.history()));
+        self.why.first().is_some_and(|why| timeouts.any(|index| why.operations.contains(&index)))
+    }
+}
+
+/// The name of a reason in the catalog, unless its details have a more exact one.
+const fn reason_name(reason: &Reason) -> &'static str {
+    match reason {
+        Reason::Ended(_) => "exited",
+        Reason::ProtocolError => "not-a-message",
+        Reason::Unresponsive => "unresponsive",
+        Reason::NoRecovery => "no-recovery",
+        Reason::Unsupported(_) => "not-supported",
+        Reason::Unread(_) => "no-final-read",
+        Reason::Anomaly => "wrong-result",
+        Reason::Undecided => "undecided",
+        Reason::NothingChecked => "nothing-checked",
+        Reason::NoSuccess(_) => "no-success",
+        Reason::NotObserved(_) => "not-observed",
+        Reason::Unavailable => "unavailable",
+        Reason::Unmet(..) => "unmet-requirement",
+        Reason::RealTime => "real-time",
+        Reason::BusyMachine => "busy-machine",
+        Reason::PowerLossNotApplied => "power-loss-not-applied",
+    }
+}
+
+const fn failure_name(kind: &FailureKind) -> &'static str {
+    match kind {
+        FailureKind::Protocol(kind) => match kind {
+            ProtocolErrorKind::LineTooLong
+            | ProtocolErrorKind::BlankLine
+            | ProtocolErrorKind::NotJson { .. }
+            | ProtocolErrorKind::InvalidEnvelope { .. }
+            | ProtocolErrorKind::UnknownKey => "not-a-message",
+            ProtocolErrorKind::UnknownSrc | ProtocolErrorKind::UnknownDest => "unknown-address",
+            ProtocolErrorKind::MissingInReplyTo => "no-in-reply-to",
+            ProtocolErrorKind::InvalidHeader { .. } | ProtocolErrorKind::WrongResponse { .. } => {
+                "wrong-response"
+            }
+        },
+        FailureKind::Assertion(_) => "assertion",
+        FailureKind::Disagreement(_) => "disagreement",
+        FailureKind::Panic(_) => "exception",
+        FailureKind::Crash => "exited",
+        FailureKind::Timeout(_) => "no-init",
+        FailureKind::UnreadInbox => "unread-stdin",
+        FailureKind::Limit(_) => "limit",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::requirement::Requirement;
+
+    #[test]
+    fn each_reason_and_failure_has_a_next_step() {
+        let reasons = [
+            Reason::Ended(Verdict::Invalid),
+            Reason::ProtocolError,
+            Reason::Unresponsive,
+            Reason::NoRecovery,
+            Reason::Unsupported("cas"),
+            Reason::Unread("read"),
+            Reason::Anomaly,
+            Reason::Undecided,
+            Reason::NothingChecked,
+            Reason::NoSuccess(String::new()),
+            Reason::NotObserved(String::new()),
+            Reason::Unavailable,
+            Reason::Unmet(Requirement::StoresWrites, String::new()),
+            Reason::RealTime,
+            Reason::BusyMachine,
+            Reason::PowerLossNotApplied,
+        ];
+        let failures = [
+            FailureKind::Protocol(ProtocolErrorKind::UnknownDest),
+            FailureKind::Protocol(ProtocolErrorKind::MissingInReplyTo),
+            FailureKind::Protocol(ProtocolErrorKind::InvalidHeader { field: "type".into() }),
+            FailureKind::Assertion(String::new()),
+            FailureKind::Disagreement(String::new()),
+            FailureKind::Panic(String::new()),
+            FailureKind::Timeout("init"),
+            FailureKind::UnreadInbox,
+            FailureKind::Limit(""),
+        ];
+
+        let names = reasons.iter().map(reason_name).chain(failures.iter().map(failure_name));
+        for name in names.chain(["swapped", "isolated", "lost", "denied", "unexpected"]) {
+            assert!(catalog::next_step(name, "echo").is_some(), "{name}");
+        }
+    }
+}
