@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::runner::{Run, Runner};
 use crate::json::text::beginning;
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
 use crate::workbench::events::state::Update;
@@ -17,6 +17,9 @@ use crate::workbench::world::plan::Plan;
 
 /// Maximum faults that are tried. If the reduction was cut short, the last fault need not be necessary.
 const FAULTS_MAX: usize = 3;
+
+/// Maximum time from a message to an output that counts as its effect. A later output is usually that of a timer.
+const REACTION_MAX: Duration = Duration::from_millis(1);
 
 /// Maximum characters of a state or a body.
 const TEXT_MAX: usize = 50;
@@ -68,7 +71,7 @@ enum Target {
 struct Output<'a> {
     text: String,
     at: Instant,
-    /// The last message that the node had received.
+    /// The message that the node had just received.
     after: Option<&'a Entry>,
 }
 
@@ -94,7 +97,7 @@ impl<'a> Outputs<'a> {
         for event in events(world) {
             let (streams, node, target, text) = match event.kind {
                 EventKind::Receive { message } => {
-                    received.insert(entries[message].dest, &entries[message]);
+                    received.insert(entries[message].dest, (event.at, &entries[message]));
                     continue;
                 }
                 EventKind::Note { text, .. } if matches!(Update::of_note(text), Some(Update::Gap)) => {
@@ -112,7 +115,8 @@ impl<'a> Outputs<'a> {
                 }
                 _ => continue,
             };
-            let after = received.get(&Address::Node(node)).copied();
+            let last = received.get(&Address::Node(node));
+            let after = last.filter(|(at, _)| event.at <= *at + REACTION_MAX).map(|(_, entry)| *entry);
             streams.entry(Stream { node, target }).or_default().push(Output { text, at: event.at, after });
         }
         Some(outputs)
