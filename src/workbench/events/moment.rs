@@ -21,6 +21,9 @@ use crate::workbench::world::World;
 const OPERATIONS_MAX: usize = 3;
 const MESSAGES_MAX: usize = 4;
 
+/// Smaller numbers in a state or a body are also counts, offsets and terms.
+const VALUE_MIN: i64 = 100;
+
 /// The field `moment` of `results.json`.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Moment {
@@ -134,9 +137,9 @@ impl Place {
     }
 }
 
-/// Returns the argument of an operation, if it is an integer that no other operation has.
+/// Returns the argument of an operation, if it is a large integer that no other operation has.
 fn unique_integer(write: &Invocation, history: &[Invocation]) -> Option<i64> {
-    let Data::Int(value) = write.operation.value else { return None };
+    let Data::Int(value @ VALUE_MIN..) = write.operation.value else { return None };
     let same = history.iter().filter(|other| other.operation.value == write.operation.value);
     (same.count() == 1).then_some(value)
 }
