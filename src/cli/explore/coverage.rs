@@ -13,14 +13,17 @@ pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
     let names = if tried.is_empty() { "no faults".to_owned() } else { join(tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
 
+    let (explained, others): (Vec<Fault>, Vec<Fault>) = ineffective.iter().partition(|fault| {
+        *idle_network == Some(IdleNetwork::NoMessages) && fault.kind().group == Group::Network
+    });
+    if !explained.is_empty() {
+        lines.push(format!("  no effect: {}", join(&explained, ", ")));
+    }
     lines.extend(idle_network.map(|idle| match idle {
         IdleNetwork::Sockets => format!("  {SOCKETS_NOTE}"),
         IdleNetwork::NoMessages => format!("  {NO_MESSAGES_NOTE}"),
     }));
-    let is_explained = |fault: &Fault| {
-        *idle_network == Some(IdleNetwork::NoMessages) && fault.kind().group == Group::Network
-    };
-    for fault in ineffective.iter().filter(|fault| !is_explained(fault)) {
+    for fault in others {
         lines.push(format!("  in all seeds, {} had {}", fault.name(), fault.describe_effect(0, 0)));
     }
     lines

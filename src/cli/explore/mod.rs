@@ -162,8 +162,10 @@ fn search_and_print(
     let is_interrupted = interrupt::signal().is_some();
     let reason = if is_interrupted { lines::interrupted(findings) } else { lines::no_failure(findings) };
     text.push(reason.clone());
-    let coverage = Coverage::new(&seeds.swarm.fixed, findings);
-    text.extend(coverage::lines(&coverage, runner.driver(), data_folder, output.screen().is_some()));
+    if findings.seeds > 0 {
+        let coverage = Coverage::new(&seeds.swarm.fixed, findings);
+        text.extend(coverage::lines(&coverage, runner.driver(), data_folder, output.screen().is_some()));
+    }
     text.extend(coverage::shared_starts(findings.shared_starts));
     print_text(args, &Text::from_iter(text))?;
     Ok(Conclusion { verdict: findings.verdict(), reason })
