@@ -91,7 +91,7 @@ pub(super) fn summary(report: &Report<'_>, is_repeatable: bool) -> Text {
         text.push(format_args!("  {sentence}"));
     }
 
-    if let Some(line) = wrong_operations(report) {
+    for line in wrong_operations(report).iter().chain(&results.experiment) {
         text.push(format_args!("  {line}"));
     }
     let states = report.states();

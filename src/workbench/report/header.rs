@@ -191,6 +191,10 @@ fn with_code(sentence: &str) -> Markup {
 fn states(report: &Report<'_>) -> Markup {
     let States { title, lines, notes, .. } = report.states();
     html! {
+        @if !report.results.experiment.is_empty() {
+            h3 { "experiment" }
+            (output_lines(&report.results.experiment))
+        }
         @if !lines.is_empty() {
             h3 { (title) }
             (output_lines(&lines))
