@@ -177,7 +177,15 @@ fn a_lost_element_and_its_partition_have_links() {
     let Some(page) = Page::of("lost-element", &world) else { return };
     let results = Results::of(&world);
     let dropped = results.why[0].messages[0];
-    let opened = page.check("checkPictures(); has(callouts(), ': dropped'); has(detail(), 'lost value '); has(callouts(), 'wrong, n');");
+    // The page opens at the drop, and links the final read.
+    let opened = page.check(&format!(
+        "checkPictures(); has(location.hash, '#msg={dropped}&'); has(callouts(), ': dropped'); has(detail(), 'lost value ');
+        has(detail(), 'The verdict is about operation ');"
+    ));
+    page.check(&format!(
+        "location.hash = 'op={}'; await navigation(); has(detail(), 'lost value '); has(callouts(), 'wrong, n');",
+        results.offending(world.history())[0]
+    ));
     let html = page.open(&format!("#msg={dropped}"));
     for html in [&opened, &html] {
         assert_has(detail(html), &[&format!("Message {dropped}: n"), "dropped by partition n0,n1|n2"]);

@@ -6,6 +6,7 @@ mod identity;
 mod launch;
 mod leftovers;
 mod logs;
+mod moment;
 mod power_loss;
 pub mod scenarios;
 mod signals;
