@@ -14,13 +14,13 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> Option<Text> {
     for row in catalog::rows_of(name) {
         // A cycle with a suffix has a row for each of its two parts.
         let title = if row.names().any(|known| known == name) { name } else { row.names().next()? };
-        screen.heading(&format!("{title} ({})", row.section));
+        screen.line(&format!("{title} ({})", row.section));
         for (heading, text) in row.columns() {
             screen.paragraph(heading, &text);
         }
     }
-    screen.heading("");
-    screen.heading(SEE_ALSO);
+    screen.line("");
+    screen.line(SEE_ALSO);
     Some(screen.finish())
 }
 

@@ -17,6 +17,9 @@ const ROWS: usize = 24;
 /// In a narrower terminal, the labels would leave no room for their texts.
 const COLUMNS_MIN: usize = 40;
 
+/// Maximum rows of a finding without an example and a cause, which has all the facts itself.
+const ALONE_ROWS_MAX: usize = 10;
+
 /// The indentation below a verdict.
 const INDENT: usize = 2;
 
@@ -76,6 +79,13 @@ impl Paragraph {
     fn new(indent: usize, label: &str, text: &str) -> Self {
         let label = if label.is_empty() { String::new() } else { format!("{label}: ") };
         Self { indent, label, text: printable(text).into_owned() }
+    }
+
+    /// Creates a paragraph without a label. The spaces and tabs at the start of the line add to `indent`.
+    fn of_line(indent: usize, line: &str) -> Self {
+        let line = line.replace('\t', "    ");
+        let text = line.trim_start_matches(' ');
+        Self::new((indent + line.len() - text.len()).min(COLUMNS_MIN / 2), "", text)
     }
 
     /// Wraps the text below its first word, in at most `rows_max` rows.
@@ -140,9 +150,9 @@ impl Screen {
         self.verdict(before, verdict, word, &shortened(&printable(after), room, |text| width(text) <= room));
     }
 
-    /// Adds a text without indentation that is always shown in full.
-    pub(super) fn heading(&mut self, text: &str) {
-        let rows = Paragraph::new(0, "", text).rows(self.columns, usize::MAX);
+    /// Adds a line that is always shown in full. It keeps its indentation.
+    pub(super) fn line(&mut self, line: &str) {
+        let rows = Paragraph::of_line(0, line).rows(self.columns, usize::MAX);
         self.parts.push((Rank::Always, Part::Whole(rows)));
     }
 
@@ -175,10 +185,7 @@ impl Screen {
     pub(super) fn group(&mut self, rank: Rank, lines: impl IntoIterator<Item = String>, rows_max: usize) {
         let mut rows = Rows::default();
         for line in lines {
-            let line = line.replace('\t', "    ");
-            let text = line.trim_start_matches(' ');
-            let indent = (INDENT + line.len() - text.len()).min(self.columns / 2);
-            let next = Paragraph::new(indent, "", text).rows(self.columns, rows_max);
+            let next = Paragraph::of_line(INDENT, &line).rows(self.columns, rows_max);
             rows.text.append(&next.text);
             rows.count += next.count;
         }
@@ -196,8 +203,8 @@ impl Screen {
     /// Adds a diagnostic. `evidence` adds further parts between its causes and the next step.
     pub(super) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
         let Diagnostic { finding, example, causes, help, notes, .. } = diagnostic;
-        // Without an example, the finding has all the facts.
-        let rows_max = if example.is_empty() { Rank::Cause } else { Rank::Always }.rows_max();
+        let rows_max =
+            if example.is_empty() && causes.is_empty() { ALONE_ROWS_MAX } else { Rank::Always.rows_max() };
         self.parts
             .push((Rank::Always, Part::Prose { paragraph: Paragraph::new(INDENT, "", finding), rows_max }));
 

@@ -48,11 +48,19 @@ pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bo
 
     let ends: Vec<_> = text.char_indices().map(|(index, _)| index).take(length_max).collect();
     let longest = ends.into_iter().rev().find(|&end| fits(&format!("{} …", &text[..end]))).unwrap_or(0);
-    let start = &text[..longest];
-    let clause = start.rfind("; ").max(start.rfind(". "));
+    let clause = text[..longest]
+        .rmatch_indices([';', '.'])
+        .map(|(index, _)| index + 1)
+        .find(|&end| ends_clause(text, end));
     let ends = [clause, breaks(text).take_while(|&space| space <= longest).last()];
     let end = ends.into_iter().flatten().find(|end| 3 * end >= longest).unwrap_or(longest);
     format!("{} …", &text[..end])
+}
+
+/// Whether a semicolon or the end of a sentence is before this position.
+fn ends_clause(text: &str, end: usize) -> bool {
+    let (before, after) = text.split_at(end);
+    after.strip_prefix(' ').is_some_and(|next| before.ends_with(';') || next.starts_with(char::is_uppercase))
 }
 
 #[cfg(test)]
@@ -77,7 +85,8 @@ mod tests {
     fn a_long_text_ends_after_a_clause_or_a_word() {
         let within = |text, columns| shortened(text, columns, |text| width(text) <= columns);
         assert_eq!(within("it fits", 7), "it fits");
-        assert_eq!(within("the first clause; the second clause", 30), "the first clause …");
+        assert_eq!(within("the first clause; the second clause", 30), "the first clause; …");
+        assert_eq!(within("the case no. 1 is too long", 20), "the case no. 1 is …");
         assert_eq!(within("a; many more words follow", 16), "a; many more …");
         assert_eq!(within("a ééééééééééééééééééé", 12), "a éééééééé …");
     }

@@ -10,6 +10,8 @@ use clap::{ArgAction, Args, value_parser};
 use crate::args::seconds;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
+use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
+use crate::cli::screen::{Rank, Screen};
 use crate::cli::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::text::Text;
 use crate::time::Duration;
@@ -152,9 +154,28 @@ impl ExploreArgs {
     }
 }
 
-/// Prints a line as [`print_text`] does.
+/// Returns `None` if the output has its full form.
+pub(super) fn screen(args: &ExploreArgs) -> Option<Screen> {
+    Screen::of_stdout(args.logging.verbose || args.json)
+}
+
 pub(super) fn print_line(args: &ExploreArgs, line: &str) -> io::Result<()> {
-    print_text(args, &Text::from_line(line))
+    print_lines(args, &[line])
+}
+
+/// Prints lines as [`print_text`] does. On a terminal, wraps each that is not a command or a path.
+pub(super) fn print_lines(args: &ExploreArgs, lines: &[impl AsRef<str>]) -> io::Result<()> {
+    let lines = lines.iter().map(AsRef::as_ref);
+    let Some(mut screen) = screen(args) else { return print_text(args, &lines.collect()) };
+    for line in lines {
+        match line.strip_prefix("  ") {
+            Some(rest) if rest.starts_with(COMMAND_LABEL) || rest.starts_with(REPORT_LABEL) => {
+                screen.verbatim(Rank::Always, "", rest);
+            }
+            _ => screen.line(line),
+        }
+    }
+    print_text(args, &screen.finish())
 }
 
 /// Prints to stdout, or with `--json` to stderr.

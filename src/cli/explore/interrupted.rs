@@ -31,7 +31,10 @@ pub(super) fn print_failure(
         let path = args.store.join(format!("reduced-{}-{seed}.json", smallest.workload.name()));
         write_plan(smallest, &path).map_err(with_path(&path))?;
         print_line(args, &format!("  smallest plan so far: {}", size(smallest)))?;
-        print_line(args, &format!("  run it with: {}", output.tested.command_for(&path)))?;
+        print_text(
+            args,
+            &Text::from_line(format_args!("  run it with: {}", output.tested.command_for(&path))),
+        )?;
     }
 
     // A failure of simulated nodes can lack a report.

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use std::time::Instant as Clock;
 
 pub(super) use self::args::ExploreArgs;
-use self::args::{print_line, print_text};
+use self::args::{print_line, print_lines, print_text, screen};
 use self::output::Output;
 use self::reduction::reduce_and_print;
 use self::summary::Stage;
@@ -155,7 +155,7 @@ fn search_and_print(
         text.extend(lines::slow(&findings.slow));
     }
     if !found.is_empty() {
-        print_text(args, &Text::from_iter(text))?;
+        print_lines(args, &text)?;
         return reduce_all(runner, output, found, findings);
     }
 
@@ -164,10 +164,10 @@ fn search_and_print(
     text.push(reason.clone());
     if findings.seeds > 0 {
         let coverage = Coverage::new(&seeds.swarm.fixed, findings);
-        text.extend(coverage::lines(&coverage, runner.driver(), data_folder, output.screen().is_some()));
+        text.extend(coverage::lines(&coverage, runner.driver(), data_folder, screen(args).is_some()));
     }
     text.extend(coverage::shared_starts(findings.shared_starts));
-    print_text(args, &Text::from_iter(text))?;
+    print_lines(args, &text)?;
     Ok(Conclusion { verdict: findings.verdict(), reason })
 }
 
@@ -201,7 +201,7 @@ fn reduce_all(
     }
 
     if args.keep_going {
-        print_text(args, &Text::from_iter(lines::failures(findings)))?;
+        print_lines(args, &lines::failures(findings))?;
     }
     Ok(Conclusion { verdict, reason: reasons.join("\n") })
 }

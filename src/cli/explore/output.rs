@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use super::args::ExploreArgs;
+use super::args::{ExploreArgs, screen};
 use super::lines;
 use super::summary::{self, Stage};
 use crate::cli::brief;
@@ -58,14 +58,9 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// Returns `None` if the summaries have their full form.
-    pub(super) fn screen(&self) -> Option<Screen> {
-        Screen::of_stdout(self.args.logging.verbose || self.args.json)
-    }
-
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
     pub(super) fn report(&self, run: &Run, size: Size) -> io::Result<(References, Text)> {
-        let screen = self.screen().map(|screen| screen.clone().with_rows(screen.rows() - PREFACE_ROWS));
+        let screen = screen(self.args).map(|screen| screen.clone().with_rows(screen.rows() - PREFACE_ROWS));
         self.report_on(screen, run, size)
     }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use super::args::{print_line, print_text};
+use super::args::{print_line, print_text, screen};
 use super::output::{Output, Size};
 use super::{interrupted, steps};
 use crate::cli::progress::with_progress_lines;
@@ -47,7 +47,7 @@ pub(super) fn reduce_and_print(
 
     let (references, summary) = match reduction {
         Reduction::Reduced { run, shrunk, took, is_repeatable } => {
-            let mut screen = output.screen();
+            let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
                 if !is_repeatable {
@@ -91,7 +91,7 @@ fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
     let [(operations, faults), (operations_left, faults_left)] = [plan, &shrunk.plan]
         .map(|plan| (plan.operations.as_ref().map_or(0, Vec::len), plan.settings.planned_faults.len()));
     let remark = if shrunk.is_minimal { "" } else { "; stopped at the time limit of --shrink" };
-    screen.heading(&format!(
+    screen.line(&format!(
         "seed {} fails; reduced from {} to {operations_left}, and from {} to {faults_left}{remark}",
         plan.settings.seed,
         counted(operations, "operation"),

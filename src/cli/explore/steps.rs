@@ -5,6 +5,7 @@ use crate::time::Instant;
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::explore::search::Run;
 use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::workload::Workload;
 
 /// Maximum steps of a small test.
 const STEPS_MAX: usize = 8;
@@ -29,7 +30,7 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
         let is_wrong = wrong == Some(index);
         if is_wrong || !(invocation.is_final || invocation.is_probe) {
             let mark = if is_wrong { "  <- wrong" } else { "" };
-            steps.push((invocation.interval.invoked, describe(invocation) + mark));
+            steps.push((invocation.interval.invoked, describe(invocation, world.workload()) + mark));
         }
     }
 
@@ -48,10 +49,12 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
 }
 
 /// Formats an operation as `n1: read => ok [5]`.
-fn describe(invocation: &Invocation) -> String {
+fn describe(invocation: &Invocation, workload: &dyn Workload) -> String {
     let Invocation { node, operation, outcome, is_final, .. } = invocation;
     let result = match outcome {
-        Outcome::Ok(value) if *value == operation.value => "ok".to_owned(),
+        Outcome::Ok(value) if *value == operation.value && !workload.is_idempotent(operation.f) => {
+            "ok".to_owned()
+        }
         Outcome::Ok(value) => format!("ok {value}"),
         Outcome::Fail(reason) => format!("fail: {reason}"),
         Outcome::Info(reason) => format!("info: {reason}"),

@@ -4,6 +4,7 @@ use super::output::verdict_word;
 use crate::cli::brief::add_stderr;
 use crate::cli::screen::{Rank, Screen};
 use crate::cli::text::Text;
+use crate::workbench::checker::Verdict;
 use crate::workbench::grade::table::Graded;
 use crate::workbench::verdict::diagnostic::Diagnostic;
 
@@ -34,7 +35,9 @@ impl Brief {
         let (verdict, word) = verdict_word(graded);
         let name = &graded.task.name;
         let diagnostic = diagnostic(graded);
-        let remark = diagnostic.as_ref().map_or(&graded.task.about, |diagnostic| &diagnostic.finding);
+        // The reason of a conversation starts with its messages, which say little in one row.
+        let of_test = diagnostic.as_ref().filter(|_| verdict == Verdict::Unknown || !graded.seeds.is_empty());
+        let remark = of_test.map_or(&graded.task.about, |diagnostic| &diagnostic.finding);
         self.table.table_row("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {remark}"));
         let Some(diagnostic) = diagnostic else { return Text::default() };
 
@@ -42,7 +45,7 @@ impl Brief {
         let seed = graded.seeds.last().map(|seed| format!(", seed {seed}")).unwrap_or_default();
         screen.verdict(&format!("{name}{seed}: "), verdict, word, "");
         screen.diagnostic(&diagnostic, |screen| {
-            add_stderr(screen, &graded.stderr, !diagnostic.causes.is_empty())
+            add_stderr(screen, &graded.stderr, !diagnostic.causes.is_empty());
         });
         if let Some(hint) = graded.hint().filter(|hint| diagnostic.help.as_deref() != Some(hint)) {
             screen.prose(Rank::Evidence, "hint", hint);

@@ -91,7 +91,7 @@ impl Runner<'_> {
 
         let tested = self.tested.describe();
         if !args.json {
-            print_styled(&heading(&world, &tested))?;
+            print_styled(&heading(&world, &tested, args.logging.verbose))?;
         }
 
         let folder = create_folder(&args.store, workload)?;
@@ -155,7 +155,7 @@ impl Runner<'_> {
             brief::add(&mut screen, report, folder, &program, self.args.sim);
             if let Some(line) = last_line {
                 screen.blank_line(Rank::Always);
-                screen.heading(line);
+                screen.line(line);
             }
             return screen.finish_with_footer();
         }
@@ -213,13 +213,14 @@ fn has_crashed(report: &Report<'_>, ending: &Ending) -> bool {
 }
 
 /// Returns the lines that are printed before a test.
-fn heading(world: &World, tested: &str) -> Text {
+fn heading(world: &World, tested: &str, is_verbose: bool) -> Text {
     let settings = world.settings();
-    let mut text = Text::from_line(format_args!("testing {tested}; seed {}", settings.seed));
+    let mut screen = Screen::of_stdout(is_verbose).unwrap_or_else(Screen::unlimited);
+    screen.line(&format!("testing {tested}; seed {}", settings.seed));
     for (number, name) in settings.node_numbers().zip(&settings.node_names) {
-        text.push(format_args!("  n{number} is {name}"));
+        screen.line(&format!("  n{number} is {name}"));
     }
-    text
+    screen.finish()
 }
 
 fn print_json(mut json: serde_json::Value, page: &Path) -> io::Result<()> {

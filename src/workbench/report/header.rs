@@ -61,7 +61,9 @@ fn summary(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
             (states(report))
         };
     };
-    if let Some(failure) = &report.results.failure {
+    if let Some(failure) = &report.results.failure
+        && failure.verdict == report.results.verdict
+    {
         return failure_section(report, failure, &diagnostic);
     }
     html! {

@@ -20,6 +20,15 @@ pub(crate) fn counted(number: usize, what: &str) -> String {
     format!("{} {what}{plural}", thousands(number))
 }
 
+/// Returns a text such as `2 of 5 reads`, or `the only read`.
+pub(crate) fn share(number: usize, total: usize, what: &str) -> String {
+    if (number, total) == (1, 1) {
+        format!("the only {what}")
+    } else {
+        format!("{} of {}", thousands(number), counted(total, what))
+    }
+}
+
 /// Formats a number with about three digits: `0.005`, `12.3`, `5,000`.
 #[expect(
     clippy::cast_possible_truncation,

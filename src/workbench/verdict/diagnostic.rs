@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
-use crate::workbench::text::format::counted;
+use crate::workbench::text::format::{counted, share};
 use crate::workbench::workload::{Finding, Headline, UnknownCause};
 use crate::workbench::world::World;
 
@@ -78,11 +78,11 @@ impl Results {
     /// Returns `None` for a valid test.
     pub(crate) fn diagnostic(&self, world: &World) -> Option<Diagnostic> {
         let reason = self.main_reason()?;
-        let (mut name, mut diagnostic) = match (&self.failure, reason) {
-            (Some(failure), _) => self.diagnose_failure(failure),
-            (None, Reason::ProtocolError) => self.diagnose_protocol_error(self.breaches.first()?),
-            (None, Reason::Anomaly) => self.diagnose_anomaly(),
-            (None, _) => (reason_name(reason), self.diagnose(reason, world)),
+        let (mut name, mut diagnostic) = match reason {
+            Reason::Ended(_) => self.diagnose_failure(self.failure.as_ref()?),
+            Reason::ProtocolError => self.diagnose_protocol_error(self.breaches.first()?),
+            Reason::Anomaly => self.diagnose_anomaly(),
+            _ => (reason_name(reason), self.diagnose(reason, world)),
         };
 
         // An error on stderr that repeats a missing handler is no cause of it.
@@ -146,13 +146,12 @@ impl Results {
 
     fn diagnose_anomaly(&self) -> (&'static str, Diagnostic) {
         let (mut name, mut diagnostic) = Diagnostic::of_anomaly(&*self.finding, self.describe_anomalies());
-        if self.is_isolated {
-            diagnostic.causes.push(super::explain::ISOLATED.to_owned());
-        }
+        let isolation = self.is_isolated.then(|| super::explain::ISOLATED.to_owned());
         if self.is_isolated && self.finding.is_mere_lack() {
             name = "isolated";
+            diagnostic.causes.extend(isolation);
         } else {
-            diagnostic.causes.extend(self.first_cause());
+            diagnostic.causes.extend(self.first_cause().or(isolation));
         }
         (name, diagnostic)
     }
@@ -162,8 +161,10 @@ impl Results {
         let first_sentence = || self.sentences_of(reason).into_iter().take(1).collect();
         match reason {
             Reason::Unresponsive => {
-                let nodes = counted(world.settings().nodes, "node");
-                let finding = format!("{} of {nodes} stopped responding", self.silent.len());
+                let finding = format!(
+                    "{} stopped responding",
+                    share(self.silent.len(), world.settings().nodes, "node")
+                );
                 // Otherwise the first cause can be that of an anomaly.
                 let is_explained =
                     self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
@@ -173,7 +174,7 @@ impl Results {
             Reason::Unsupported(kind) => {
                 let count =
                     world.history().iter().filter(|invocation| invocation.operation.f == *kind).count();
-                let finding = format!("{count} of {} failed", counted(count, &format!("{kind} operation")));
+                let finding = format!("{} failed", share(count, count, &format!("{kind} operation")));
                 Diagnostic { causes: first_sentence(), ..Diagnostic::new(finding) }
             }
             Reason::NoRecovery | Reason::Unmet(..) => Diagnostic::from_sentences(first_sentence()),

@@ -19,7 +19,7 @@ use crate::workbench::environment::nemesis::Window;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
 use crate::workbench::history::{Invocation, Names, Operation};
-use crate::workbench::text::format::{counted, thousands};
+use crate::workbench::text::format::{share, thousands};
 
 /// Timeout of a request, unless the workload sets another timeout or the latency is high.
 pub const PATIENCE: Duration = Duration::from_secs(5);
@@ -337,7 +337,7 @@ impl Headline {
         verbs: [&str; 2],
     ) -> Self {
         let verb = verbs[usize::from(count != 1)];
-        Self::new(name, format!("{} of {} {verb}", thousands(count), counted(total, noun)))
+        Self::new(name, format!("{} {verb}", share(count, total, noun)))
     }
 
     pub(super) fn nonlinearizable(count: usize, total: usize, noun: &str) -> Self {
