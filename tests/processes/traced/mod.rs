@@ -9,6 +9,7 @@ mod logs;
 mod moment;
 mod power_loss;
 pub mod scenarios;
+mod screens;
 mod signals;
 mod silence;
 mod sockets;

@@ -1,0 +1,253 @@
+//! Usual mistakes in a terminal of 80 by 24. `tests/data/screens` has their screens; `WRITE_SCREENS=1` writes them again.
+
+use std::fs;
+use std::io::Read as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use rustix::termios::{Winsize, tcsetwinsize};
+
+use crate::node::reactor::open_terminal;
+use crate::support::{messenger, numbered_folder, python, run_text, watch};
+
+const COLUMNS: usize = 80;
+const ROWS: usize = 24;
+
+/// The options of a short test of the node with mistakes.
+const SHORT: &str = "--sim --seed 1 --node-count 2 --time-limit 3 --bin ./node.py";
+
+/// Returns a new folder with the node, or `None` if Python is missing.
+fn with_node() -> Option<PathBuf> {
+    let folder = numbered_folder();
+    python(&folder.join("node.py"), include_str!("../../nodes/mistakes.py"))?;
+    Some(folder)
+}
+
+/// Runs a command whose stdout is a terminal. Returns its exit status and its output.
+fn in_terminal(folder: &Path, words: &str, columns: usize, variables: &[(&str, &str)]) -> (i32, String) {
+    let (mut controller, terminal) = open_terminal();
+    let [ws_col, ws_row] = [columns, ROWS].map(|size| u16::try_from(size).unwrap());
+    tcsetwinsize(&terminal, Winsize { ws_row, ws_col, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
+
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
+    command.arg0("messenger").current_dir(folder).stdin(Stdio::null()).stdout(terminal).stderr(Stdio::null());
+    command.env_remove("NO_COLOR").env_remove("CLICOLOR").env_remove("CLICOLOR_FORCE").env("TERM", "xterm");
+    let mut child = command.envs(variables.iter().copied()).spawn().unwrap();
+    let _watchdog = watch(&child);
+    drop(command);
+
+    // The read fails when the terminal is closed.
+    let mut output = Vec::new();
+    let _ = controller.read_to_end(&mut output);
+    (child.wait().unwrap().code().unwrap(), String::from_utf8(output).unwrap().replace("\r\n", "\n"))
+}
+
+/// Replaces the times of day in the names of reports, and the line of a search that has its speed.
+fn masked(output: &str) -> String {
+    const TIME: &str = "20260101T000000.000";
+    let shape = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "0");
+    let mask_line = |line: &str| {
+        if line.contains(" s simulated in ") {
+            return "[seeds, speed and faults]\n".to_owned();
+        }
+        let parts =
+            line.split_inclusive(['/', ' ', '\n']).map(|part| match part.split_at_checked(TIME.len()) {
+                Some((time, rest)) if shape(time) == shape(TIME) => [TIME, &rest[rest.len() - 1..]].concat(),
+                _ => part.to_owned(),
+            });
+        parts.collect()
+    };
+    output.split_inclusive('\n').map(mask_line).collect()
+}
+
+/// Returns the rows of the terminal, which continues a long line in the next row.
+fn rows(output: &str) -> Vec<String> {
+    let mut rows = Vec::new();
+    for line in output.lines() {
+        let characters: Vec<_> = line.chars().collect();
+        rows.extend(characters.chunks(COLUMNS).map(String::from_iter));
+        rows.extend(line.is_empty().then(String::new));
+    }
+    rows
+}
+
+/// Compares the output of a command with its file. The screen must show `parts` above the prompt, in this order.
+#[track_caller]
+fn assert_screen(folder: &Path, name: &str, words: &str, status: i32, parts: &[&str]) {
+    let (found, output) = in_terminal(folder, words, COLUMNS, &[("NO_COLOR", "1")]);
+    assert_eq!(found, status, "{output}");
+
+    let rows = rows(&masked(&output));
+    let visible = rows[rows.len().saturating_sub(ROWS - 1)..].join("\n");
+    let mut rest = &*visible;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place in\n{visible}")).1;
+    }
+
+    let screen = format!("$ messenger {words}\n{}\n", rows.join("\n"));
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/screens/{name}.txt"));
+    if std::env::var_os("WRITE_SCREENS").is_some() {
+        fs::write(path, screen).unwrap();
+    } else {
+        let expected = fs::read_to_string(path).unwrap();
+        assert!(screen == expected, "{name} has changed; WRITE_SCREENS=1 accepts this:\n{screen}");
+    }
+}
+
+/// Checks the screen of an invalid test of the node: the verdict, these parts, and the references.
+#[track_caller]
+fn assert_failure(name: &str, workload: &str, options: &str, parts: &[&str]) {
+    let Some(folder) = with_node() else { return };
+    let words = format!("test -w {workload} {SHORT} {options}");
+    let verdict = format!("{workload}: INVALID\n");
+    let parts = [&[&*verdict], parts, &["repeat with: ", "report: ", "Analysis invalid!"]].concat();
+    assert_screen(&folder, name, words.trim_end(), 1, &parts);
+}
+
+#[test]
+fn a_broadcast_without_retries() {
+    let parts = ["values are lost", "why: ", "help: send each value again", "help lost"];
+    assert_failure("lost-broadcast", "broadcast", "--nemesis partition --nemesis-interval 1", &parts);
+}
+
+#[test]
+fn a_counter_without_compare_and_set() {
+    let parts = ["a wrong sum", "help: add with `cas`"];
+    assert_failure("counter-without-cas", "g-counter", "--rate 50 --latency 10 -- no-cas", &parts);
+}
+
+#[test]
+fn a_missing_handler() {
+    let parts = ["read operations failed", "error 10", "help: add a handler"];
+    assert_failure("missing-handler", "broadcast", "-- no-handler", &parts);
+}
+
+#[test]
+fn an_exception() {
+    let parts = ["no broadcast succeeded", "why: ", "KeyError: 'mesage'", "node.py:", "help: fix this error"];
+    assert_failure("exception", "broadcast", "-- exception", &parts);
+}
+
+#[test]
+fn a_wrong_field_in_a_response() {
+    assert_failure("wrong-field", "echo", "-- wrong-field", &["broke the protocol", "`messenger help echo`"]);
+}
+
+#[test]
+fn a_print_to_stdout() {
+    assert_failure(
+        "print-to-stdout",
+        "echo",
+        "-- print",
+        &["broke the protocol", "got Please", "log to stderr"],
+    );
+}
+
+#[test]
+fn ids_from_a_counter() {
+    assert_failure("duplicate-ids", "unique-ids", "", &["more than once", "help: make the node's name part"]);
+}
+
+#[test]
+fn offsets_that_each_node_assigns() {
+    assert_failure(
+        "kafka-offsets",
+        "kafka",
+        "--rate 20",
+        &["inconsistent-offsets", "help: assign the offsets"],
+    );
+}
+
+#[test]
+fn a_call_that_blocks_its_node() {
+    let parts = ["nodes stopped responding", "why: ", "help: keep handling messages"];
+    assert_failure("hang", "broadcast", "--rate 100 --latency 10 -- hang", &parts);
+}
+
+#[test]
+fn a_stale_read_in_a_test_and_in_its_history() {
+    let Some(folder) = with_node() else { return };
+    let parts = ["INVALID", "not linearizable", "help: look for a read of a stale copy"];
+    let words = format!("test -w lin-kv {SHORT} --rate 20 --concurrency 2n -- local-read");
+    assert_screen(&folder, "stale-read", &words, 1, &parts);
+    assert_screen(&folder, "check", "check -w lin-kv store/latest/history.jsonl", 1, &parts);
+}
+
+#[test]
+fn a_search_prints_the_steps_of_its_reduced_test() {
+    let parts =
+        ["reduced from", "<- wrong", "broadcast: INVALID\n", "is lost", "why: ", "help: ", "report: "];
+    assert_screen(
+        &numbered_folder(),
+        "explore",
+        "explore -w broadcast --planted --seed 0 --jobs 1",
+        1,
+        &parts,
+    );
+}
+
+#[test]
+fn a_grade_ends_with_its_table() {
+    let Some(folder) = with_node() else { return };
+    let suite = "about = 'A lab'\n\
+                 [[task]]\nname = 'ids'\nabout = 'Unique ids'\ntest = '-w unique-ids --node-count 2 --time-limit 3'\n\
+                 hint = 'See lecture 2.'\n\
+                 [[task]]\nname = 'echo'\nabout = 'Echo'\ntest = '-w echo --node-count 1 --time-limit 1'\n";
+    fs::write(folder.join("lab.toml"), suite).unwrap();
+    let parts = [
+        "ids, seed 1: FAIL",
+        "more than once",
+        "why: ",
+        "help: ",
+        "FAIL   ids",
+        "pass   echo",
+        "1 of 2 passed",
+    ];
+    assert_screen(&folder, "grade", "grade lab.toml --sim --seeds 1 --bin ./node.py", 1, &parts);
+}
+
+#[test]
+fn a_valid_test_keeps_its_notes_and_an_unknown_test_its_reason() {
+    let Some(folder) = with_node() else { return };
+    let parts = ["lin-kv: valid\n", "note: no client sent a request to n1", "Everything looks good!"];
+    assert_screen(&folder, "valid", &format!("test -w lin-kv {SHORT} --rate 0.1"), 0, &parts);
+
+    let parts = ["kafka: UNKNOWN\n", "nothing was checked", "help: test with more operations"];
+    assert_screen(&folder, "unknown", &format!("test -w kafka {SHORT} --rate 0.1"), 2, &parts);
+}
+
+const PLANTED: &str = "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 2";
+
+#[test]
+fn verbose_prints_the_text_of_a_pipe() {
+    let folder = numbered_folder();
+    let words = format!("{PLANTED} --verbose");
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
+    command.arg0("messenger").current_dir(&folder).env("NO_COLOR", "1");
+    let (_, piped, _) = run_text(command, b"");
+
+    let (_, shown) = in_terminal(&folder, &words, COLUMNS, &[("NO_COLOR", "1")]);
+    assert!(piped.contains(" operations a second\n") && !piped.contains("help: "), "{piped}");
+    assert_eq!(masked(&shown), masked(&piped));
+}
+
+#[test]
+fn labels_have_a_colour_and_prose_has_the_width_of_the_terminal() {
+    let folder = numbered_folder();
+    let (_, coloured) = in_terminal(&folder, PLANTED, COLUMNS, &[]);
+    assert!(coloured.contains("\n  \u{1b}[36mhelp: \u{1b}[0m"), "{coloured:?}");
+
+    let (_, narrow) = in_terminal(&folder, PLANTED, 60, &[("NO_COLOR", "1")]);
+    let (_, diagnostic) = narrow.split_once("INVALID\n").unwrap();
+    let (prose, references) = diagnostic.split_once("  repeat with: ").unwrap();
+    let is_reference = |line: &str| line.starts_with("  events: ");
+    assert!(prose.lines().all(|line| is_reference(line) || line.chars().count() <= 60), "{narrow}");
+    assert!(references.lines().next().unwrap().ends_with("--time-limit 2 --seed 1"), "{narrow}");
+}
+
+#[test]
+fn the_help_of_a_finding_has_a_few_lines() {
+    let parts = ["meaning: An acknowledged value", "usual cause: ", "next step: "];
+    assert_screen(&numbered_folder(), "help-lost", "help lost", 0, &parts);
+}
