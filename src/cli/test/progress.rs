@@ -87,3 +87,37 @@ impl fmt::Display for Failures {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::Interval;
+    use crate::workbench::history::data::Data;
+    use crate::workbench::history::{Operation, Outcome};
+
+    #[test]
+    fn an_operation_is_counted_once_when_it_has_ended() {
+        let invocation = |outcome, completed| Invocation {
+            process: 0,
+            node: 0,
+            operation: Operation::new("read", Data::Null),
+            interval: Interval { invoked: Instant::START, completed },
+            outcome,
+            is_final: false,
+            is_probe: false,
+            error: None,
+        };
+        let mut history = [
+            invocation(Outcome::Info("open".into()), Instant::END),
+            invocation(Outcome::Fail("refused".into()), Instant::START),
+            invocation(Outcome::Ok(Data::Null), Instant::START),
+        ];
+        let mut failures = Failures::default();
+        failures.update(&history);
+        assert_eq!(failures.to_string(), " (1 failed)");
+
+        history[0].interval.completed = Instant::START;
+        failures.update(&history);
+        assert_eq!(failures.to_string(), " (1 failed, 1 indeterminate)");
+    }
+}

@@ -50,6 +50,28 @@ fn help_has_a_page_for_each_workload_and_subcommand() {
 }
 
 #[test]
+fn the_short_help_fits_a_screen_and_the_long_help_has_its_options() {
+    let help = |subcommand, flag| {
+        let mut command = messenger(&[subcommand, flag]);
+        command.env("COLUMNS", "80");
+        let (status, help, errors) = run_text(command, b"");
+        assert_eq!(status, Some(0), "{subcommand} {flag}: {errors}");
+        help
+    };
+    for subcommand in ["test", "explore", "logs", "merge", "bench", "grade", "check", "trace", "new", "node"]
+    {
+        let (short, long) = (help(subcommand, "-h"), help(subcommand, "--help"));
+        assert!(short.lines().count() <= 24, "{short}");
+        for option in short.split_whitespace().filter(|word| word.starts_with("--")) {
+            assert!(long.contains(option.trim_end_matches([']', ',', ';'])), "{subcommand} {option}");
+        }
+    }
+    assert!(
+        !help("test", "-h").contains("--zipf-writes") && help("test", "--help").contains("--zipf-writes")
+    );
+}
+
+#[test]
 fn help_has_the_services_the_error_codes_and_the_data_folder() {
     for (args, words) in [
         (&["help", "seq-kv"][..], "create_if_not_exists"),

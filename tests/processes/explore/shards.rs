@@ -88,6 +88,24 @@ fn a_search_with_a_missing_or_unfinished_shard_is_unknown() {
 }
 
 #[test]
+fn merge_names_the_faults_without_an_effect_if_each_summary_has_the_effects() {
+    let folder = folder("effects");
+    for part in 1..=2 {
+        let options = format!("--nemesis partition,pause --seeds 5 --shard {part}/2 --summary {part}.json");
+        shell(&folder, &format!("messenger explore -w echo {options}"), 0);
+    }
+    let (stdout, _) = shell(&folder, "messenger merge .", 0);
+    assert!(stdout.contains("  tried: pause\n  no effect: partition\n"), "{stdout}");
+
+    let file = folder.join("2.json");
+    let mut older: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    older.as_object_mut().unwrap().remove("effects").unwrap();
+    fs::write(file, older.to_string()).unwrap();
+    let (stdout, _) = shell(&folder, "messenger merge .", 0);
+    assert!(!stdout.contains("effect") && stdout.ends_with("10 of 10 are valid\n"), "{stdout}");
+}
+
+#[test]
 fn a_killed_shard_keeps_its_failures() {
     let folder = folder("killed");
     let line = format!(

@@ -1,5 +1,6 @@
 //! `messenger test`, mostly in real time.
 
+mod interrupts;
 mod kills;
 mod maelstrom;
 mod own_nodes;

@@ -16,10 +16,10 @@ fn call(program: &str, words: &str, store: &Path) -> (Option<i32>, String, Strin
 fn a_program_with_messenger_main_can_test_its_node() {
     let store = folder("unique_ids");
     for (words, tested) in [
-        ("test -w unique-ids --time-limit 1 --node-count 2", "testing unique_ids\n"),
+        ("test -w unique-ids --time-limit 1 --node-count 2", "testing unique_ids; seed "),
         (
             "test -w unique-ids --time-limit 10 --sim --nemesis kill --seed 1",
-            "testing unique_ids, in virtual time\n",
+            "testing unique_ids, in virtual time; seed 1\n",
         ),
     ] {
         let (status, stdout, stderr) = call("unique_ids", words, &store);

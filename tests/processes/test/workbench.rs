@@ -33,8 +33,12 @@ fn a_test_writes_a_report() {
     let output = test(&folder, &args);
     let (status, stdout) = outcome(&output);
     assert_eq!(status, Some(0), "{stdout}");
-    let first = "testing messenger's own node for echo (use --bin to test yours)\necho: valid\n";
-    assert!(stdout.starts_with(first) && stdout.contains("latency"), "{stdout}");
+    let (first, rest) = stdout.split_once('\n').unwrap();
+    assert!(
+        first.starts_with("testing messenger's own node for echo (use --bin to test yours); seed "),
+        "{first}"
+    );
+    assert!(rest.starts_with("echo: valid\n") && rest.contains("latency"), "{stdout}");
     assert!(output.stderr.is_empty(), "{:?}", String::from_utf8_lossy(&output.stderr));
     let report = stdout.lines().find_map(|line| line.strip_prefix("  report: ")).unwrap();
     let latest = folder.join("latest");
@@ -112,7 +116,8 @@ fn assert_fails(name: &str, replaced: &str, by: &str, expected: i32, words: &[&s
     let (status, stdout) = outcome(&test(&folder, &args));
     assert_eq!(status, Some(expected), "{name}: {stdout}");
     let verdict = if expected == 2 { "UNKNOWN" } else { "INVALID" };
-    assert!(stdout.starts_with(&format!("testing {node}\necho: {verdict}\n")), "{name}: {stdout}");
+    assert!(stdout.starts_with(&format!("testing {node}; seed ")), "{name}: {stdout}");
+    assert_eq!(stdout.lines().nth(1), Some(&*format!("echo: {verdict}")), "{name}: {stdout}");
     for word in words {
         assert!(stdout.contains(word), "{name}: expected {word:?} in:\n{stdout}");
     }
@@ -499,7 +504,7 @@ fn the_printed_command_repeats_a_failed_test() {
                 --test-count 50 --seed 1";
     let (status, stdout) = outcome(&test(&folder, &args.split(' ').collect::<Vec<_>>()));
     assert_eq!(status, Some(1), "{stdout}");
-    let title = "testing a node for broadcast with a planted bug, in virtual time\n";
+    let title = "testing a node for broadcast with a planted bug, in virtual time; seed ";
     let last = stdout.split(title).last().unwrap();
     let again = last.lines().find_map(|line| line.trim().strip_prefix("repeat with: ")).unwrap();
     let words: Vec<&str> = again.split(' ').skip(2).collect();

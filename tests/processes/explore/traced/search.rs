@@ -61,7 +61,7 @@ fn read_json(path: &Path) -> Value {
 
 #[test]
 fn each_option_of_test_is_an_option_of_explore() {
-    let help = |subcommand| run_text(messenger(&[subcommand, "-h"]), b"").1;
+    let help = |subcommand| run_text(messenger(&[subcommand, "--help"]), b"").1;
     let (test, explore) = (help("test"), help("explore"));
     for option in test.split_whitespace().filter(|word| word.starts_with("--")) {
         let option = option.trim_end_matches(|c: char| !c.is_alphabetic());
