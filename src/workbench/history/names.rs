@@ -26,6 +26,8 @@ pub struct Names {
     pub(crate) events: Vec<(u64, Option<i64>)>,
     /// The time and line of each completion, in the order of the times, if the file has times.
     pub(crate) completions: Vec<(Instant, u64)>,
+    /// The nanoseconds of each instant, in ascending order, if milliseconds do not distinguish most events of the file.
+    pub(crate) exact_times: Vec<(Instant, u64)>,
     /// The line of the first completion without an invocation, if the file has several processes. The order of their operations
     /// is unknown.
     pub(crate) unordered_line: Option<u64>,
@@ -69,7 +71,21 @@ impl Names {
         match self.events.get(event) {
             Some((line, Some(index))) => format!("line {line} (index {index})"),
             Some((line, None)) => format!("line {line}"),
-            None => Seconds(at).to_string(),
+            None => match self.exact_times.binary_search_by_key(&at, |&(instant, _)| instant) {
+                Ok(index) => precise_seconds(self.exact_times[index].1),
+                Err(_) => Seconds(at).to_string(),
+            },
+        }
+    }
+
+    /// One of the times of a sentence. It has microseconds if two of `all` differ only in these.
+    pub(crate) fn time_among(&self, at: Instant, all: &[Instant]) -> String {
+        let is_unclear =
+            |&one: &Instant| all.iter().any(|&other| one != other && self.time(one) == self.time(other));
+        if self.events.is_empty() && all.iter().any(is_unclear) {
+            precise_seconds(at.as_micros().saturating_mul(1_000))
+        } else {
+            self.time(at)
         }
     }
 
@@ -170,6 +186,12 @@ impl Names {
     }
 }
 
+/// Formats nanoseconds as `1.203400 s`, or with nine decimals if six are not exact.
+fn precise_seconds(nanos: u64) -> String {
+    let digits = format!("{}.{:09}", nanos / 1_000_000_000, nanos % 1_000_000_000);
+    format!("{} s", digits.strip_suffix("000").unwrap_or(&digits))
+}
+
 fn needs_quotes(text: &str) -> bool {
     let is_number = text.contains(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_ok();
     is_number || text.trim() != text || matches!(text, "" | "null" | "nil" | "true" | "false")
@@ -212,6 +234,16 @@ mod tests {
         let completions = vec![(at(1_000), 2), (at(2_000), 5), (at(2_000), 6)];
         let names = Names { completions, ..Names::default() };
         assert_eq!([at(1_000), at(2_000)].map(|at| names.completion(at)), ["0.001 s, line 2", "0.002 s"]);
+    }
+
+    #[test]
+    fn the_times_of_a_sentence_have_enough_digits_to_differ() {
+        let format = |micros: [u64; 3]| {
+            let times = micros.map(Instant::from_micros);
+            times.map(|at| Names::default().time_among(at, &times))
+        };
+        assert_eq!(format([1_200, 1_200, 2_000]), ["0.001 s", "0.001 s", "0.002 s"]);
+        assert_eq!(format([1_200, 1_201, 2_000]), ["0.001200 s", "0.001201 s", "0.002000 s"]);
     }
 
     #[test]

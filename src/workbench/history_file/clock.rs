@@ -36,15 +36,7 @@ impl Clock {
     /// microsecond, because checkers treat operations in the same microsecond as concurrent.
     pub(super) fn instants(&self) -> Option<Vec<Instant>> {
         let times = &self.times;
-        let first = *times.iter().min()?;
-        let last = *times.iter().max()?;
-        if first == last && times.len() > 1 {
-            return None;
-        }
-
-        let is_in_seconds = self.has_dates || (self.has_decimals && last - first <= DAY);
-        let nanos = |time: i128| if is_in_seconds { time } else { time / BILLION };
-        let start = if nanos(first) > YEAR { first } else { 0 };
+        let nanos = self.converter()?;
 
         let mut order: Vec<usize> = (0..times.len()).collect();
         order.sort_by_key(|&event| times[event]);
@@ -52,7 +44,7 @@ impl Clock {
         let mut instants = vec![Instant::START; times.len()];
         let mut next_micros = 0;
         for events in order.chunk_by(|&one, &other| times[one] == times[other]) {
-            let micros = nanos(times[events[0]] - start) / 1_000;
+            let micros = nanos(times[events[0]]) / 1_000;
             let micros = u64::try_from(micros).unwrap_or_default().max(next_micros);
             for &event in events {
                 instants[event] = Instant::from_micros(micros);
@@ -60,6 +52,35 @@ impl Clock {
             next_micros = micros + 1;
         }
         Some(instants)
+    }
+
+    /// Returns the nanoseconds of each of the [instants](Self::instants), in ascending order, if two thirds of the events
+    /// have another time than their predecessor, but the same millisecond.
+    pub(super) fn exact_times(&self, instants: &[Instant]) -> Vec<(Instant, u64)> {
+        let is_close = |pair: &&[Instant]| {
+            pair[0] != pair[1] && pair[0].as_micros() / 1_000 == pair[1].as_micros() / 1_000
+        };
+        let is_dense = 3 * instants.windows(2).filter(is_close).count() >= 2 * instants.len();
+        let Some(nanos) = is_dense.then(|| self.converter()).flatten() else { return Vec::new() };
+
+        let times = self.times.iter().map(|&time| u64::try_from(nanos(time)).unwrap_or_default());
+        let mut exact: Vec<_> = instants.iter().copied().zip(times).collect();
+        exact.sort_unstable();
+        exact
+    }
+
+    /// Returns the function that converts a time of the file to nanoseconds since the start of the test.
+    fn converter(&self) -> Option<impl Fn(i128) -> i128> {
+        let first = *self.times.iter().min()?;
+        let last = *self.times.iter().max()?;
+        if first == last && self.times.len() > 1 {
+            return None;
+        }
+
+        let is_in_seconds = self.has_dates || (self.has_decimals && last - first <= DAY);
+        let nanos = move |time: i128| if is_in_seconds { time } else { time / BILLION };
+        let start = if nanos(first) > YEAR { first } else { 0 };
+        Some(move |time| nanos(time - start))
     }
 }
 

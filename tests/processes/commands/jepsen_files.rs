@@ -54,6 +54,16 @@ fn assert_result((status, text): (i32, String), expected: i32, words: &str) {
 }
 
 #[test]
+fn operations_that_are_nanoseconds_apart_have_different_times() {
+    let events = [("invoke", "write", 1), ("ok", "write", 1), ("invoke", "read", 0), ("ok", "read", 2)];
+    let line = |(time, (kind, f, value))| {
+        format!("{{:process 0, :type :{kind}, :f :{f}, :value {value}, :time {time}}}\n")
+    };
+    let file: String = [100, 140, 180, 220].into_iter().zip(events).map(line).collect();
+    assert_result(check_file(&["-w", "lin-kv"], &file), 1, "read 2 (0.000000180 s to 0.000000220 s)");
+}
+
+#[test]
 fn a_final_read_is_a_read() {
     assert_result(in_turn("counter", &["add 3", "final-read nil -> 3"]), 0, "valid");
     assert_result(in_turn("g-counter", &["add 3", "final-read nil -> 2"]), 1, "returned 2, expected 3");

@@ -88,12 +88,14 @@ impl Origin {
         }
     }
 
-    fn explain(&self, names: &Names) -> Option<String> {
+    /// `others` are the other operations of the sentence.
+    fn explain(&self, names: &Names, others: &[RegisterOperation]) -> Option<String> {
+        let describe = |write: &RegisterOperation| write.describe_among(names, others);
         match self {
             Self::Written => None,
             Self::Nobody => Some("no operation wrote this value".to_owned()),
-            Self::Failed(write) => Some(format!("the write of this value failed: {}", write.describe(names))),
-            Self::Later(write) => Some(format!("this value was written later: {}", write.describe(names))),
+            Self::Failed(write) => Some(format!("the write of this value failed: {}", describe(write))),
+            Self::Later(write) => Some(format!("this value was written later: {}", describe(write))),
         }
     }
 }
@@ -253,20 +255,25 @@ impl Anomaly {
         if self.values.len() > VALUES_MAX {
             values.push("…".to_owned());
         }
+        let last = &self.order[self.order.len().saturating_sub(OPERATIONS_MAX)..];
+        let mut shown = [last, &[self.operation]].concat();
+        if let Origin::Failed(write) | Origin::Later(write) = self.origin {
+            shown.push(write);
+        }
+
         let mut sentence = format!(
             "not linearizable: {} on key {}, which could only hold {}",
-            self.operation.describe(names),
+            self.operation.describe_among(names, &shown),
             names.value(self.operation.key),
             values.join(" or ")
         );
 
-        let last = &self.order[self.order.len().saturating_sub(OPERATIONS_MAX)..];
         if !last.is_empty() {
-            let last: Vec<_> = last.iter().map(|operation| operation.describe(names)).collect();
+            let last: Vec<_> = last.iter().map(|operation| operation.describe_among(names, &shown)).collect();
             sentence += "; a possible order of the earlier operations ends with: ";
             sentence += &last.join(", ");
         }
-        if let Some(origin) = self.origin.explain(names) {
+        if let Some(origin) = self.origin.explain(names, &shown) {
             sentence += "; ";
             sentence += &origin;
         }

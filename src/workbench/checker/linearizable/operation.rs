@@ -71,6 +71,12 @@ impl RegisterOperation {
 
     /// Formats the operation as `c7 read 2 (1.100 s to 1.203 s)`.
     pub(crate) fn describe(&self, names: &Names) -> String {
+        self.describe_among(names, &[])
+    }
+
+    /// Like [`describe`](Self::describe), with enough digits to differ from the times of other operations.
+    pub(super) fn describe_among(&self, names: &Names, others: &[Self]) -> String {
+        let times: Vec<_> = others.iter().chain([self]).flat_map(Self::shown_times).collect();
         let client = names.client(usize::try_from(self.process).unwrap_or(usize::MAX));
         let action = match self.action {
             Action::Read(value) => format!("read {}", value_text(value, names)),
@@ -78,14 +84,22 @@ impl RegisterOperation {
             Action::Cas { from, to } => format!("changed {} to {}", names.value(from), names.value(to)),
         };
 
-        let invoked = names.time(self.interval.invoked);
+        let invoked = names.time_among(self.interval.invoked, &times);
         match self.completion {
             Completion::Ok => {
-                format!("{client} {action} ({invoked} to {})", names.time(self.interval.completed))
+                format!(
+                    "{client} {action} ({invoked} to {})",
+                    names.time_among(self.interval.completed, &times)
+                )
             }
             Completion::Fail => format!("{client} {action} ({invoked}, failed)"),
             Completion::Info => format!("{client} {action} ({invoked}, indeterminate)"),
         }
+    }
+
+    fn shown_times(&self) -> impl Iterator<Item = Instant> + use<> {
+        let completed = (self.completion == Completion::Ok).then_some(self.interval.completed);
+        completed.into_iter().chain([self.interval.invoked])
     }
 }
 
