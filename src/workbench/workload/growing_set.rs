@@ -114,24 +114,29 @@ impl Finding for set_full::SetFullResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        // Beside a lost value, a stale read is not what is wrong.
-        let missing = if self.lost.listed.is_empty() { &self.stale.listed } else { &self.lost.listed };
-        let mut reads: Vec<usize> =
+        // Beside an anomaly, a stale read is not what is wrong.
+        let missing = if self.verdict == Verdict::Invalid { &self.lost.listed } else { &self.stale.listed };
+        let mut wrong: Vec<usize> =
             missing.iter().filter_map(|missing| read_without(missing, history)).collect();
 
-        let denied = self.denied.listed.iter().map(|denied| denied.read);
-        let unexpected = self.unexpected.listed.iter().map(|unexpected| unexpected.read);
-        reads.extend(answered_at(history, denied.chain(unexpected)));
+        for denied in &self.denied.listed {
+            wrong.extend(answered_at(history, iter::once(denied.read)));
+            wrong.extend(add_of(denied.element, history));
+        }
+        wrong.extend(answered_at(history, self.unexpected.listed.iter().map(|unexpected| unexpected.read)));
 
         let mut seen = BTreeSet::new();
-        reads.retain(|read| seen.insert(*read));
-        reads
+        wrong.retain(|operation| seen.insert(*operation));
+        wrong
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {
-        let missing = self.lost.listed.iter().chain(&self.stale.listed);
-        let missed =
-            missing.filter_map(|missing| question(missing, history, &self.names)).take(QUESTIONS_MAX);
+        let missed = self
+            .lost
+            .listed
+            .iter()
+            .filter_map(|missing| question(missing, history, &self.names))
+            .take(QUESTIONS_MAX);
         let denied = self.denied.listed.first().and_then(|denied| {
             let read = answered_at(history, iter::once(denied.read)).into_iter().next()?;
             Some(Question::Denied {

@@ -426,7 +426,11 @@ impl Finding for linearizable::LinearizableResults {
     }
 
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
-        self.anomalies.listed.iter().filter_map(|anomaly| index_of(&anomaly.operation, history)).collect()
+        let operations = self.anomalies.listed.iter().flat_map(|anomaly| match &anomaly.origin {
+            linearizable::Origin::Failed(write) => vec![&anomaly.operation, write],
+            _ => vec![&anomaly.operation],
+        });
+        operations.filter_map(|operation| index_of(operation, history)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {

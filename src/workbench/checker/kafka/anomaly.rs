@@ -10,6 +10,8 @@ pub struct Anomaly {
     pub offset: Option<i64>,
     /// The operation's index in the history.
     pub operation: usize,
+    /// The index of the second operation in the sentence, or else `operation`.
+    pub(crate) other: usize,
     /// A description without a full stop.
     pub sentence: String,
     /// The cause, for the first few cases of each kind.

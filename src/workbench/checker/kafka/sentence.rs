@@ -44,6 +44,7 @@ impl<'a> Describer<'a> {
                 key: key.into(),
                 offset: case.witness.offset,
                 operation: case.witness.operation as usize,
+                other: case.other.operation as usize,
                 sentence: format!("key {key}: {}", self.sentence(kind, case)),
                 cause: if rank < CAUSES_MAX { self.cause(kind, case) } else { None },
             });
@@ -58,13 +59,16 @@ impl<'a> Describer<'a> {
         let other_message = self.message(case.other);
         let other_offset = offset_text(case.other);
         let other = self.operation(case.other);
+        let [source, other_source] = [case.witness, case.other].map(|witness| self.source(witness));
 
         match kind {
-            Kind::InconsistentOffsets => {
-                format!("two messages are at {offset}: {other_message} ({other}) and {message} ({operation})")
-            }
+            Kind::InconsistentOffsets => format!(
+                "two messages are at {offset}: {other_message} ({other_source} of {other}) and {message} ({source} of \
+                 {operation})"
+            ),
             Kind::Duplicate => format!(
-                "message {message} was sent once, but is at {other_offset} ({other}) and at {offset} ({operation})"
+                "message {message} was sent once, but is at {other_offset} ({other_source} of {other}) and at {offset} \
+                 ({source} of {operation})"
             ),
             Kind::LostWrite => format!(
                 "message {message} at {offset} was acknowledged ({operation}), but no poll returned it, although \
@@ -107,6 +111,15 @@ impl<'a> Describer<'a> {
         match witness.message {
             Some(message) => self.history.value(message),
             None => Cow::Borrowed("?"),
+        }
+    }
+
+    /// The kind of operation whose response has the offset of a witness.
+    fn source(&self, witness: Witness) -> &'static str {
+        if matches!(self.history.operation(witness.operation).action, Action::Send { .. }) {
+            "send"
+        } else {
+            "poll"
         }
     }
 

@@ -123,7 +123,7 @@ fn anomalies_are_described() {
         ),
         (
             reused,
-            "inconsistent-offsets: key x: two messages are at offset 0: 1 (c0, 1.500 s) and 2 (c1, 2.500 s)",
+            "inconsistent-offsets: key x: two messages are at offset 0: 1 (send of c0, 1.500 s) and 2 (send of c1, 2.500 s)",
         ),
         (
             skips,
