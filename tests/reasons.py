@@ -17,7 +17,7 @@ ENDS = {"msg_id", "in_reply_to"}
 NEVER = float("inf")
 
 # Placeholders in the forms of sentences.
-PARTS = {"<time>": r"(\d+\.\d{3} s)", "<node>": r"(n\d+)", "<name>": r"([\w-]+)", "<int>": r"(-?\d+)", "<text>": r"(.+?)"}
+PARTS = {"<time>": r"(\d+\.\d{3,6} s)", "<node>": r"(n\d+)", "<name>": r"([\w-]+)", "<int>": r"(-?\d+)", "<text>": r"(.+?)"}
 
 # A request and its first response, or None.
 Call = namedtuple("Call", "request response")
@@ -49,6 +49,10 @@ def seconds(us):
     return f"{us // 1_000_000}.{us // 1000 % 1000:03} s"
 
 
+def is_time(us, time):
+    return time in (seconds(us), f"{us // 1_000_000}.{us % 1_000_000:06} s")
+
+
 def names(text):
     return set(re.split(", | and ", text))
 
@@ -64,20 +68,16 @@ def is_cut(links, message):
     return any(message["src"] in one and message["dest"] in other for one, other in pairs)
 
 
-def is_node(name):
-    return re.fullmatch(r"n\d+", name) is not None
-
-
 def arrival(message):
     return min(message["received_us"], default=NEVER)
 
 
 def sent_at(message, time):
-    return message is not None and seconds(message["sent_us"]) == time
+    return message is not None and is_time(message["sent_us"], time)
 
 
 def arrived_at(message, time):
-    return message is not None and time in map(seconds, message["received_us"])
+    return message is not None and any(is_time(us, time) for us in message["received_us"])
 
 
 def strings(value):
@@ -94,27 +94,17 @@ def strings(value):
         yield str(value)
 
 
-def carries(body, key, value):
-    """Whether a body has a value, next to its key if there is a key."""
-    if key is None:
-        return value in strings(body)
-    if isinstance(body, list):
-        is_pair = any(str(item) == key and value in strings(body[at + 1:at + 3]) for at, item in enumerate(body))
-        return is_pair or any(carries(item, key, value) for item in body)
-    if not isinstance(body, dict):
-        return False
-    others = {name: member for name, member in body.items() if name not in ("key", "k")}
-    return (str(body.get("key", body.get("k"))) == key and value in strings(others)
-            or value in strings(body.get(key))
-            or any(carries(member, key, value) for member in body.values()))
-
-
 def writes(body, key, value):
     """Whether a request of a client writes a value."""
     if body["type"] == "txn":
         return any(f != "r" and (str(to), str(written)) == (key, value) for f, to, written in body["txn"])
     field = {"write": "value", "cas": "to", "send": "msg", "broadcast": "message", "add": "element"}.get(body["type"])
     return field in body and str(body[field]) == value and (key is None or str(body.get("key")) == key)
+
+
+def result(message):
+    body = message["body"]
+    return f"error {body['code']}" if body["type"] == "error" else body["type"]
 
 
 def is_ok(call):
@@ -158,7 +148,7 @@ class Run:
 
     def was_killed(self, node, time, start=0, end=NEVER):
         return any(fault["fault"] == "kill" and node in re.findall(r"n\d+", fault["target"])
-                   and seconds(fault["from_us"]) == time and start <= fault["from_us"] <= end for fault in self.faults)
+                   and is_time(fault["from_us"], time) and start <= fault["from_us"] <= end for fault in self.faults)
 
     def is_delivery(self, message, text):
         """Whether a text says what happened to a message."""
@@ -205,6 +195,59 @@ class Run:
                 if not any(client == src and node in ("", dest) for src, dest in pairs)]
 
 
+# The calls of a request.
+
+def is_during(message, call):
+    return call.request["id"] < message["id"] and (call.response is None or message["id"] < call.response["id"])
+
+
+def is_open_end(run, call, text):
+    """Whether a text says where a call without a response ended."""
+    if parts := parse("<name> sent <text>, and <text>", text):
+        return call.response and (call.response["src"], result(call.response)) == parts[:2] and run.is_delivery(call.response, parts[2])
+    if parts := parse("<name> received it and sent none", text):
+        return call.request["received_us"] and call.request["dest"] == parts[0] and call.response is None
+    return not call.request["received_us"] and run.is_delivery(call.request, text)
+
+
+def step(run, root, src, kind, receivers, count, twice, got):
+    """Checks calls of a node during a request."""
+    def has_result(call):
+        if got.startswith("no response"):
+            is_late = call.response is None or root.response is None or arrival(call.response) > root.response["sent_us"]
+            return is_late and (got == "no response in time" or is_open_end(run, call, got.removeprefix("no response: ")))
+        return call.response is not None and result(call.response) == got
+
+    found = [call.request["dest"] for call in run.calls if call.request["id"] > root.request["id"]
+             and (call.request["src"], call.request["body"]["type"]) == (src, kind)
+             and (src != root.request["dest"] or is_during(call.request, root))
+             and bool(twice) == (len(call.request["received_us"]) > 1) and has_result(call)]
+    return names(receivers) <= set(found) and len(found) >= int(count or 1)
+
+
+def other_messages(run, root, senders, count, other, receivers):
+    sent = [of for of in run.sent(arrival(root.request), NEVER) if of["src"] in names(senders) and is_during(of, root)]
+    count, found = int(count.replace(",", "")), {of["dest"] for of in sent}
+    if other:
+        return count < len(sent) and names(receivers) <= found
+    return senders == root.request["dest"] and count == len(sent) and (not sent or names(receivers) == found)
+
+
+def chain(run, root, text):
+    return all(dispatch([
+        ("…", lambda *_: True),
+        (r"<text> sent ([\d,]+) (other )?messages? to <text> (?:during the [a-z_]+|after that)", other_messages),
+        ("<node> sent no message to a node or a service (?:during the [a-z_]+|after that)",
+         lambda run, root, node: other_messages(run, root, node, "0", None, "")),
+        ("<node> sent <name> to <text>(?: <int> times)?(, which arrived twice,)? and got <text>", step),
+    ], clause, run, root) for clause in text.split("; "))
+
+
+def own_calls(run, node, kind, client, time, steps, got):
+    return any(call.request["src"] == client and arrived_at(call.request, time) and chain(run, call, steps)
+               and got == (result(call.response) if call.response else "no response") for call in run.requests(node, kind))
+
+
 # Values that a response lacks.
 
 def lacks(run, call, key, value, write):
@@ -227,8 +270,10 @@ def lacks(run, call, key, value, write):
 
 
 def missed_write(run, kind, node, time, what, writer, verb, written, cause):
-    client = None
-    if parts := parse("the write of <int> to key <int>", what) or parse("message <int> of key <name>", what):
+    client = key = None
+    if parse("<int>", what):
+        value = what
+    elif parts := parse("the write of <int> to key <int>", what) or parse("message <int> of key <name>", what):
         value, key = parts
     elif parts := parse(r"the change of key <int> from \d+ to <int>", what):
         key, value = parts
@@ -238,7 +283,7 @@ def missed_write(run, kind, node, time, what, writer, verb, written, cause):
         raise UnknownForm
 
     def is_write(call):
-        is_then = is_ok(call) and arrived_at(call.response, written) if verb == "acknowledged" else arrived_at(call.request, written)
+        is_then = is_ok(call) and sent_at(call.response, written) if verb == "acknowledged" else arrived_at(call.request, written)
         return (is_then and call.request["dest"] == writer and client in (None, call.request["src"])
                 and writes(call.request["body"], key, value))
 
@@ -247,100 +292,70 @@ def missed_write(run, kind, node, time, what, writer, verb, written, cause):
                if sent_at(read.response, time) and lacks(run, read, key, value, write))
 
 
-def missed_element(run, sentence):
-    """Checks a sentence about an element of a set. It is about the last read of the node that lacks the element."""
-    for form, order in [(r"n\d+ sent <int> to <node>\b.*", 1), (r"no message with <int> was sent to <node> .*", 1),
-                        ("<int> cannot have reached <node>: .*", 1), ("<node> had acknowledged <int> itself .*", -1)]:
-        if parts := parse(form, sentence):
-            value, node = parts[::order]
-            write = next(call for call in run.operations if writes(call.request["body"], None, value))
-            reads = [call for call in run.requests(node, "read") if call.response and lacks(run, call, None, value, write)]
-            return reads and dispatch(CAUSES, sentence, run, Miss(None, value, write, reads[-1]))
-    raise UnknownForm
+def uninformed(run, miss, writer, reader):
+    return ((writer, reader) == (miss.write.request["dest"], miss.read.response["src"])
+            and reader not in run.reached(miss.write.request, miss.read.response["sent_us"]))
 
 
-def with_value(run, miss, dest=None):
-    """The messages with the value from its write to the response without it."""
-    def has_value(of):
-        return carries(of["body"], miss.key if is_node(of["src"]) else None, miss.value)
-    return list(filter(has_value, run.sent(arrival(miss.write.request), miss.read.response["sent_us"], dest=dest)))
+def restarted(run, miss, node, time):
+    return (node == miss.write.request["dest"] == miss.read.request["dest"]
+            and run.was_killed(node, time, miss.write.response["sent_us"], miss.read.request["sent_us"]))
 
 
-def asked(run, miss, node, other, time, got, cause):
-    start, end = arrival(miss.read.request), miss.read.response["sent_us"]
-    return node == miss.read.request["dest"] and any(
-        dispatch(CAUSES, cause, run, miss._replace(read=call)) for call in run.calls
-        if (call.request["src"], call.request["dest"]) == (node, other) and sent_at(call.request, time)
-        and call.response and start <= call.request["sent_us"] and arrival(call.response) <= end
-        and miss.key in strings(call.request["body"]) and re.search(r"-?\d+", got)[0] in strings(call.response["body"]))
+CAUSES = [
+    ("for that <name>, <text>", lambda run, miss, _, text: chain(run, miss.write, text)),
+    ("no message from <node> reached <node> between the two, directly or through others", uninformed),
+    ("<node> responded to both from its own state, and was killed at <time>", restarted),
+    ("(.+)", lambda run, miss, text: chain(run, miss.read, text)),
+]
 
 
-def older_in_service(run, miss, src, service, time):
-    return run.is_stale(miss.read) and any(
-        of["src"] == src and sent_at(of, time) and arrival(of) <= arrival(miss.read.request)
-        for of in with_value(run, miss, service))
+# Elements of sets.
+
+def miss_of(run, node, value):
+    """The add of an element, and the last read of a node that lacks it."""
+    write = next(call for call in run.operations if writes(call.request["body"], None, value))
+    return Miss(None, value, write, [call for call in run.requests(node, "read") if call.response and lacks(run, call, None, value, write)][-1])
 
 
-def late_in_service(run, miss, src, service, time, delivery):
-    return any(of["src"] == src and sent_at(of, time) and arrival(of) > miss.read.request["sent_us"]
-               and run.is_delivery(of, delivery) for of in with_value(run, miss, service))
+def with_number(run, value, dest=None):
+    return [of for of in run.sent(0, NEVER, dest=dest) if value in strings(of["body"])]
 
 
-def is_loss(run, miss, since, text):
-    """Whether a text says how a node responded without a value that it had since a time."""
-    node, requested = miss.read.request["dest"], arrival(miss.read.request)
-    return since <= requested and dispatch([
-        (", but its response at <time> does not include it", lambda time: sent_at(miss.read.response, time)),
-        ("; <node> was killed at <time> and restarted without it",
-         lambda killed, time: killed == node and run.was_killed(node, time, since, requested)),
-    ], text)
+def dropped_by_node(run, node, own, value, src, field, time, shown, killed, lacking):
+    miss = miss_of(run, node, own or value)
+    if own:
+        had = miss.write.request["dest"] == node and is_ok(miss.write) and sent_at(miss.write.response, time)
+    else:
+        had = any(of["src"] == src and arrived_at(of, time) and value in strings(of["body"].get(field))
+                  for of in with_number(run, value, node))
+
+    reads = [call for call in run.requests(node, "read") if is_ok(call) and call.request["id"] <= miss.read.request["id"]]
+    showing = [call for call in reads if miss.value in strings(call.response["body"])]
+    later = [call for call in reads if not showing or call.request["id"] > showing[-1].request["id"]]
+    return had and (shown is None or sent_at(showing[-1].request, shown)) and any(
+        sent_at(call.request, lacking) and (killed is None or run.was_killed(node, killed, end=call.request["sent_us"]))
+        for call in later)
 
 
-def is_in_field(message, field, value):
-    return field is None or value in strings(message["body"].get(field.split(".")[0]))
+def undelivered(run, src, value, node, field, time, delivery, is_late):
+    found, read = with_number(run, value, node), miss_of(run, node, value).read
+    return all(arrival(of) > read.response["sent_us"] for of in found) and any(
+        of["src"] == src and sent_at(of, time) and value in strings(of["body"].get(field)) and run.is_delivery(of, delivery)
+        for of in (found if is_late else found[-1:]))
 
 
-def ignored(run, miss, src, dest, field, time, loss):
-    return dest == miss.read.request["dest"] and any(
-        of["src"] == src and arrived_at(of, time) and is_in_field(of, field, miss.value) and is_loss(run, miss, arrival(of), loss)
-        for of in with_value(run, miss, dest))
+def sent_elsewhere(run, node, value, others):
+    return not with_number(run, value, node) and names(others) == {of["dest"] for of in with_number(run, value)}
 
 
-def forgotten(run, miss, node, time, loss):
-    return (node == miss.write.request["dest"] == miss.read.request["dest"] and is_ok(miss.write)
-            and (time is None or arrived_at(miss.write.response, time)) and is_loss(run, miss, arrival(miss.write.response), loss))
-
-
-def undelivered(run, miss, src, dest, field, count, time, delivery):
-    found = with_value(run, miss, dest)
-    return (dest == miss.read.request["dest"] and len(found) == int(count or 1)
-            and all(arrival(of) > arrival(miss.read.request) for of in found)
-            and found[-1]["src"] == src and sent_at(found[-1], time) and is_in_field(found[-1], field, miss.value)
-            and run.is_delivery(found[-1], delivery))
-
-
-def alone(run, miss, cause, node):
-    return (not run.sent(arrival(miss.read.request), miss.read.response["sent_us"], src=node)
-            and dispatch(CAUSES, cause, run, miss))
-
-
-def sent_elsewhere(run, miss, node, others):
-    receivers = {of["dest"] for of in with_value(run, miss) if is_node(of["src"])}
-    # Another write to a register can have the same value.
-    is_complete = names(others) == receivers or miss.write.request["body"]["type"] in ("write", "cas")
-    return node == miss.read.request["dest"] and not with_value(run, miss, node) and names(others) <= receivers and is_complete
-
-
-def unreachable(run, miss, node, reason):
+def unreachable(run, writer, value, time, node, last):
+    miss = miss_of(run, node, value)
     end = miss.read.response["sent_us"]
     since = run.reached(miss.write.request, end)
-    sent = [of for of in run.sent(0, end, dest=node) if since.get(of["src"], NEVER) <= of["sent_us"]]
-    return node == miss.read.request["dest"] and node not in since and dispatch([
-        (r"only <text> could have it, and since then no message was sent from there to n\d+",
-         lambda holders: names(holders) == set(since) and not sent),
-        ("<text> sent <int> messages? there since then, but no message had arrived; the last message was <text>",
-         lambda holders, count, last: names(holders) == set(since) and len(sent) == int(count) and is_message(run, sent[-1], last)),
-    ], reason)
+    sent = [of for of in run.sent(0, end, dest=node) if of["src"] in since]
+    return (miss.write.request["dest"] == writer and arrived_at(miss.write.request, time) and node not in since
+            and (last is None or is_message(run, sent[-1], last)))
 
 
 def is_message(run, message, text):
@@ -348,67 +363,13 @@ def is_message(run, message, text):
     return (message["body"]["type"], message["src"]) == (kind, src) and sent_at(message, time) and run.is_delivery(message, delivery)
 
 
-SENT = r"<node> sent (?:it|\d+) to <node>(?: in the field `<text>`)?"
-CAUSES = [
-    ("<node> asked <name> at <time> and got <text>; <text>", asked),
-    (r"<node> had sent it to <name> at <time>, but \2 returned an older value", older_in_service),
-    (r"<node> sent it to (\w+-kv) at <time>, but <text>", late_in_service),
-    (SENT + ", where it arrived at <time><text>", ignored),
-    (r"<node> had acknowledged (?:it|\d+) itself(?: at <time>)?<text>", forgotten),
-    (SENT + " (?:once,|<int> times, the last time) at <time>; <text>(?:; no node sent it there again before that read)?", undelivered),
-    ("<text>; <node> answered without asking another node", alone),
-    (r"no message with (?:key \S+ and )?\d+ was sent to <node> before that read, only to <text>", sent_elsewhere),
-    (r"(?:it|\d+) cannot have reached <node>: <text>", unreachable),
-]
+# Results that occur twice.
 
-
-# Values that occur twice.
-
-def duplicated(run, value, key, src, dest, time, first, second):
-    return any(sent_at(of, time) and list(map(seconds, of["received_us"][:2])) == [first, second] and carries(of["body"], key, value)
-               for of in run.sent(0, NEVER, src, dest))
-
-
-def only_duplicates(run, count, kind, src, dest, time):
-    twice = [of for of in run.internal if len(of["received_us"]) > 1]
-    return (all(fault["fault"] == "duplicate" for fault in run.faults) and len(twice) == int(count)
-            and (twice[0]["body"]["type"], twice[0]["src"], twice[0]["dest"]) == (kind, src, dest) and sent_at(twice[0], time))
-
-
-def delivered_twice(run, kind, src, dest, first, second):
-    return [of for of in run.sent(0, NEVER, src, dest)
-            if of["body"]["type"] == kind and list(map(seconds, of["received_us"][:2])) == [first, second]]
-
-
-def duplicate_before_other_faults(run, *message):
-    def is_first_effect(duplicate):
-        faults = {fault["fault"] for fault in run.faults if fault["from_us"] <= duplicate["received_us"][1]}
-        return faults <= {"duplicate", "partition", "loss"} and not any("dropped" in of for of in run.sent(0, duplicate["sent_us"]))
-
-    return any(map(is_first_effect, delivered_twice(run, *message)))
-
-
-def duplicate_before_failure(run, kind, src, dest, first, second, node):
+def duplicate_before_failure(run, kind, src, node, first, second):
     last_sent = max(of["sent_us"] for of in run.messages if of["src"] == node)
-    return node == dest == run.results["failure"]["node"] and any(
-        of["received_us"][1] >= last_sent for of in delivered_twice(run, kind, src, dest, first, second))
-
-
-def received(run, node, value, key, once, origins):
-    """Checks who sent a node a message of a log before its log first had two offsets for the message."""
-    offsets, end = set(), NEVER
-    for call in run.operations:
-        if call.request["dest"] == node and is_ok(call) and end == NEVER:
-            body = call.response["body"]
-            offsets |= {offset for offset, message in (body.get("msgs") or {}).get(key, []) if str(message) == value}
-            offsets |= {body["offset"]} if writes(call.request["body"], key, value) else set()
-            end = call.response["sent_us"] if len(offsets) > 1 else NEVER
-
-    found = ["its client" if is_client(of["src"]) else f"{of['src']} at {seconds(of['sent_us'])}" for of in run.messages
-             if of["dest"] == node and of["received_us"] and (not once or arrival(of) <= end)
-             and (writes if is_client(of["src"]) else carries)(of["body"], key, value)]
-    claimed = re.split(",? and from ", origins)
-    return all(found.count(origin) >= claimed.count(origin) for origin in claimed) and (not once or len(found) == 1)
+    return node == run.results["failure"]["node"] and any(
+        of["body"]["type"] == kind and len(of["received_us"]) > 1 and of["received_us"][1] >= last_sent
+        and all(map(is_time, of["received_us"], (first, second))) for of in run.sent(0, NEVER, src, node))
 
 
 def assignments(run, node, what):
@@ -422,13 +383,13 @@ def assignments(run, node, what):
 def assigned_after_kill(run, node, what, time, killed):
     calls = assignments(run, node, what)
     return any(run.was_killed(node, killed, arrival(first.response), arrival(again.response))
-               for first in calls if arrived_at(first.response, time) for again in calls)
+               for first in calls if sent_at(first.response, time) for again in calls)
 
 
 def assigned_apart(run, one, what, time, other, other_time):
     return any(other not in run.reached(first.request, arrival(again.response))
-               for first in assignments(run, one, what) if arrived_at(first.response, time)
-               for again in assignments(run, other, what) if arrived_at(again.response, other_time))
+               for first in assignments(run, one, what) if sent_at(first.response, time)
+               for again in assignments(run, other, what) if sent_at(again.response, other_time))
 
 
 def crossed(run, *parts):
@@ -488,8 +449,8 @@ def stale_sum(run, node, key, service, time, got, newest, writer, written, other
     for read, missing in final_reads(run, node):
         last = {str(call.request["body"]["key"]): call for call in reads if arrival(call.response) <= arrival(read.response)}
         stale = list(filter(run.is_stale, last.values()))
-        lag = difference and sum(run.stored(call)[1] - call.response["body"].get("value", 0) for call in stale)
-        if len(stale) > int(others or 0) and (difference is None or lag == missing == int(difference)):
+        lag = sum(run.stored(call)[1] - call.response["body"].get("value", 0) for call in stale)
+        if len(stale) > int(others or 0) and lag == missing == int(difference):
             return True
     return False
 
@@ -501,44 +462,37 @@ def lost_update(run, node, seen, key, service, value, time, lost, writer, writte
     def is_described(write):
         reads = [call for call in calls if call.request["src"] == node and call.request["body"]["type"] == "read"
                  and call.response["id"] < write.response["id"]]
-        last = max(reads, key=lambda call: call.response["id"], default=None)
         replaced, stored = run.stored(write)
-        return (last and str(last.response["body"].get("value", "no value")) == seen and str(stored) == lost != seen
-                and replaced.request["src"] == writer != node and sent_at(replaced.request, written))
+        return (any(str(read.response["body"].get("value", "no value")) == seen for read in reads) and str(stored) == lost != seen
+                and replaced.request["src"] == writer and sent_at(replaced.request, written))
 
     return any(is_described(call) for call in calls if call.request["src"] == node and sent_at(call.request, time)
                and (call.request["body"]["type"], call.request["body"].get("value")) == ("write", int(value)))
 
 
-def erased(run, node, key, service, read_time, time, what, writer, stored_time):
-    value = re.search(r"\d+" if what.startswith("message") else r"\d+(?= of c\d+$|$)", what)[0]
+def erased(run, node, key, service, read_time, time, item, writer, stored_time):
     calls = [call for call in run.calls if call.request["dest"] == service and call.response
              and call.request["body"]["key"] == json.loads(key)]
     own = [call for call in calls if call.request["src"] == node]
-    reads = [call for call in own if call.request["body"]["type"] == "read"]
+    item = json.loads(item)
 
     def is_erasing(write):
-        seen = [read for read in reads if arrival(read.response) <= write.request["sent_us"]]
+        seen = [read for read in own if read.request["body"]["type"] == "read" and sent_at(read.response, read_time)]
         return (write.request["body"]["type"] == "write" and sent_at(write.response, time)
-                and value in strings(run.stored(write)[1]) and any(sent_at(read.response, read_time) for read in seen)
-                and not any(value in strings(read.response["body"].get("value")) for read in seen))
+                and item in (run.stored(write)[1] or []) and item not in write.request["body"]["value"]
+                and any(item not in read.response["body"].get("value", []) for read in seen))
 
     return any(map(is_erasing, own)) and any(
-        call.request["src"] == writer and sent_at(call.response, stored_time) and value in strings(call.request["body"])
-        for call in calls)
+        call.request["src"] == writer and sent_at(call.response, stored_time)
+        and item in call.request["body"].get("to", call.request["body"].get("value", [])) for call in calls)
 
 
-def duplicated_adds(run, count, dest, src, time, excess):
-    def amount(message):
-        return next((total([add]) for add in adds(run) if add.request["dest"] == message["src"]
-                     and add.request["sent_us"] <= message["sent_us"] <= arrival(add.response)
-                     and carries(message["body"], None, str(total([add])))), None)
-
-    twice = [of for of in run.sent(0, NEVER, dest=dest) if len(of["received_us"]) == 2 and amount(of) is not None]
-    # An add of 0 changes nothing, so it need not be counted.
-    changing = list(filter(amount, twice))
-    return (len(changing) <= int(count) <= len(twice) and any(of["src"] == src and sent_at(of, time) for of in twice)
-            and sum(map(amount, twice)) == int(excess) and any(missing == -int(excess) for _, missing in final_reads(run)))
+def duplicated_adds(run, dest, count, src, time, excess):
+    twice = [of for of in run.sent(0, NEVER, dest=dest) if len(of["received_us"]) > 1]
+    during = [add for add in adds(run) if total([add]) and any(
+        of["src"] == add.request["dest"] and arrival(add.request) <= of["sent_us"] <= add.response["sent_us"] for of in twice)]
+    return (len(during) == int(count) and any(of["src"] == src and sent_at(of, time) for of in twice)
+            and total(during) == int(excess) and any(missing == -int(excess) for _, missing in final_reads(run)))
 
 
 def is_own_loss(run, node, read, killed):
@@ -572,90 +526,74 @@ def unreachable_adds(run, count, nodes, start, node, last, amounts):
 # Unresponsive nodes.
 
 def unanswered(run, node, kind, client, time):
-    return [call.request for call in run.operations if node in (None, call.request["dest"]) and call.request["src"] == client
+    return [call for call in run.operations if node in (None, call.request["dest"]) and call.request["src"] == client
             and call.request["body"]["type"] == kind and sent_at(call.request, time)
             and (call.response is None or not call.response["received_us"])]
 
 
 def request_dropped(run, kind, client, time, delivery):
-    return any(run.is_delivery(request, delivery) for request in unanswered(run, None, kind, client, time))
+    return any(run.is_delivery(call.request, delivery) for call in unanswered(run, None, kind, client, time))
 
 
-def waiting(run, node, kind, dest, time, reason, *request):
-    def is_reason(call):
-        if parts := parse("the response was sent at <time>, but <text>", reason):
-            return sent_at(call.response, parts[0]) and run.is_delivery(call.response, parts[1])
-        if parts := parse(r"it arrived at <time>, and \S+ sent no response", reason):
-            return arrived_at(call.request, parts[0]) and call.response is None
-        return run.is_delivery(call.request, reason)
+def stopped(run, node, kind, client, time, activity):
+    def is_silent(root):
+        return not any(of["src"] == node and of["id"] > root.request["id"] for of in run.messages)
 
-    return unanswered(run, node, *request) and any(
-        is_reason(call) for call in run.calls if sent_at(call.request, time)
-        and (call.request["src"], call.request["dest"], call.request["body"]["type"]) == (node, dest, kind)
-        and (call.response is None or not call.response["received_us"]))
+    def is_waiting(root, kind, dest, time, end):
+        last = [call for call in run.calls if call.request["src"] == node][-1]
+        return (is_silent(root) and (last.request["body"]["type"], last.request["dest"]) == (kind, dest)
+                and sent_at(last.request, time) and is_open_end(run, last, end))
 
-
-def idle(run, node, kind, client, time, activity):
-    for request in unanswered(run, node, kind, client, time):
-        internal = run.sent(arrival(request), NEVER, src=node)
-        later = [of for of in run.messages if of["src"] == node and of["sent_us"] > arrival(request)]
-        return dispatch([
-            ("no message after that", lambda: not internal and not later),
-            ("messages only to clients after that", lambda: not internal and later),
-            ("<int> messages? to other nodes after that, the last at <time>",
-             lambda count, last: len(internal) == int(count) and sent_at(internal[-1], last)),
-        ], activity)
-    return False
+    return any(dispatch([
+        (f"{node} sent no message after that", is_silent),
+        ("its last call, <name> to <name> at <time>, got no response: <text>", is_waiting),
+        ("(.+)", lambda root, text: chain(run, root, text)),
+    ], activity, root) for root in unanswered(run, node, kind, client, time))
 
 
-def denied(run, node, operation, code, refused, kind, dest, time, response_kind, delivery):
-    errors = [call.response for call in run.operations if call.response is not None and call.request["dest"] == node
-              and call.request["body"]["type"] == operation and call.response["body"].get("code") == int(code)
-              and sent_at(call.response, refused)]
-    responses = [call.response for call in run.calls if call.response is not None and sent_at(call.request, time)
+def denied(run, node, operation, error, refused, kind, dest, time, end):
+    errors = [call.response for call in run.requests(node, operation) if sent_at(call.response, refused) and result(call.response) == error]
+    responses = [call.response for call in run.calls if is_ok(call) and sent_at(call.request, time)
                  and (call.request["src"], call.request["dest"], call.request["body"]["type"]) == (node, dest, kind)
-                 and call.response["body"]["type"] == response_kind and run.is_delivery(call.response, delivery)]
-    return any(all(arrived > error["sent_us"] for arrived in response["received_us"])
-               for error in errors for response in responses)
+                 and is_open_end(run, call, end)]
+    return any(arrival(response) > error["sent_us"] for error in errors for response in responses)
 
 
 OWN_ADDS = r", from adds that n\d+ itself acknowledged(?:; it was killed at <time>)?"
 REQUEST = r"<name> of (c\d+) at <time>"
 TRANSACTION = r"(c\d+) \(<node>, <time> to <time>\)"
 STALE_READ = r"<node> read key <text> from <name> at <time> and got <text>, although \3 had stored <text>, which <node> sent at <time>"
-TWICE = "possibly the fault `duplicate`: the network delivered <name> from <name> to <name> twice, at <time> and at <time>"
 REASONS = [
-    ("possibly a lost update: <node> read <text> from key <text> of <name>, and wrote <int> at <time> without compare-and-set; "
+    ("a lost update: <node> read <text> from key <text> of <name>, and wrote <int> at <time> without compare-and-set; "
      "this replaced <int>, which <node> sent at <time>", lost_update),
-    ("possibly a lost update: <node> read key <text> of <name> at <time>, and wrote it at <time> without compare-and-set; "
+    ("a lost update: <node> read key <text> of <name> at <time>, and wrote it at <time> without compare-and-set; "
      "this removed <text>, which <node> had stored there at <time>", erased),
-    (f"possibly a stale read: {STALE_READ}", stale_read),
-    (f"{TWICE}, and no other fault had an effect before the wrong result", duplicate_before_other_faults),
-    (f"{TWICE}, just before <node> failed", duplicate_before_failure),
     ("<name> of <node> at <time> misses <text>, which <node> (acknowledged|received) at <time>: <text>", missed_write),
-    ("the network duplicated the message with message <int> of key <name> that <node> sent to <name> at <time>: "
-     "it arrived at <time> and at <time>", duplicated),
-    ("possibly the fault `duplicate`: the network delivered <int> messages? twice, first <name> from <name> to <name> at <time>",
-     only_duplicates),
-    ("<node> received message <int> of key <name> (only once, )?from <text>", received),
+    (rf"(?:possibly a stale read|\w+ misses [^:]+): {STALE_READ}", stale_read),
+    (r"the network delivered <name> from <name> to <node> twice, at <time> and at <time>, just before \3 failed",
+     duplicate_before_failure),
+    (r"<node> (?:acknowledged <int>|received <int> from <name> in the field `<text>`) at <time>(?:; its read at <time> shows it)?"
+     r"(?:; \1 was killed at <time>)?; its next read, at <time>, lacks it", dropped_by_node),
+    (r"<name> sent <int> to <node> in the field `<text>` at <time>; <text>"
+     r"(?:(, after the read)|; no later message to \3 has this number(?:, but [\d,]+ others? arrived)?)", undelivered),
+    ("no message to <node> has the number <int>, only messages to <text>", sent_elsewhere),
+    ("after <node> received <int> at <time>, no message from there reached <node> before its read(?:; the last was <text>)?",
+     unreachable),
     ("<node> assigned <text> at <time>, was killed at <time>, and assigned it again after its restart", assigned_after_kill),
-    (r"<node> assigned <text> at <time>, and <node> assigned \2 at <time>: no message from \1 had reached \4 in between, "
-     "directly or through others", assigned_apart),
-    (f"{TRANSACTION} and {TRANSACTION} overlapped and were both acknowledged, though each had read before the other wrote", crossed),
-    (STALE_READ + "(?:; it also got old values of <int> other keys?)?(?:; the difference, <int>, is the missing amount)?", stale_sum),
-    ("the network duplicated <int> messages? with an add to <name>, first one that <node> sent at <time>; their sum, <int>, "
+    (r"<node> assigned <text> at <time>, and <node> assigned it at <time>, each from its own state: no message from \1 had "
+     r"reached \4 in between", assigned_apart),
+    (f"{TRANSACTION} and {TRANSACTION} overlapped and were both acknowledged, though neither read what the other wrote", crossed),
+    (STALE_READ + "(?:; it also got old values of <int> other keys?)?; the difference, <int>, is the missing amount", stale_sum),
+    ("the network duplicated a message to <name> during <int> adds?, first one that <node> sent at <time>; their sum, <int>, "
      "is the excess", duplicated_adds),
     ("no message of another node reached <node>, so <int> is missing" + OWN_ADDS, lost_own_adds),
-    ("<int> adds? that <text> acknowledged from <time> on cannot have reached <node>: no message that could include them "
-     "arrived there before the read(?:; the last message sent was <text>)?; (their sum.+)", unreachable_adds),
+    ("<int> adds? that <text> acknowledged from <time> on cannot have reached <node> in a message"
+     "(?:; the last was <text>)?; (their sum.+)", unreachable_adds),
     (f"the first request without a response is {REQUEST}; <text>", request_dropped),
-    (rf"<node> sent <name> to <name> at <time> and got no response: <text>; the first request that \1 did not answer is {REQUEST}",
-     waiting),
-    (f"<node> received {REQUEST}, its first request without a response, and sent <text>", idle),
-    ("<node> responded to <name> with the definite error <int> at <time>, while its <name> to <name> at <time> with a value of "
-     r"that operation had no response; \6 responded <name>, and <text>\. Without a response, the result is indeterminate: "
-     "use code 0", denied),
-    ("(.+)", missed_element),
+    (f"<node> received {REQUEST}, its first request without a response(?: in time)?; <text>", stopped),
+    (rf"<node> received {REQUEST}; <text>; \3 got <text>", own_calls),
+    (r"<node> responded to <name> with the definite (error \d+) at <time>, while its <name> to <name> at <time> had no response: "
+     r"<text>\. Such a result is indeterminate: use code 0", denied),
 ]
 
 

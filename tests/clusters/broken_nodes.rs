@@ -91,7 +91,7 @@ fn a_node_that_stops_responding_is_invalid() {
             "n1 stopped responding: it answered none of ",
             " since 10.",
             "why: n1 received ",
-            "and sent no message after that",
+            "; n1 sent no message after that",
         ],
     );
 }

@@ -224,15 +224,10 @@ fn all_kinds_of_operations_succeed_and_all_messages_are_polled() {
 #[test]
 fn every_flaw_is_found_and_described() {
     for (flaw, name, sentence, why) in [
-        (
-            Flaw::LosesWrites,
-            "lost-write",
-            "but no poll returned it, although",
-            "n0 had acknowledged it itself",
-        ),
+        (Flaw::LosesWrites, "lost-write", "but no poll returned it, although", "which n0 acknowledged at "),
         (Flaw::ReusesOffsets, "inconsistent-offsets", "two messages are at offset", ""),
-        (Flaw::StoresTwice, "duplicate", "was sent once, but is at offset", "n0 received message "),
-        (Flaw::SkipsInPoll, "int-poll-skip", "one poll (c", "n0 had acknowledged it itself"),
+        (Flaw::StoresTwice, "duplicate", "was sent once, but is at offset", ""),
+        (Flaw::SkipsInPoll, "int-poll-skip", "one poll (c", "which n0 acknowledged at "),
         (Flaw::ReversesPolls, "int-nonmonotonic-poll", "which is not a later message", ""),
         (Flaw::RepeatsOffsets, "nonmonotonic-poll", "which is not a later message", ""),
         (Flaw::InventsMessages, "phantom", "but no client sent it", ""),
@@ -240,12 +235,12 @@ fn every_flaw_is_found_and_described() {
             Flaw::HidesTheNewest,
             "unseen",
             "but no poll returned it by the end of the test",
-            "n0 had acknowledged it itself",
+            "which n0 acknowledged at ",
         ),
         (Flaw::RefusesButStores, "G1a", "but its send had failed", ""),
         (Flaw::InsertsBefore, "nonmonotonic-send", "but its earlier message", ""),
         (Flaw::InventsCommits, "commit-from-nowhere", "but the log ends at", ""),
-        (Flaw::SkipsBetweenPolls, "poll-skip", "it skipped", "n0 had acknowledged it itself"),
+        (Flaw::SkipsBetweenPolls, "poll-skip", "it skipped", "which n0 acknowledged at "),
     ] {
         let (results, _) = test(settings(1), flaw);
         let explanation = results.explain().join("\n");

@@ -1,5 +1,6 @@
 //! Explanations of wrong results: which messages were dropped, ignored or never sent.
 
+mod chains;
 mod independent;
 mod lookalikes;
 
@@ -89,14 +90,20 @@ fn assert_why(results: &Results, words: &[&str]) {
     }
 }
 
+#[track_caller]
+fn assert_no_why(results: &Results, word: &str) {
+    assert_eq!(results.verdict, Verdict::Invalid, "{:?}", results.explain());
+    assert!(!sentences(results).contains(word), "{}", sentences(results));
+}
+
 #[test]
 fn a_message_that_a_partition_dropped_is_named() {
     let results = test(&Broadcast, &[PARTITION], |_| SendOnce::ALL);
     assert_why(
         &results,
         &[
-            " once, at ",
-            "partition n0,n1|n2 (3.000 s to 5.000 s) dropped it; no node sent it there again",
+            "partition n0,n1|n2 (3.000 s to 5.000 s) dropped it; no later message to n",
+            " has this number, but ",
             " in the field `message` ",
         ],
     );
@@ -105,20 +112,20 @@ fn a_message_that_a_partition_dropped_is_named() {
 #[test]
 fn a_message_that_loss_dropped_is_named() {
     let results = test(&Broadcast, &["loss 0.5 at 2s for 4s"], |_| SendOnce::ALL);
-    assert_why(&results, &[" once, at ", "; loss ", " dropped it"]);
+    assert_why(&results, &["; loss ", " dropped it"]);
 }
 
 #[test]
 fn a_node_that_was_not_sent_the_value_is_named() {
     let results = test(&Broadcast, &[], |_| SendOnce { sends_to: |peer| peer == "n1", ..SendOnce::ALL });
-    assert_why(&results, &["no message with ", " was sent to n2 before that read, only to n1"]);
+    assert_why(&results, &["no message to n2 has the number ", ", only messages to n1"]);
 }
 
 #[test]
 fn a_node_that_ignores_a_received_value_is_named() {
     let drops = |place| if place == 1 { |value| value % 10 == 7 } else { |_| false };
     let results = test(&Broadcast, &[], |place| SendOnce { drops: drops(place), ..SendOnce::ALL });
-    assert_why(&results, &[" to n1 in the field `message`, where it arrived at ", " does not include it"]);
+    assert_why(&results, &["n1 received ", " in the field `message` at ", "; its next read, at "]);
 }
 
 #[test]
@@ -131,7 +138,7 @@ fn a_number_of_values_is_not_a_value() {
 #[test]
 fn a_value_lost_in_a_kill_is_explained() {
     let results = test(&Broadcast, &["kill n1 at 4s for 1s"], |_| SendOnce::ALL);
-    assert_why(&results, &["n1 was killed at 4.000 s and restarted without it"]);
+    assert_why(&results, &[" shows it; n1 was killed at 4.000 s; its next read, at "]);
 }
 
 #[test]
@@ -482,9 +489,12 @@ fn settings(faults: &[&str]) -> Settings {
 fn world_with<H: Handler>(
     workload: &'static dyn Workload,
     settings: Settings,
-    mut node: impl FnMut(usize) -> H,
+    node: impl FnMut(usize) -> H,
 ) -> World {
-    let mut world = World::new(workload, settings).unwrap();
+    run(World::new(workload, settings).unwrap(), node)
+}
+
+fn run<H: Handler>(mut world: World, mut node: impl FnMut(usize) -> H) -> World {
     simulation::run(&mut world, |place, seed| {
         Box::new(Node::new(node(place), Config { seed, ..Config::default() }))
     });
@@ -507,31 +517,15 @@ fn duplicate_values_in_a_read_are_valid_and_noted() {
     assert!(explanation.contains(" has 2 copies of value "), "{explanation}");
 }
 
+/// With quorums, a dropped message is normal.
 #[test]
-fn the_dropped_message_of_a_stale_read_is_named() {
-    let results = test(&LinKv, &[PARTITION], Copies::<Registers>::new);
-    assert_why(
-        &results,
-        &[
-            " misses the ",
-            " acknowledged at ",
-            " sent it to n2 in the field `value` once",
-            "partition n0,n1|n2 (3.000 s to 5.000 s) dropped it; no node sent it there again",
-        ],
-    );
-}
-
-#[test]
-fn a_stale_read_with_encoded_messages_is_explained() {
-    let node = |place| Copies::<Registers> { is_encoded: true, ..Copies::new(place) };
-    let results = test(&LinKv, &[PARTITION], node);
-    let cannot = [
-        "it cannot have reached n2: ",
-        " no message had arrived; the last message was copy from n",
-        "dropped it; n2",
-    ];
-    assert_why(&results, &cannot);
-    assert_why(&results, &[" answered without asking another node"]);
+fn a_stale_read_in_a_partition_is_not_blamed_on_a_dropped_message() {
+    for is_encoded in [false, true] {
+        let results =
+            test(&LinKv, &[PARTITION], |place| Copies::<Registers> { is_encoded, ..Copies::new(place) });
+        assert_why(&results, &[" misses the ", " acknowledged at ", ": no message from n"]);
+        assert_no_why(&results, "dropped");
+    }
 }
 
 /// Encoded messages do not show whether a value was sent.
@@ -540,10 +534,8 @@ fn encoded_messages_are_no_evidence() {
     let node =
         |place| Copies::<Registers> { is_encoded: true, sends_to: |peer| peer != "n2", ..Copies::new(place) };
     let results = test(&LinKv, &["slow n0->n1 500ms at 0s"], node);
-    assert_eq!(results.verdict, Verdict::Invalid);
-    for why in &results.why {
-        assert!(why.sentence.contains("cannot have reached") || why.sentence.contains("itself"), "{why:?}");
-    }
+    assert_why(&results, &[": no message from n"]);
+    assert_no_why(&results, "in the field");
 }
 
 #[test]
@@ -557,30 +549,22 @@ fn a_stale_read_of_a_service_is_explained() {
     let results = Results::of(&world);
     assert_why(
         &results,
-        &[" asked seq-kv at ", " and got ", " had sent it to seq-kv at ", "seq-kv returned an older value"],
+        &["read misses the ", " from seq-kv at ", " and got the old ", "although seq-kv had stored "],
     );
 }
 
 #[test]
 fn lost_messages_and_duplicate_offsets_of_a_log_are_explained() {
     let results = Results::of(&lost_message());
-    assert_why(
-        &results,
-        &["misses message ", " sent it to n", "partition n0|n1,n2 (3.000 s to 5.000 s) dropped it"],
-    );
+    assert_why(&results, &["misses message ", ": no message from n"]);
+    assert_no_why(&results, "dropped");
     assert_why(&results, &[" assigned offset ", "no message from n"]);
-    assert_why(
-        &results,
-        &["n0 had acknowledged it itself; n0 was killed at 4.000 s and restarted without it"],
-    );
+    assert_why(&results, &["n0 responded to both from its own state, and was killed at 4.000 s"]);
     let results = test(&Kafka, &["kill n0 at 4s for 500ms"], |place| Copies::<Logs> {
         sends_to: |_| false,
         ..Copies::new(place)
     });
-    assert_why(
-        &results,
-        &["n0 had acknowledged it itself; n0 was killed at 4.000 s and restarted without it"],
-    );
+    assert_why(&results, &["n0 responded to both from its own state, and was killed at 4.000 s"]);
 }
 
 #[test]
@@ -616,23 +600,23 @@ fn an_old_sum_from_a_service_is_named() {
 #[test]
 fn duplicated_adds_are_named() {
     let results = test(&GCounter, &["duplicate 0.5 at 2s for 4s"], Copies::<i64>::new);
-    assert_why(&results, &["the network duplicated ", " messages with an add to n", "is the excess"]);
+    assert_why(&results, &["the network duplicated a message to n", " adds, first one ", "is the excess"]);
 }
 
 #[test]
 fn a_duplicated_request_to_another_node_is_named() {
     let results = test(&Kafka, &["duplicate 1 n1->n0 at 0s for 4s"], |_| Forwarding::default());
-    assert_why(&results, &["the network duplicated the message with message ", " that n1 sent to n0 at "]);
+    assert_why(
+        &results,
+        &["n1 received send of c", "; n1 sent forward to n0, which arrived twice, and got forward_ok; "],
+    );
 }
 
 #[test]
-fn duplicates_are_a_possible_cause_only_without_other_faults() {
+fn duplicates_are_named_only_if_their_adds_are_the_excess() {
     let duplicate = "duplicate 0.5 at 2s for 4s";
     let node = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
-    assert_why(
-        &test(&GCounter, &[duplicate], node),
-        &["possibly the fault `duplicate`: the network delivered "],
-    );
+    assert_why(&test(&GCounter, &[duplicate], node), &["is the excess"]);
     assert_eq!(sentences(&test(&GCounter, &[duplicate, PARTITION], node)), "");
 }
 
@@ -675,9 +659,10 @@ fn an_add_that_a_service_lost_has_no_cause_between_nodes() {
 }
 
 #[test]
-fn the_dropped_message_of_a_stale_transaction_is_named() {
+fn a_stale_transaction_in_a_partition_is_not_blamed_on_a_dropped_message() {
     let results = test(&RwRegister, &[PARTITION], Copies::<Registers>::new);
-    assert_why(&results, &["txn of n", " misses w ", "(3.000 s to 5.000 s) dropped it"]);
+    assert_why(&results, &["txn of n", " misses w ", ": no message from n"]);
+    assert_no_why(&results, "dropped");
 }
 
 #[test]
@@ -694,9 +679,9 @@ fn the_call_for_which_an_unresponsive_node_waits_is_named() {
     assert_why(
         &results,
         &[
-            "n1 sent sync to n2 at 3.",
-            " and got no response: partition n1|n2 (3.000 s to 5.000 s) dropped it",
-            "the first request that n1 did not answer is echo of c",
+            "n1 received echo of c",
+            "; its last call, sync to n2 at 3.",
+            ", got no response: partition n1|n2 (3.000 s to 5.000 s) dropped it",
         ],
     );
 }

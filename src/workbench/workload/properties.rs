@@ -13,8 +13,6 @@ pub struct Properties {
     pub(crate) initial: Option<Initial>,
     /// Whether the checker copies the results of operations, which then take more memory.
     pub(crate) copies_results: bool,
-    /// Whether each key is a string, so that a number in a message is never a key.
-    pub(crate) has_string_keys: bool,
 }
 
 /// Whether a checker needs the order of the operations in real time.

@@ -13,12 +13,6 @@ use messenger::{HandlerFn, OrCode as _, handler_fn};
 use super::*;
 use crate::isolation::broken_nodes::write_skew;
 
-#[track_caller]
-fn assert_no_why(results: &Results, word: &str) {
-    assert_eq!(results.verdict, Verdict::Invalid, "{:?}", results.explain());
-    assert!(!sentences(results).contains(word), "{}", sentences(results));
-}
-
 fn test_one_node<H: Handler>(
     workload: &'static dyn Workload,
     faults: &[&str],
@@ -181,7 +175,7 @@ fn a_definite_error_for_an_add_that_timed_out() {
     // With one client, each compare-and-set belongs to a known add.
     let one_client = Settings { nodes: 1, workers: 1, ..settings(&["service 0.3 at 1s for 8s"]) };
     let results = Results::of(&world_with(&GCounter, one_client, |_| after_a_timeout()));
-    assert_why(&results, &["responded to add with the definite error 11", "lin-kv responded cas_ok"]);
+    assert_why(&results, &["responded to add with the definite error 11", "lin-kv sent cas_ok"]);
 
     let after_a_success = || {
         stored_sum(|delta, result| {
@@ -215,7 +209,7 @@ fn a_definite_error_for_a_write_that_timed_out() {
         || stored_set(|_, result| result.map(drop).or_code(ErrorCode::TEMPORARILY_UNAVAILABLE));
     for fault in ["service 0.1 at 1s for 3s", "service 0.1 2s at 1s for 3s"] {
         let results = test_one_node(&GSet, &[fault], after_a_timeout);
-        assert_why(&results, &["with the definite error 11", "to lin-kv at ", "lin-kv responded cas_ok"]);
+        assert_why(&results, &["with the definite error 11", "to lin-kv at ", "lin-kv sent cas_ok"]);
     }
 
     let after_a_success = || {
@@ -286,10 +280,7 @@ fn ignoring(place: usize) -> SendOnce {
 
 #[test]
 fn a_dropped_message_is_not_the_cause_if_a_retry_arrived() {
-    assert_why(
-        &test(&Broadcast, &[PARTITION], |_| SendOnce::ALL),
-        &["dropped it; no node sent it there again"],
-    );
+    assert_why(&test(&Broadcast, &[PARTITION], |_| SendOnce::ALL), &["dropped it; no later message to "]);
 
     // Each node repeats all its values, and n2 ignores those of the time of the partition.
     let repeating = |place| {
@@ -314,19 +305,19 @@ fn a_dropped_message_is_not_the_cause_if_a_retry_arrived() {
         })
     };
     let results = test(&GSet, &[PARTITION], repeating);
-    assert_why(&results, &["where it arrived at "]);
-    assert_no_why(&results, "no node sent it there again");
+    assert_why(&results, &["n2 received "]);
+    assert_no_why(&results, "no later message");
 }
 
 #[test]
 fn a_value_that_was_never_sent_differs_from_one_that_was_ignored() {
     let never_sent = test(&Broadcast, &[], |_| SendOnce { sends_to: |peer| peer != "n2", ..SendOnce::ALL });
-    assert_why(&never_sent, &["no message with "]);
-    assert_no_why(&never_sent, "where it arrived");
+    assert_why(&never_sent, &["no message to "]);
+    assert_no_why(&never_sent, "n2 received ");
 
     let ignored = test(&Broadcast, &[], ignoring);
-    assert_why(&ignored, &["where it arrived"]);
-    assert_no_why(&ignored, "no message with ");
+    assert_why(&ignored, &["n2 received "]);
+    assert_no_why(&ignored, "no message to ");
 }
 
 /// Go writes the unused fields of a struct as 0, so each heartbeat looks like a write of 0 to key 0.
@@ -360,7 +351,7 @@ fn a_heartbeat_with_constant_fields_does_not_carry_a_value() {
 #[test]
 fn a_kill_is_not_the_cause_if_the_value_was_missing_before_it_or_present_after_it() {
     let kill = ["kill n2 at 4s for 1ms"];
-    assert_why(&test(&Broadcast, &kill, |_| SendOnce::ALL), &["restarted without it"]);
+    assert_why(&test(&Broadcast, &kill, |_| SendOnce::ALL), &["was killed"]);
 
     // The nodes keep their values in a kill. `shows` selects the values of n2's response by their age.
     let durable = |shows: fn(i64, usize) -> bool| {
@@ -383,8 +374,8 @@ fn a_kill_is_not_the_cause_if_the_value_was_missing_before_it_or_present_after_i
             })
         }
     };
-    assert_no_why(&test(&GSet, &kill, durable(|value, _| value % 2 == 1)), "restarted without it");
-    assert_no_why(&test(&GSet, &kill, durable(|_, age| age < 150)), "restarted without it");
+    assert_no_why(&test(&GSet, &kill, durable(|value, _| value % 2 == 1)), "was killed");
+    assert_no_why(&test(&GSet, &kill, durable(|_, age| age < 150)), "was killed");
 }
 
 #[test]
@@ -460,21 +451,21 @@ fn adds_that_cannot_have_arrived_differ_from_ignored_adds() {
 #[test]
 fn a_duplicated_request_differs_from_a_node_that_appends_twice() {
     let duplicated = test(&Kafka, &["duplicate 1 n1->n0 at 0s for 4s"], |_| Forwarding::default());
-    assert_why(&duplicated, &["the network duplicated the message"]);
+    assert_why(&duplicated, &["which arrived twice"]);
 
     // Only responses are duplicated.
     let twice = test(&Kafka, &["duplicate 1 n0->n1 at 0s for 4s"], |_| Forwarding {
         copies: 1,
         ..Forwarding::default()
     });
-    assert_no_why(&twice, "the network duplicated the message");
+    assert_no_why(&twice, "twice");
 }
 
 #[test]
 fn duplicates_after_the_wrong_result_are_no_possible_cause() {
     let encoded = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
     let late = ["duplicate 0.5 at 8s for 1s"];
-    assert_why(&test(&GCounter, &late, encoded), &["possibly the fault `duplicate`"]);
+    assert_why(&test(&GCounter, &late, encoded), &["the network duplicated"]);
 
     // The fourth id of each node repeats its third.
     let early_bug = telling_ids(|place, count| 1000 * place + if count == 4 { 3 } else { count });

@@ -194,12 +194,12 @@ fn a_write_without_compare_and_set_is_named() {
     let handle = COUNTER.replace("STORE", r#"{"type": "write", "value": new}"#);
     let Some(project) = Project::new("lost-update", &handle) else { return };
     let output = project.test_node("-w g-counter --node-count 2 --rate 20 --time-limit 3", 1);
-    assert_in_order(&output, &["why: possibly a lost update: ", "without compare-and-set"]);
+    assert_in_order(&output, &["why: a lost update: ", "without compare-and-set"]);
     project.assert_true_reasons();
 }
 
 #[test]
-fn a_duplicate_is_named_if_no_other_fault_had_an_effect() {
+fn a_duplicate_of_another_operation_is_no_cause() {
     let handle = r#"
 total = [0]
 def handle(message, body):
@@ -210,12 +210,11 @@ def handle(message, body):
 "#;
     let Some(project) = Project::new("duplicate", handle) else { return };
     let flags = "-w counter --node-count 2 --rate 20 --time-limit 3 --fault duplicate,1,n0->n1,at,0s,for,2s";
-    let output = project.test_node(&format!("{flags} --fault pause,n0,at,2.5s,for,0.1s"), 1);
-    assert_in_order(&output, &["why: possibly the fault `duplicate`", "from n0 to n1 twice"]);
-    project.assert_true_reasons();
-
-    let output = project.test_node(&format!("{flags} --fault pause,n0,at,0s,for,0.1s"), 1);
-    assert!(!output.contains("why: "), "{output}");
+    for pause in ["pause,n0,at,2.5s,for,0.1s", "pause,n0,at,0s,for,0.1s"] {
+        let output = project.test_node(&format!("{flags} --fault {pause}"), 1);
+        assert!(!output.contains("the fault `duplicate`"), "{output}");
+        project.assert_true_reasons();
+    }
 }
 
 #[test]

@@ -1,55 +1,37 @@
-//! Explains a write that failed and took effect: its node sent a definite error while a call with the value had no response.
+//! Explains a write that failed and took effect: its node sent a definite error while one of its calls had no response.
 
-use super::carried::has_value;
-use super::evidence::{Evidence, field, has_arrived, header};
+use super::calls::{Call, is_error, result};
+use super::chain::{Chain, describe_open};
+use super::evidence::Evidence;
 use super::reason::Why;
+use super::unique::Unique;
 use crate::workbench::checker::Completion;
 use crate::workbench::checker::question::Mark;
-use crate::workbench::environment::journal::{Address, Entry};
-use crate::workbench::history::{ErrorKind, Invocation};
+use crate::workbench::history::ErrorKind;
 
-/// Maximum failed adds for the explanation of a sum. Each one can take a pass over the history.
+/// Maximum failed adds for the explanation of a sum. Each one can take a pass over the journal.
 const FAILED_MAX: usize = 200;
 
-/// The operation `read` has seen the write, which `mark` shows in a message.
-pub(super) fn why(evidence: Evidence<'_>, write: usize, mark: &Mark, read: usize) -> Option<Why> {
-    let stores_value = |request: &Entry| {
-        let is_in_body = || {
-            mark.field(&request.body, evidence.number_pair()).is_some_and(|path| !path.starts_with("from"))
-        };
-        // A later compare-and-set of a collection has the value on both sides.
-        let is_new = || field(request, "from").is_none_or(|from| !has_value(&from.to_string(), &mark.value));
-        header(request).kind != "read"
-            && (is_in_body() || (mark.is_stored_by(request, evidence.number_pair()) && is_new()))
-    };
-    refused_too_early(evidence, write, read, stores_value)
+/// The operation `read` has seen the value `mark` of the write.
+pub(super) fn why(evidence: &Evidence<'_>, write: usize, mark: &Mark, read: usize) -> Option<Why> {
+    let number = Unique::new(evidence, mark, evidence.request(write)?.0.request);
+    refused_too_early(evidence, write, number, read)
 }
 
-/// Explains a sum that is too high by `excess`, if the adds that failed and took effect have exactly this amount.
-pub(super) fn in_sum(evidence: Evidence<'_>, read: usize, excess: i64) -> Option<Why> {
-    let history = evidence.world.history();
-    let earlier =
-        history.iter().enumerate().take(read).filter(|(_, add)| add.outcome.completion() == Completion::Fail);
+/// Explains a sum that is too high by `excess`, if the adds that failed too early have exactly this amount.
+pub(super) fn in_sum(evidence: &Evidence<'_>, read: usize, excess: i64) -> Option<Why> {
+    let earlier = evidence.world.history().iter().enumerate().take(read);
+    let failed = earlier.filter(|(_, add)| add.outcome.completion() == Completion::Fail);
     let failed: Vec<_> =
-        earlier.filter_map(|(index, add)| Some((index, add, add.operation.value.as_int()?))).collect();
+        failed.filter_map(|(index, add)| Some((index, add.operation.value.as_int()?))).collect();
     if failed.len() > FAILED_MAX {
         return None;
     }
 
     let mut first = None;
     let mut sum = 0_i64;
-    for (index, add, delta) in failed {
-        // A request can belong to any add of the node that has this amount and is in progress.
-        let is_candidate = |other: &&Invocation, at| {
-            (other.node, &other.operation) == (add.node, &add.operation)
-                && (other.interval.invoked..=other.interval.completed).contains(&at)
-        };
-        let adds_delta = |request: &Entry| {
-            let [from, to] = ["from", "to"].map(|name| field(request, name)?.as_i64());
-            to.zip(from).is_some_and(|(to, from)| delta != 0 && to.checked_sub(from) == Some(delta))
-                && history.iter().filter(|other| is_candidate(other, request.sent)).count() == 1
-        };
-        if let Some(why) = refused_too_early(evidence, index, read, adds_delta) {
+    for (index, delta) in failed.into_iter().filter(|&(_, delta)| delta != 0) {
+        if let Some(why) = refused_too_early(evidence, index, None, read) {
             first.get_or_insert(why);
             sum = sum.checked_add(delta)?;
         }
@@ -57,53 +39,44 @@ pub(super) fn in_sum(evidence: Evidence<'_>, read: usize, excess: i64) -> Option
     first.filter(|_| sum == excess)
 }
 
-/// Explains a write with a definite error, if a request for which `stores_value` is true succeeded without the node's knowledge.
+/// Explains a write with a definite error, if one of its calls succeeded and the response had not arrived.
+///
+/// A call also belongs to the write if it has the write's unique `number`.
 fn refused_too_early(
-    evidence: Evidence<'_>,
+    evidence: &Evidence<'_>,
     write: usize,
+    number: Option<Unique<'_>>,
     read: usize,
-    stores_value: impl Fn(&Entry) -> bool,
 ) -> Option<Why> {
-    let invocation = evidence.operation(write)?;
-    let Some(ErrorKind::Code(code)) = invocation.error else { return None };
-    let (arrived, refused) = (evidence.first_request(invocation)?.arrived, evidence.responded(invocation));
+    let Some(ErrorKind::Code(_)) = evidence.operation(write)?.error else { return None };
+    let (request, arrived) = evidence.request(write)?;
+    let refusal = request.response?;
 
-    // A service responds when the request arrives, so the rest of the journal is needed only for a call to a node.
-    let node = Address::Node(invocation.node);
-    let requests =
-        evidence.between_servers(arrived, refused).filter(|entry| entry.src == node && stores_value(entry));
-    let responded_by = |request: &Entry| match request.dest {
-        Address::Service(_) => request.received.iter().copied().max().unwrap_or(refused),
-        _ => evidence.world.now(),
+    let chain = Chain::of(evidence, request);
+    let is_own = |call: &Call<'_>| {
+        chain.links.iter().any(|link| link.call.request.id == call.request.id)
+            || number.is_some_and(|number| number.field(&call.request.body).is_some())
     };
-    let calls = evidence.calls(node, arrived, requests.map(responded_by).max()?.max(refused));
-    let successes: Vec<_> = calls
-        .iter()
-        .filter(|call| call.request.sent <= refused && stores_value(call.request))
-        .filter_map(|call| {
-            Some((call.request, call.response.filter(|response| header(response).kind.ends_with("_ok"))?))
-        })
-        .collect();
-    // A node that knew of a success has another bug.
-    if successes.iter().any(|(_, response)| has_arrived(response, refused)) {
+    // A read has no effect.
+    let is_success = |call: &Call<'_>| call.kind != "read" && call.response.is_some_and(|it| !is_error(it));
+    let calls = evidence.calls(arrived, refusal.sent).iter().filter(|call| call.request.src == refusal.src);
+    let successes: Vec<_> = calls.filter(|call| is_success(call) && is_own(call)).collect();
+    // A node that got the response to a success has another bug.
+    if successes.iter().any(|call| call.response_by(refusal.sent).is_some()) {
         return None;
     }
-    let (request, response) = successes.into_iter().min_by_key(|(request, _)| request.sent)?;
+    let call = successes.first()?;
 
+    let [refused, sent] = evidence.times([refusal.sent, call.request.sent]);
     let sentence = format!(
-        "{} responded to {} with the definite error {} at {}, while its {} to {} at {} with a value of that \
-         operation had no response; {} responded {}, and {}. Without a response, the result \
-         is indeterminate: use code 0",
-        request.src,
-        invocation.operation.f,
-        code.0,
-        evidence.time(refused),
-        header(request).kind,
-        request.dest,
-        evidence.time(request.sent),
-        request.dest,
-        header(response).kind,
-        evidence.describe_delivery(response),
+        "{} responded to {} with the definite {} at {refused}, while its {} to {} at {sent} had no response: {}. Such a \
+         result is indeterminate: use code 0",
+        refusal.src,
+        request.kind,
+        result(refusal),
+        call.kind,
+        call.request.dest,
+        describe_open(evidence, call),
     );
-    Some(Why::new(sentence, &[request, response], &[write, read]))
+    Some(Why::new(sentence, &[call.request, call.response?], &[write, read]))
 }

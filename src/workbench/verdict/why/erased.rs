@@ -1,46 +1,38 @@
-//! Finds a lost update of a collection in a key-value service: a node wrote the collection without an element that it had
-//! not read.
+//! Finds a lost update of a collection in a key-value service: a write removed an item that its node had not read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::evidence::{Evidence, field, has_arrived, header};
+use super::calls::has_arrived;
+use super::evidence::Evidence;
 use super::reason::Why;
-use super::stale::stored_value;
-use crate::time::Instant;
-use crate::workbench::checker::question::{Mark, Missed};
-use crate::workbench::environment::journal::{Address, Entry};
+use super::service::{Effect, Exchange};
+use super::unique::has_number;
+use crate::json::text::beginning;
+use crate::workbench::checker::question::Missed;
+use crate::workbench::environment::journal::Address;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 
 /// Maximum appends that are examined.
 const APPENDS_MAX: usize = 16;
 
-/// Maximum changes of a key from the store of an element to its loss. A concurrent write is among the first.
+/// Maximum changes that are replayed, of an operation and after one of them. A concurrent write is among the first.
 const CHANGES_MAX: usize = 32;
 
-/// A request to a service, and the response.
-struct Exchange<'a> {
-    request: &'a Entry,
-    response: &'a Entry,
-    key: Value,
-    is_read: bool,
-    /// Whether the request is a `write` or a `cas` that succeeded.
-    is_change: bool,
-}
+/// Maximum characters of an item in a sentence.
+const ITEM_MAX: usize = 40;
 
-/// Explains why an operation did not see an element.
-pub(super) fn why(evidence: Evidence<'_>, missed: &Missed) -> Option<Why> {
-    let Missed { write, name, mark, read, .. } = missed;
-    let until = evidence.operation(*read).filter(|_| missed.is_unique)?.interval.invoked;
-    let mut why = find(evidence, &exchanges(evidence, until), *write, mark, name)?;
-    why.operations.push(*read);
+/// Explains why an operation did not see a written value.
+pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
+    let mut why = find(evidence, missed.write, &missed.mark.value).filter(|_| missed.is_unique)?;
+    why.operations.push(missed.read);
     Some(why)
 }
 
 /// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.
-pub(super) fn of_transaction(evidence: Evidence<'_>, wrong: usize) -> Option<Why> {
+pub(super) fn of_transaction(evidence: &Evidence<'_>, wrong: usize) -> Option<Why> {
     let key_of = |micro_op: &Data| micro_op.item(1)?.as_int();
     let wrong = evidence.operation(wrong).filter(|invocation| invocation.operation.f == "txn")?;
     let keys: BTreeSet<_> = wrong.operation.value.items().filter_map(|micro_op| key_of(&micro_op)).collect();
@@ -59,110 +51,97 @@ pub(super) fn of_transaction(evidence: Evidence<'_>, wrong: usize) -> Option<Why
         }
     }
     appends.retain(|(_, key, element)| last_reads.get(key).is_none_or(|read| !read.contains(element)));
-    if appends.is_empty() {
-        return None;
-    }
-
-    let exchanges = exchanges(evidence, Instant::END);
-    appends.into_iter().take(APPENDS_MAX).find_map(|(index, key, value)| {
-        find(evidence, &exchanges, index, &Mark::of(&key, &value), &format!("append {key} {value}"))
-    })
+    appends
+        .into_iter()
+        .take(APPENDS_MAX)
+        .find_map(|(index, _, value)| find(evidence, index, &value.to_string()))
 }
 
-/// Finds the request that removed the element of the operation `index`. `name` is the element's text for the report.
-fn find(
-    evidence: Evidence<'_>,
-    exchanges: &[Exchange<'_>],
-    index: usize,
-    mark: &Mark,
-    name: &str,
-) -> Option<Why> {
+/// Finds the loss of an item that a service stored during the operation `index`.
+///
+/// The replay alone shows the loss. The written `value` only selects among the lost items.
+fn find(evidence: &Evidence<'_>, index: usize, value: &str) -> Option<Why> {
     let interval = evidence.operation(index)?.interval;
-    let position = exchanges.iter().position(|Exchange { request, is_change, .. }| {
-        *is_change
-            && (interval.invoked..=interval.completed).contains(&request.sent)
-            && is_collection(request)
-            && mark.is_stored_by(request, evidence.number_pair())
-    })?;
-    let stored = &exchanges[position];
-    let has_key =
-        |other: &&Exchange<'_>| other.request.dest == stored.request.dest && other.key == stored.key;
+    let is_during = |change: &&Exchange<'_>| {
+        change.is_change() && (interval.invoked..=interval.completed).contains(&change.request.sent)
+    };
+    let mut changes = evidence.exchanges().iter().filter(is_during).take(CHANGES_MAX);
+    changes.find_map(|stored| replay(evidence, stored, value, index))
+}
 
-    let changes = exchanges[position..].iter().filter(has_key).filter(|exchange| exchange.is_change);
-    let lacks_element = |change: &&Exchange<'_>| !mark.is_stored_by(change.request, evidence.number_pair());
-    let erasing = changes.clone().take(CHANGES_MAX).find(lacks_element)?;
-    // The element must be gone for good.
-    changes.rev().take(1).find(lacks_element)?;
+/// Finds the write that removed a new item of the change `stored` for good.
+fn replay(evidence: &Evidence<'_>, stored: &Exchange<'_>, value: &str, index: usize) -> Option<Why> {
+    let of_key: Vec<_> =
+        evidence.exchanges().iter().filter(|other| other.place() == stored.place()).collect();
+    let changes = of_key.iter().copied().filter(|other| other.is_change());
+    let previous = changes.clone().rfind(|other| other.response.id < stored.response.id);
+    let last = changes.clone().next_back()?;
 
-    // A read after the store that lacks the element is a stale read, which is another cause.
-    let earlier: Vec<_> = exchanges
-        .iter()
-        .filter(has_key)
-        .take_while(|other| other.response.id <= erasing.response.id)
-        .collect();
-    let outdated = read_before(evidence, &earlier, erasing.request)
-        .filter(|read| read.response.id < stored.response.id)?;
+    let gone = &(&items(stored) - &items(last)) - &previous.map(items).unwrap_or_default();
+    let item = gone.into_iter().find(|(_, text)| has_number(text, value))?;
+    let later = changes.filter(|other| other.response.id > stored.response.id);
+    let erasing = later.take(CHANGES_MAX).find(|change| !items(change).contains(&item))?;
+
+    // A read after the store that lacks the item is a stale read, which is another cause.
+    let outdated =
+        read_before(evidence, &of_key, erasing).filter(|read| read.response.id < stored.response.id)?;
 
     // All times are those at the service.
+    let [read_at, erased_at, stored_at] =
+        evidence.times([outdated, erasing, stored].map(|call| call.response.sent));
     let sentence = format!(
-        "possibly a lost update: {} read key {} of {} at {}, and wrote it at {} without compare-and-set; this removed {name}, \
-         which {} had stored there at {}",
+        "a lost update: {} read key {} of {} at {read_at}, and wrote it at {erased_at} without compare-and-set; this removed \
+         {}, which {} had stored there at {stored_at}",
         erasing.request.src,
         erasing.key,
         erasing.request.dest,
-        evidence.time(outdated.response.sent),
-        evidence.time(erasing.response.sent),
+        beginning(&item.1, ITEM_MAX),
         stored.request.src,
-        evidence.time(stored.response.sent),
     );
-    Some(Why::new(sentence, &[outdated.request, stored.request, erasing.request], &[index]))
+    Some(Why::new(sentence, &[erasing.request, stored.request, outdated.request], &[index]))
 }
 
-/// Returns the read on which a plain write is based. `of_key` are the calls for its key, up to this write.
+/// Returns the read on which a plain write is based. `of_key` are the calls for its key.
 ///
 /// Returns `None` for a node that writes from a cache: it has fewer reads than writes, or has read for an earlier operation.
 fn read_before<'a>(
-    evidence: Evidence<'_>,
+    evidence: &Evidence<'_>,
     of_key: &[&'a Exchange<'a>],
-    write: &Entry,
+    write: &Exchange<'_>,
 ) -> Option<&'a Exchange<'a>> {
-    let own = of_key.iter().copied().filter(|exchange| exchange.request.src == write.src);
-    let reads: Vec<_> = own.clone().filter(|exchange| exchange.is_read).collect();
-    if header(write).kind != "write" || reads.len() < own.filter(|exchange| exchange.is_change).count() {
+    let (node, sent) = (write.request.src, write.request.sent);
+    let own = of_key
+        .iter()
+        .copied()
+        .filter(|call| call.request.src == node && call.response.id <= write.response.id);
+    let reads: Vec<_> = own.clone().filter(|call| call.effect == Effect::Read).collect();
+    if write.effect != Effect::Write || reads.len() < own.filter(|call| call.is_change()).count() {
         return None;
     }
 
-    let last = reads.into_iter().rfind(|read| has_arrived(read.response, write.sent))?;
+    let last = reads.into_iter().rfind(|read| has_arrived(read.response, sent))?;
     let spans_both = |operation: &Invocation| {
-        Address::Node(operation.node) == write.src
-            && operation.interval.invoked <= last.request.sent
-            && write.sent <= operation.interval.completed
+        operation.interval.invoked <= last.request.sent
+            && sent <= operation.interval.completed
+            && Address::Node(operation.node) == node
     };
     evidence.world.history().iter().any(spans_both).then_some(last)
 }
 
-/// Returns the calls to services up to a time, in the order of their responses, which is that of their effects.
-fn exchanges(evidence: Evidence<'_>, until: Instant) -> Vec<Exchange<'_>> {
-    let mut requests = BTreeMap::new();
-    let mut exchanges = Vec::new();
-    for entry in evidence.between_servers(Instant::START, until) {
-        if let Address::Service(_) = entry.dest {
-            requests.insert((entry.src, entry.dest, header(entry).msg_id), entry);
-        } else if let Address::Service(_) = entry.src
-            && let response = header(entry)
-            && let Some(request) = requests.remove(&(entry.dest, entry.src, response.in_reply_to))
-            && let Some(key) = field(request, "key")
-        {
-            let is_read =
-                response.kind == "read_ok" || (response.kind == "error" && header(request).kind == "read");
-            let is_change = matches!(&*response.kind, "write_ok" | "cas_ok");
-            exchanges.push(Exchange { request, response: entry, key, is_read, is_change });
+/// The items of the lists in a stored value and the names of its fields, each with its path. A number has no items: each
+/// write of a register replaces it, which is no bug.
+fn items(change: &Exchange<'_>) -> BTreeSet<(String, String)> {
+    let mut items = BTreeSet::new();
+    let mut parts = Vec::from_iter(change.value().map(|value| (String::new(), value)));
+    while let Some((path, part)) = parts.pop() {
+        match part {
+            Value::Array(list) => items.extend(list.iter().map(|item| (path.clone(), item.to_string()))),
+            Value::Object(fields) => {
+                items.extend(fields.keys().map(|name| (path.clone(), name.clone())));
+                parts.extend(fields.into_iter().map(|(name, value)| (format!("{path}.{name}"), value)));
+            }
+            _ => {}
         }
     }
-    exchanges
-}
-
-/// Whether a request stores a list or a map. Each write of a register replaces its value, which is no bug.
-fn is_collection(request: &Entry) -> bool {
-    matches!(stored_value(request), Some(Value::Array(_) | Value::Object(_)))
+    items
 }

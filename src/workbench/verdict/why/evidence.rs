@@ -1,52 +1,64 @@
-//! Evidence from the journal: the messages of an operation, which nodes it can have reached, and why a message was dropped.
+//! Evidence from the journal: the request of an operation, which nodes it can have reached, and why a message was dropped.
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-
-use super::carried::{NumberPair, has_value};
+use super::calls::{self, Call, arrival};
+use super::service::{self, Exchange};
 use crate::time::Instant;
 use crate::workbench::checker::UNKNOWN_NODE;
-use crate::workbench::checker::question::Mark;
-use crate::workbench::environment::journal::{Address, BodyHeader, Dropped, Entry};
+use crate::workbench::environment::journal::{Address, Dropped, Entry};
 use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
-use crate::workbench::workload::properties;
 use crate::workbench::world::World;
 
-/// A completed test whose journal has every message.
-#[derive(Clone, Copy)]
+/// A completed test whose journal has every message, with its true sender.
 pub(super) struct Evidence<'a> {
     pub(super) world: &'a World,
     entries: &'a [Entry],
     names: &'a Names,
+    calls: Vec<Call<'a>>,
+    exchanges: Vec<Exchange<'a>>,
+    inputs: BTreeMap<Address, Vec<Input<'a>>>,
 }
 
-/// The first request of an operation, and when it arrived.
-#[derive(Clone, Copy)]
-pub(super) struct FirstRequest<'a> {
-    pub(super) request: &'a Entry,
-    pub(super) arrived: Instant,
-}
-
-/// A request of a node to another node or a service.
-pub(super) struct Call<'a> {
-    pub(super) request: &'a Entry,
-    pub(super) response: Option<&'a Entry>,
-}
+/// The arrival of a message, or of a copy of it.
+pub(super) type Input<'a> = (Instant, &'a Entry);
 
 impl<'a> Evidence<'a> {
-    /// Returns `None` if the journal is incomplete, because a missing message could change the explanation.
+    /// Returns `None` if the journal is incomplete, or if a node used a `src` other than its own.
     pub(super) fn new(world: &'a World, names: &'a Names) -> Option<Self> {
         let journal = world.journal();
         let entries = journal.entries();
         let is_complete = entries.len() as u64 == journal.clients.sent + journal.servers.sent;
-        is_complete.then_some(Self { world, entries, names })
+        if !is_complete || world.borrowed_names().count > 0 {
+            return None;
+        }
+
+        let mut inputs = BTreeMap::<_, Vec<_>>::new();
+        for entry in entries {
+            inputs.entry(entry.dest).or_default().extend(entry.received.iter().map(|&at| (at, entry)));
+        }
+        for of_node in inputs.values_mut() {
+            of_node.sort_by_key(|&(at, _)| at);
+        }
+        Some(Self {
+            world,
+            entries,
+            names,
+            calls: calls::pair(entries),
+            exchanges: service::exchanges(entries),
+            inputs,
+        })
     }
 
     /// Formats a time as the checker does.
     pub(super) fn time(&self, at: Instant) -> String {
         self.names.time(at)
+    }
+
+    /// Formats the times of one sentence, with enough digits to differ.
+    pub(super) fn times<const N: usize>(&self, times: [Instant; N]) -> [String; N] {
+        times.map(|at| self.names.time_among(at, &times))
     }
 
     /// The operation with this index in the history, if its node is known.
@@ -56,9 +68,7 @@ impl<'a> Evidence<'a> {
 
     /// Returns the messages that were sent from one time to another, including both times.
     pub(super) fn sent(&self, from: Instant, to: Instant) -> &'a [Entry] {
-        let start = self.entries.partition_point(|entry| entry.sent < from);
-        let end = self.entries.partition_point(|entry| entry.sent <= to);
-        &self.entries[start..end.max(start)]
+        within(self.entries, from, to, |entry| entry.sent)
     }
 
     /// Messages between nodes and services that were sent in a span of time.
@@ -66,164 +76,88 @@ impl<'a> Evidence<'a> {
         &self,
         from: Instant,
         to: Instant,
-    ) -> impl Iterator<Item = &'a Entry> + use<'a> {
+    ) -> impl DoubleEndedIterator<Item = &'a Entry> + use<'a> {
         self.sent(from, to).iter().filter(|entry| !entry.src.is_client() && !entry.dest.is_client())
     }
 
-    /// The first request of an operation, if it reached its node.
-    pub(super) fn first_request(&self, operation: &Invocation) -> Option<FirstRequest<'a>> {
-        let client = *self.world.clients().get(&operation.process)?;
-        let messages = self.sent(operation.interval.invoked, operation.interval.completed);
-        let request = messages.iter().find(|entry| entry.src == Address::Client(client))?;
-        Some(FirstRequest { request, arrived: arrival(request)? })
+    /// The requests of clients and nodes that were sent in a span of time.
+    pub(super) fn calls(&self, from: Instant, to: Instant) -> &[Call<'a>] {
+        within(&self.calls, from, to, |call| call.request.sent)
     }
 
-    /// When the node sent the result of an operation. A poll completes later, after its commit.
-    pub(super) fn responded(&self, operation: &Invocation) -> Instant {
-        self.response(operation).map_or(operation.interval.completed, |response| response.sent)
+    /// The calls to key-value services, in the order of their effects.
+    pub(super) fn exchanges(&self) -> &[Exchange<'a>] {
+        &self.exchanges
     }
 
-    /// Whether the response to an operation came from another node than the one that got the request.
-    pub(super) fn is_delegated(&self, operation: &Invocation) -> bool {
-        self.response(operation).is_some_and(|response| response.src != Address::Node(operation.node))
+    /// The messages that arrived at a node in a span of time, in the order of their arrival.
+    pub(super) fn inputs(&self, node: Address, from: Instant, to: Instant) -> &[Input<'a>] {
+        within(self.inputs.get(&node).map_or(&[], Vec::as_slice), from, to, |&(at, _)| at)
     }
 
-    fn response(&self, operation: &Invocation) -> Option<&'a Entry> {
-        let first = self.first_request(operation)?.request;
-        // The previous operation of the client can have a request at the same time.
-        let request = self
-            .sent(first.sent, first.sent)
-            .iter()
-            .rfind(|entry| entry.src == first.src && header(entry).kind == operation.operation.f)?;
+    /// The request of an operation, and when it arrived. A poll has further requests for its commit.
+    pub(super) fn request(&self, index: usize) -> Option<(&Call<'a>, Instant)> {
+        let Invocation { process, operation, interval, .. } = self.operation(index)?;
+        let client = Address::Client(*self.world.clients().get(process)?);
+        let calls = self.calls(interval.invoked, interval.completed);
+        let mut own = calls.iter().filter(|call| call.request.src == client);
 
-        let msg_id = header(request).msg_id;
-        let messages = self.sent(request.sent, operation.interval.completed);
-        messages.iter().find(|entry| entry.dest == request.src && header(entry).in_reply_to == msg_id)
+        // Earlier operations of the client can have a request at the same time.
+        let earlier = self.world.history()[..index].iter().rev();
+        let simultaneous = earlier.take_while(|other| other.interval.invoked == interval.invoked);
+        let rank = simultaneous.filter(|other| (other.process, other.operation.f) == (*process, operation.f));
+        let call =
+            own.clone().filter(|call| call.kind == operation.f).nth(rank.count()).or_else(|| own.next())?;
+        Some((call, arrival(call.request)?))
     }
 
-    /// Returns the nodes and services that an operation can have reached through messages, and the earliest time for each.
-    /// `None` if a node used a `src` other than its own, because the journal does not show the true senders.
-    pub(super) fn reached(
-        &self,
-        operation: &Invocation,
-        until: Instant,
-    ) -> Option<BTreeMap<Address, Instant>> {
-        if self.are_names_borrowed() {
-            return None;
-        }
+    /// Whether the receiver of a request responded itself, without an exchange of messages in between.
+    pub(super) fn is_local(&self, call: &Call<'_>) -> bool {
+        let (node, Some(response)) = (call.request.dest, call.response) else { return false };
+        let mut sent = self.between_servers(call.request.sent, response.sent);
+        let first = sent.find(|entry| entry.src == node && call.encloses(entry));
+        let is_reply = |first: &Entry, input: &Entry| !input.src.is_client() && input.id > first.id;
+        let has_reply = first.is_some_and(|first| {
+            self.inputs(node, first.sent, response.sent).iter().any(|(_, input)| is_reply(first, input))
+        });
+        response.src == node && !has_reply
+    }
 
-        let first = self.first_request(operation)?;
-        let mut reached = BTreeMap::from([(first.request.dest, first.arrived)]);
-        for entry in self.between_servers(first.arrived, until) {
-            if let Some(arrived) = arrival(entry)
+    /// Returns the nodes and services that a request can have reached through messages, and the earliest time for each.
+    pub(super) fn reached(&self, request: &Entry, until: Instant) -> BTreeMap<Address, Instant> {
+        let mut reached = BTreeMap::from_iter(arrival(request).map(|arrived| (request.dest, arrived)));
+        for entry in self.between_servers(request.sent, until) {
+            if let Some(arrived) = arrival(entry).filter(|&arrived| arrived <= until)
                 && reached.get(&entry.src).is_some_and(|since| *since <= entry.sent)
             {
                 let since = reached.entry(entry.dest).or_insert(arrived);
                 *since = arrived.min(*since);
             }
         }
-
-        reached.retain(|_, since| *since <= until);
-        Some(reached)
+        reached
     }
 
-    /// Whether nodes sent messages with a `src` other than their own.
-    pub(super) fn are_names_borrowed(&self) -> bool {
-        self.world.borrowed_names().count > 0
+    /// The time of the last kill of a node between two times, if there was one.
+    pub(super) fn last_kill(&self, node: Address, from: Instant, to: Instant) -> Option<Instant> {
+        let node = node.node()?;
+        let kills =
+            self.world.faults().iter().filter(|window| window.fault.kills() && window.nodes.contains(&node));
+        kills.map(|window| window.from).filter(|at| (from..=to).contains(at)).max()
     }
 
-    pub(super) fn number_pair(&self) -> NumberPair {
-        if properties(self.world.workload()).has_string_keys {
-            NumberPair::OffsetAndMessage
-        } else {
-            NumberPair::KeyAndValue
-        }
-    }
-
-    /// Returns the messages that nodes sent and that contain a written value.
-    pub(super) fn carrying<'b>(
-        &self,
-        mark: &'b Mark,
-        since: Instant,
-        until: Instant,
-    ) -> impl Iterator<Item = &'a Entry> + use<'a, 'b> {
-        let pair = self.number_pair();
-        self.between_servers(since, until)
-            .filter(|entry| entry.src.node().is_some())
-            .filter(move |entry| mark.field(&entry.body, pair).is_some())
-    }
-
-    /// Whether a service sent a node a message with a value. The response to a read has no key, so the key is ignored.
-    pub(super) fn is_sent_by_service(&self, mark: &Mark, node: usize, from: Instant, to: Instant) -> bool {
-        self.between_servers(from, to)
-            .filter(|entry| entry.src.node().is_none() && entry.dest.node() == Some(node))
-            .any(|entry| has_value(&entry.body, &mark.value))
-    }
-
-    /// The requests of a node to other nodes and services in a span of time.
-    pub(super) fn calls(&self, node: Address, from: Instant, to: Instant) -> Vec<Call<'a>> {
-        let mut calls = Vec::new();
-        // The index of each call, by its receiver and `msg_id`.
-        let mut indexes = BTreeMap::new();
-
-        for entry in self.between_servers(from, to).filter(|entry| entry.src == node || entry.dest == node) {
-            match header(entry) {
-                BodyHeader { msg_id: Some(msg_id), in_reply_to: None, .. } if entry.src == node => {
-                    indexes.insert((entry.dest, msg_id), calls.len());
-                    calls.push(Call { request: entry, response: None });
-                }
-                BodyHeader { in_reply_to: Some(msg_id), .. } => {
-                    let Some(&index) = indexes.get(&(entry.src, msg_id)) else { continue };
-                    // If the first response did not arrive, use a later response.
-                    if calls[index].response.and_then(arrival).is_none() {
-                        calls[index].response = Some(entry);
-                    }
-                }
-                _ => {}
-            }
-        }
-        calls
-    }
-
-    /// Whether a node sent no message to other nodes and services between two times.
-    pub(super) fn is_alone(&self, node: usize, from: Instant, to: Instant) -> bool {
-        !self.between_servers(from, to).any(|entry| entry.src == Address::Node(node))
-    }
-
-    /// The first kill of a node between two times, if there was one.
-    pub(super) fn kill_between(&self, node: usize, from: Instant, to: Instant) -> Option<&'a Window> {
-        self.kills_between(node, from, to).next()
-    }
-
-    pub(super) fn kills_between(
-        &self,
-        node: usize,
-        from: Instant,
-        to: Instant,
-    ) -> impl DoubleEndedIterator<Item = &'a Window> {
-        self.world.faults().iter().filter(move |window| {
-            window.fault.kills() && window.nodes.contains(&node) && (from..=to).contains(&window.from)
-        })
-    }
-
-    /// The type, sender and time of a message, and [why it had not arrived](Self::describe_delivery).
+    /// The type, sender and time of a message, and [its delivery](Self::describe_delivery).
     pub(super) fn describe_message(&self, entry: &Entry) -> String {
         let delivery = self.describe_delivery(entry);
-        format!("{} from {} at {}: {delivery}", header(entry).kind, entry.src, self.time(entry.sent))
+        format!("{} from {} at {}: {delivery}", calls::header(entry).kind, entry.src, self.time(entry.sent))
     }
 
-    /// Explains why a message had not arrived when a node responded: a fault dropped it, or it arrived later.
+    /// States which fault dropped or delayed a message, or else when it arrived.
     pub(super) fn describe_delivery(&self, entry: &Entry) -> String {
         let delaying = self.world.journal().delaying_fault(entry.id);
         if let Some(window) = delaying.and_then(|index| self.world.faults().get(index)) {
             let until =
                 arrival(entry).map(|arrived| format!(" until {}", self.time(arrived))).unwrap_or_default();
-            return format!(
-                "{} {} ({}) delayed it{until}",
-                window.fault.name(),
-                window.target,
-                self.span(window)
-            );
+            return format!("{} delayed it{until}", self.describe_fault(window));
         }
         if let Some(arrived) = arrival(entry) {
             return format!("it arrived at {}", self.time(arrived));
@@ -232,7 +166,7 @@ impl<'a> Evidence<'a> {
         let fault = entry.fault.and_then(|index| self.world.faults().get(index));
         match (entry.dropped, fault) {
             (Some(Dropped::Partition | Dropped::Loss), Some(window)) => {
-                format!("{} {} ({}) dropped it", window.fault.name(), window.target, self.span(window))
+                format!("{} dropped it", self.describe_fault(window))
             }
             (Some(Dropped::Partition), None) => "a partition dropped it".to_owned(),
             (Some(Dropped::Loss), None) => "the network lost it".to_owned(),
@@ -244,36 +178,19 @@ impl<'a> Evidence<'a> {
         }
     }
 
-    /// Formats the time in which a fault was active.
-    fn span(&self, window: &Window) -> String {
-        match window.to {
-            Some(to) => format!("{} to {}", self.time(window.from), self.time(to)),
+    /// Formats a fault with the time in which it was active.
+    fn describe_fault(&self, window: &Window) -> String {
+        let span = match window.to {
+            Some(to) => self.times([window.from, to]).join(" to "),
             None => format!("from {} on", self.time(window.from)),
-        }
+        };
+        format!("{} {} ({span})", window.fault.name(), window.target)
     }
 }
 
-/// Returns the time at which a message first arrived.
-pub(super) fn arrival(entry: &Entry) -> Option<Instant> {
-    entry.received.iter().copied().min()
-}
-
-/// Whether a message had arrived at the time `by`.
-pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
-    arrival(entry).is_some_and(|arrived| arrived <= by)
-}
-
-/// Number of copies of a message that had arrived at the time `by`.
-pub(super) fn arrivals(entry: &Entry, by: Instant) -> usize {
-    entry.received.iter().filter(|arrived| **arrived <= by).count()
-}
-
-/// The `type`, `msg_id` and `in_reply_to` of a message.
-pub(super) fn header(entry: &Entry) -> BodyHeader {
-    serde_json::from_str(&entry.body).unwrap_or_default()
-}
-
-/// A member of the body of a message.
-pub(super) fn field(entry: &Entry, name: &str) -> Option<Value> {
-    serde_json::from_str::<Value>(&entry.body).ok()?.get_mut(name).map(Value::take)
+/// Returns the items of a sorted list from one time to another, including both times.
+fn within<T>(items: &[T], from: Instant, to: Instant, time: impl Fn(&T) -> Instant) -> &[T] {
+    let start = items.partition_point(|item| time(item) < from);
+    let end = items.partition_point(|item| time(item) <= to);
+    &items[start..end.max(start)]
 }

@@ -1,20 +1,30 @@
-//! Finds the cause of a wrong result in the journal: messages that were lost, late or never sent.
+//! Finds the cause of a wrong result in the journal.
 //!
-//! A checker asks a [`Question`]. The answer comes from the bodies of messages, from requests and their responses, and from the
-//! nodes that a message can have reached. There is no answer if the journal does not prove it. For example, the journal can be
-//! incomplete, or nodes can encode the values in messages.
+//! A checker asks a [`Question`]. An answer has to be true for any program, so it rests only on this evidence:
+//!
+//! - `msg_id` and `in_reply_to`, which pair requests and responses
+//! - the protocol of a service
+//! - a definite error
+//! - the nodes that a message can have reached
+//! - a value that is unique in the test
+//!
+//! Keys, offsets and other small numbers are no evidence, because they occur in many fields.
 
-mod carried;
+mod calls;
+mod chain;
 mod denied;
 mod doubled;
+mod element;
 mod erased;
 mod evidence;
 mod missed;
 mod overwritten;
 mod reason;
+mod service;
 mod sockets;
 mod stale;
 mod sum;
+mod unique;
 mod unresponsive;
 
 use std::collections::BTreeSet;
@@ -29,9 +39,7 @@ use crate::workbench::world::{Failure, World};
 /// Maximum number of unresponsive nodes that are explained.
 const UNRESPONSIVE_MAX: usize = 3;
 
-/// Answers the questions for which the journal proves an answer. Returns each answer once.
-///
-/// Without such an answer, stale reads of a service and duplicated messages are possible causes.
+/// Answers the questions for which the journal has evidence. Returns each answer once.
 ///
 /// `silent` are nodes that stopped responding, with the time of the first request without a response.
 pub fn answer(world: &World, silent: &[(usize, Instant)], questions: &[Question]) -> Vec<Why> {
@@ -50,13 +58,14 @@ pub(super) struct Symptoms<'a> {
 
 /// Returns a possible cause of the failure that ended a test.
 pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<Why> {
-    doubled::before_failure(Evidence::new(world, names)?, failure)
+    doubled::before_failure(&Evidence::new(world, names)?, failure)
 }
 
-/// Like [`answer`], with the names that the checker's sentences use.
+/// Like [`answer`], with the names that the checker's sentences use. Without an answer, returns the calls of a wrong
+/// operation.
 pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
     let Symptoms { unresponsive, questions, offending } = symptoms;
-    let Some(evidence) = Evidence::new(world, names) else { return Vec::new() };
+    let Some(evidence) = &Evidence::new(world, names) else { return Vec::new() };
 
     let mut causes = Vec::new();
     for &(node, since) in unresponsive.iter().take(UNRESPONSIVE_MAX) {
@@ -67,15 +76,13 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     }
 
     if causes.is_empty() {
-        causes.extend(offending.first().and_then(|&wrong| erased::of_transaction(evidence, wrong)));
-    }
-    if causes.is_empty() {
-        let mut wrong = offending.iter().take(QUESTIONS_MAX);
-        causes.extend(wrong.clone().find_map(|&operation| stale::during(evidence, operation)));
-        causes.extend(
-            doubled::only_fault(evidence, offending)
-                .or_else(|| wrong.find_map(|&operation| doubled::before(evidence, operation))),
-        );
+        let wrong = || offending.iter().copied().take(QUESTIONS_MAX);
+        let cause = wrong()
+            .next()
+            .and_then(|operation| erased::of_transaction(evidence, operation))
+            .or_else(|| wrong().find_map(|operation| stale::why(evidence, operation)))
+            .or_else(|| wrong().find_map(|operation| chain::why(evidence, &[operation])));
+        causes.extend(cause);
     }
 
     let mut seen = BTreeSet::new();
@@ -83,17 +90,15 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     causes
 }
 
-fn find_cause(evidence: Evidence<'_>, question: &Question) -> Option<Why> {
+fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
-        Question::Missed(missed) => erased::why(evidence, missed)
-            .or_else(|| sockets::why(evidence, missed))
-            .or_else(|| missed::why(evidence, missed)),
-        Question::Doubled { write, what: (name, mark), read } => {
-            doubled::shown_twice(evidence, *write, name, mark, *read)
-        }
+        Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
+        Question::Doubled { write, read, .. } => chain::why(evidence, &[*write, *read]),
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
-        Question::Denied { write, mark, read } => denied::why(evidence, *write, mark, *read),
+        Question::Denied { write, mark, read } => {
+            denied::why(evidence, *write, mark, *read).or_else(|| chain::why(evidence, &[*write, *read]))
+        }
     }
 }

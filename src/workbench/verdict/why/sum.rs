@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
-use super::evidence::{Evidence, arrival, arrivals, has_arrived};
+use super::calls::{arrival, has_arrived};
+use super::evidence::Evidence;
 use super::reason::Why;
 use super::stale::StaleRead;
 use super::{denied, overwritten};
 use crate::time::Instant;
-use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
 
@@ -26,13 +26,11 @@ struct MissedAdd {
     delta: i64,
 }
 
-pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
-    if evidence.are_names_borrowed() {
-        return None;
-    }
+pub(super) fn why(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
     let invocation = evidence.operation(read)?;
 
-    let stale = StaleRead::last_of_node(evidence, invocation.node, invocation.interval.completed);
+    let stale =
+        StaleRead::last_of_node(evidence, Address::Node(invocation.node), invocation.interval.completed);
     let difference = stale.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
     if difference == Some(missing) {
         let mut why = stale_reads(evidence, read, &stale)?;
@@ -44,45 +42,35 @@ pub(super) fn why(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(us
         return Some(why);
     }
 
-    // Nothing shows that the node used the result of an earlier read.
-    let recent: Vec<_> =
-        stale.into_iter().filter(|stale| stale.request.sent >= invocation.interval.invoked).collect();
-    // A sum that is too high has lost an update only if an amount is negative.
-    let can_be_lost = missing > 0 || adds.iter().any(|&(_, delta)| delta < 0);
-    let lost_update = if can_be_lost { overwritten::why(evidence, read, adds) } else { None };
-    lost_update
-        .or_else(|| stale_reads(evidence, read, &recent))
+    overwritten::why(evidence, read, missing, adds)
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))
 }
 
 /// Explains a sum with the old values that a service returned to the node.
-fn stale_reads(evidence: Evidence<'_>, read: usize, stale: &[StaleRead<'_>]) -> Option<Why> {
+fn stale_reads(evidence: &Evidence<'_>, read: usize, stale: &[StaleRead<'_>]) -> Option<Why> {
     let (first, others) = stale.split_first()?;
     let mut clauses = vec![first.describe(evidence)];
     if !others.is_empty() {
         clauses.push(format!("it also got old values of {}", counted(others.len(), "other key")));
     }
-    Some(Why::new(clauses.join("; "), &[first.write, first.request, first.response], &[read]))
+    Some(Why::new(clauses.join("; "), &first.messages(), &[read]))
 }
 
-/// Explains a sum with adds that arrived twice at one node, if their amounts are exactly the excess.
-fn duplicated_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
+/// Explains a sum with the adds during which a message to one node was duplicated, if their sum is exactly the excess.
+fn duplicated_adds(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
     let invocation = evidence.operation(read)?;
     let responded = invocation.interval.completed;
     let excess = missing.checked_neg()?;
 
-    // For each receiver, the duplicated messages with the amount of an add, by their ids.
-    let mut by_receiver = BTreeMap::<Address, BTreeMap<u64, (&Entry, i64)>>::new();
+    // For each receiver, a duplicated message of each add.
+    let mut by_receiver = BTreeMap::<Address, BTreeMap<usize, (&Entry, i64)>>::new();
     for &(index, delta) in adds {
-        let add = evidence.operation(index)?;
-        let mark = Mark::value(&delta);
-        for entry in evidence.between_servers(add.interval.invoked, add.interval.completed) {
-            if entry.src.node() == Some(add.node)
-                && arrivals(entry, responded) == 2
-                && mark.field(&entry.body, evidence.number_pair()).is_some()
-            {
-                by_receiver.entry(entry.dest).or_default().insert(entry.id, (entry, delta));
+        let (add, arrived) = evidence.request(index)?;
+        for entry in evidence.between_servers(arrived, add.responded()) {
+            let is_duplicated = entry.received.get(1).is_some_and(|&again| again <= responded);
+            if entry.src == add.request.dest && is_duplicated {
+                by_receiver.entry(entry.dest).or_default().insert(index, (entry, delta));
             }
         }
     }
@@ -100,9 +88,9 @@ fn duplicated_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(u
 
     let &(first, _) = duplicates.values().next()?;
     let sentence = format!(
-        "the network duplicated {} with an add to {}, first one that {} sent at {}; their sum, {excess}, is the excess",
-        counted(duplicates.len(), "message"),
+        "the network duplicated a message to {} during {}, first one that {} sent at {}; their sum, {excess}, is the excess",
         first.dest,
+        counted(duplicates.len(), "add"),
         first.src,
         evidence.time(first.sent)
     );
@@ -110,7 +98,12 @@ fn duplicated_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(u
 }
 
 /// Explains a sum with the adds that cannot have reached the node.
-fn unreachable_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
+fn unreachable_adds(
+    evidence: &Evidence<'_>,
+    read: usize,
+    missing: i64,
+    adds: &[(usize, i64)],
+) -> Option<Why> {
     let invocation = evidence.operation(read)?;
     let node = invocation.node;
     // A message that arrives before the response can still change the response.
@@ -132,8 +125,7 @@ fn unreachable_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(
 
     let nodes: BTreeSet<Address> = missed.iter().map(|add| Address::Node(add.node)).collect();
     let mut clauses = vec![format!(
-        "{} that {} acknowledged from {} on cannot have reached n{node}: no message that could include them arrived there \
-         before the read",
+        "{} that {} acknowledged from {} on cannot have reached n{node} in a message",
         counted(missed.len(), "add"),
         list(&nodes),
         evidence.time(since)
@@ -141,7 +133,7 @@ fn unreachable_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(
 
     let undelivered = last_undelivered(evidence, node, &nodes, since, responded);
     if let Some(last) = undelivered {
-        clauses.push(format!("the last message sent was {}", evidence.describe_message(last)));
+        clauses.push(format!("the last was {}", evidence.describe_message(last)));
     }
 
     let sum = missed.iter().try_fold(0_i64, |sum, add| sum.checked_add(add.delta))?;
@@ -161,14 +153,14 @@ fn unreachable_adds(evidence: Evidence<'_>, read: usize, missing: i64, adds: &[(
 
 /// The adds that arrived after the [last chance](last_chances) of their node. `None` if the journal lacks an add.
 fn missed_adds(
-    evidence: Evidence<'_>,
+    evidence: &Evidence<'_>,
     adds: &[(usize, i64)],
     last_chances: &BTreeMap<Address, Instant>,
 ) -> Option<Vec<MissedAdd>> {
     let mut missed = Vec::new();
     for &(index, delta) in adds {
         let add = evidence.operation(index)?;
-        let arrived = evidence.first_request(add)?.arrived;
+        let arrived = evidence.request(index)?.1;
         if last_chances.get(&Address::Node(add.node)).is_none_or(|last| *last < arrived) {
             missed.push(MissedAdd { index, node: add.node, arrived, delta });
         }
@@ -177,20 +169,19 @@ fn missed_adds(
 }
 
 /// States that a node lost its own adds. Mentions a kill before the time `by`.
-fn describe_own_adds(evidence: Evidence<'_>, node: usize, by: Instant) -> String {
+fn describe_own_adds(evidence: &Evidence<'_>, node: usize, by: Instant) -> String {
     let adds = format!("from adds that n{node} itself acknowledged");
-    match evidence.kill_between(node, Instant::START, by) {
-        Some(kill) => format!("{adds}; it was killed at {}", evidence.time(kill.from)),
+    match evidence.last_kill(Address::Node(node), Instant::START, by) {
+        Some(kill) => format!("{adds}; it was killed at {}", evidence.time(kill)),
         None => adds,
     }
 }
 
 /// For each node and service, the last time at which it could send a value that reaches `node` before `by`.
-fn last_chances(evidence: Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Address, Instant> {
+fn last_chances(evidence: &Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Address, Instant> {
     let mut last = BTreeMap::from([(Address::Node(node), by)]);
     // A node forwards a value after the message that brought it, so follow the messages back in time.
-    let all: Vec<&Entry> = evidence.between_servers(Instant::START, by).collect();
-    for entry in all.into_iter().rev() {
+    for entry in evidence.between_servers(Instant::START, by).rev() {
         if let Some(arrived) = arrival(entry)
             && last.get(&entry.dest).is_some_and(|last| arrived <= *last)
         {
@@ -203,7 +194,7 @@ fn last_chances(evidence: Evidence<'_>, node: usize, by: Instant) -> BTreeMap<Ad
 
 /// Returns the last message from the nodes `from` to `node` that did not arrive before the time `by`.
 fn last_undelivered<'a>(
-    evidence: Evidence<'a>,
+    evidence: &Evidence<'a>,
     node: usize,
     from: &BTreeSet<Address>,
     since: Instant,
@@ -211,6 +202,5 @@ fn last_undelivered<'a>(
 ) -> Option<&'a Entry> {
     let sent = evidence.between_servers(since, by);
     sent.filter(|entry| entry.dest.node() == Some(node) && from.contains(&entry.src))
-        .filter(|entry| !has_arrived(entry, by))
-        .last()
+        .rfind(|entry| !has_arrived(entry, by))
 }

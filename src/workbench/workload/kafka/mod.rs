@@ -24,6 +24,7 @@ mod pictures;
 mod polls;
 mod value;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::json;
@@ -67,7 +68,6 @@ impl Workload for Kafka {
             is_in_maelstrom: true,
             order: Order::Ignored,
             copies_results: true,
-            has_string_keys: true,
             ..Properties::default()
         }
     }
@@ -215,14 +215,17 @@ impl Finding for kafka::KafkaResults {
         // The other kinds are often consequences of the first one.
         let first = self.anomalies.values().take(1).flat_map(|findings| findings.listed.iter().take(3));
         let wrong = |anomaly: &kafka::Anomaly| match &anomaly.cause {
-            // The send of a missing message is correct, but a poll without the message is not.
+            // The send of a missing message is correct, so the poll without the message is first.
             Some(Cause::Missed { send, polls, .. }) if *send == anomaly.operation => {
-                vec![*polls.first().unwrap_or(send)]
+                [*polls.first().unwrap_or(send), *send]
             }
-            Some(Cause::SameOffset { first, again }) => vec![*again, *first],
-            _ => vec![anomaly.operation],
+            Some(Cause::SameOffset { first, again }) => [*again, *first],
+            // The error of the send is wrong, and the poll shows it.
+            Some(Cause::Failed { send, poll, .. }) => [*send, *poll],
+            _ => [anomaly.operation, anomaly.other],
         };
-        first.flat_map(wrong).collect()
+        let mut seen = BTreeSet::new();
+        first.flat_map(wrong).filter(|&operation| seen.insert(operation)).collect()
     }
 
     fn questions(&self, history: &[Invocation]) -> Vec<Question> {

@@ -1,0 +1,113 @@
+//! Pairs the requests of a journal with their responses, by `msg_id` and `in_reply_to`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::time::Instant;
+use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
+
+/// A request of a client or a node.
+pub(super) struct Call<'a> {
+    pub(super) request: &'a Entry,
+    /// The `type` of the request.
+    pub(super) kind: String,
+    /// The first response that arrived, or else the last one that was sent.
+    pub(super) response: Option<&'a Entry>,
+}
+
+impl<'a> Call<'a> {
+    /// When the response was sent, or [`Instant::END`] if there is none.
+    pub(super) fn responded(&self) -> Instant {
+        self.response.map_or(Instant::END, |response| response.sent)
+    }
+
+    /// The response, if it had arrived at the time `by`.
+    pub(super) fn response_by(&self, by: Instant) -> Option<&'a Entry> {
+        self.response.filter(|response| has_arrived(response, by))
+    }
+
+    /// Whether a message was sent after the request and before the response.
+    pub(super) fn encloses(&self, entry: &Entry) -> bool {
+        self.request.id < entry.id && self.response.is_none_or(|response| entry.id < response.id)
+    }
+}
+
+/// Returns the calls in the order of their requests.
+///
+/// Many libraries give each message a `msg_id`. So a message to a node is no call if its type never gets a response, and if
+/// a node has responded to a client after it had sent one.
+pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
+    // Any node can respond to a client.
+    let key =
+        |caller: Address, callee: Address, msg_id| (caller, (!caller.is_client()).then_some(callee), msg_id);
+    let mut calls: Vec<Call<'_>> = Vec::new();
+    // A retry can have the same `msg_id`.
+    let mut open = BTreeMap::<_, Vec<usize>>::new();
+    let mut last_to_client = BTreeMap::new();
+
+    for entry in entries {
+        match header(entry) {
+            BodyHeader { in_reply_to: Some(msg_id), .. } => {
+                let key = key(entry.dest, entry.src, msg_id);
+                for &index in open.get(&key).into_iter().flatten() {
+                    calls[index].response = Some(entry);
+                }
+                if arrival(entry).is_some() {
+                    open.remove(&key);
+                }
+            }
+            BodyHeader { msg_id: Some(msg_id), kind, .. } => {
+                open.entry(key(entry.src, entry.dest, msg_id)).or_default().push(calls.len());
+                calls.push(Call { request: entry, kind, response: None });
+            }
+            _ => {}
+        }
+        if entry.dest.is_client() {
+            last_to_client.insert(entry.src, entry.id);
+        }
+    }
+
+    let is_between_nodes = |call: &Call<'_>| call.request.src.node().and(call.request.dest.node()).is_some();
+    let is_passed = |call: &Call<'_>| last_to_client.get(&call.request.src) > Some(&call.request.id);
+    let kinds = |has_property: &dyn Fn(&Call<'_>) -> bool| -> BTreeSet<&str> {
+        let matching = calls.iter().filter(|call| is_between_nodes(call) && has_property(call));
+        matching.map(|call| call.kind.as_str()).collect()
+    };
+    let (passed, with_response) = (kinds(&is_passed), kinds(&|call| call.response.is_some()));
+    let one_way: BTreeSet<_> = passed.difference(&with_response).map(|&kind| kind.to_owned()).collect();
+    calls.retain(|call| !is_between_nodes(call) || !one_way.contains(&call.kind));
+    calls
+}
+
+/// Returns the time at which a message first arrived.
+pub(super) fn arrival(entry: &Entry) -> Option<Instant> {
+    entry.received.iter().copied().min()
+}
+
+/// Whether a message had arrived at the time `by`.
+pub(super) fn has_arrived(entry: &Entry, by: Instant) -> bool {
+    arrival(entry).is_some_and(|arrived| arrived <= by)
+}
+
+/// The `type`, `msg_id` and `in_reply_to` of a message.
+pub(super) fn header(entry: &Entry) -> BodyHeader {
+    serde_json::from_str(&entry.body).unwrap_or_default()
+}
+
+/// A field of the body of a message.
+pub(super) fn field(entry: &Entry, name: &str) -> Option<Value> {
+    serde_json::from_str::<Value>(&entry.body).ok()?.get_mut(name).map(Value::take)
+}
+
+pub(super) fn is_error(response: &Entry) -> bool {
+    header(response).kind == "error"
+}
+
+/// The type of a response, with the code of an error: `read_ok`, `error 22`.
+pub(super) fn result(response: &Entry) -> String {
+    match field(response, "code").filter(|_| is_error(response)) {
+        Some(code) => format!("error {code}"),
+        None => header(response).kind,
+    }
+}

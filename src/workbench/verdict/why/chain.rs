@@ -1,0 +1,239 @@
+//! The calls that belong to one request: those of its node, of the nodes that this node calls, and so on.
+//!
+//! A message does not name the request that caused it. So a call belongs to a request only if the node sent it at once
+//! after this request arrived, or after the response to an earlier call of it. The chain ends where that is ambiguous.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::calls::{Call, arrival, is_error, result};
+use super::evidence::Evidence;
+use super::reason::Why;
+use crate::time::{Duration, Instant};
+use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::text::format::{counted, list};
+
+/// Maximum time from an input of a node to a call that it causes. A later call can come from a timer.
+const REACTION_MAX: Duration = Duration::from_millis(1);
+
+/// Maximum calls of a chain.
+const LINKS_MAX: usize = 256;
+
+/// Maximum steps in a sentence. Of more steps, it has the first and the last one.
+const STEPS_MAX: usize = 3;
+
+/// Maximum nodes and services in a list.
+const NAMES_MAX: usize = 4;
+
+/// The request of a client and its calls.
+pub(super) struct Chain<'a> {
+    evidence: &'a Evidence<'a>,
+    root: &'a Call<'a>,
+    /// In the order of their requests.
+    pub(super) links: Vec<Link<'a>>,
+}
+
+/// A call of a chain.
+pub(super) struct Link<'a> {
+    pub(super) call: &'a Call<'a>,
+    /// The response, if it arrived before the caller sent its own response.
+    pub(super) response: Option<&'a Entry>,
+}
+
+/// Calls with the same sender, type and result.
+struct Step<'a> {
+    first: &'a Call<'a>,
+    result: String,
+    receivers: Vec<Address>,
+}
+
+/// Describes the calls of the first of these operations, if it has any.
+pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> {
+    let (call, arrived) = evidence.request(*operations.first()?)?;
+    let chain = Chain::of(evidence, call);
+    if chain.links.is_empty() {
+        return None;
+    }
+
+    let Call { request, kind, response } = call;
+    let sentence = format!(
+        "{} received {kind} of {client} at {}; {}; {client} got {}",
+        request.dest,
+        evidence.time(arrived),
+        chain.describe(),
+        response.map_or_else(|| "no response".to_owned(), result),
+        client = request.src,
+    );
+    Some(Why::new(sentence, &chain.messages(), operations))
+}
+
+impl<'a> Chain<'a> {
+    pub(super) fn of(evidence: &'a Evidence<'a>, root: &'a Call<'a>) -> Self {
+        let mut chain = Self { evidence, root, links: Vec::new() };
+        chain.follow(root);
+        let mut followed = 0;
+        while let Some(&Link { call, .. }) = chain.links.get(followed) {
+            chain.follow(call);
+            followed += 1;
+        }
+        chain.links.sort_by_key(|link| link.call.request.id);
+        chain
+    }
+
+    /// Adds the calls that the receiver of a request made for it.
+    fn follow(&mut self, served: &Call<'a>) {
+        let (node, Some(arrived)) = (served.request.dest, arrival(served.request)) else { return };
+        let mut own_inputs = vec![served.request.id];
+
+        let calls = self.evidence.calls(arrived, served.responded()).iter();
+        for call in calls.filter(|call| call.request.src == node && served.encloses(call.request)) {
+            // With other open requests, a response can also release a lock or a queue for one of them.
+            let is_own = self.reacts_to(call.request, &own_inputs)
+                && (call.request.sent == arrived || !self.has_other_request(served, call.request));
+            if is_own && self.links.len() < LINKS_MAX {
+                own_inputs.extend(call.response.map(|response| response.id));
+                self.links.push(Link { call, response: call.response_by(served.responded()) });
+            }
+        }
+    }
+
+    /// Whether a node sent a message at once after inputs that all have one of these ids.
+    fn reacts_to(&self, message: &Entry, ids: &[u64]) -> bool {
+        let inputs = self.evidence.inputs(message.src, Instant::START, message.sent).iter().rev();
+        let mut earlier = inputs.filter(|(_, input)| input.id < message.id).peekable();
+        let Some(&&(last, _)) = earlier.peek() else { return false };
+        message.sent.saturating_since(last) <= REACTION_MAX
+            && earlier.take_while(|(at, _)| *at == last).all(|(_, input)| ids.contains(&input.id))
+    }
+
+    /// Whether a node had a request other than `served` to respond to when it sent a message.
+    fn has_other_request(&self, served: &Call<'_>, message: &Entry) -> bool {
+        let timeout = self.evidence.world.answer_within();
+        let is_open = |other: &Call<'_>| {
+            let arrived = arrival(other.request).filter(|&arrived| arrived <= message.sent);
+            arrived.is_some_and(|arrived| other.response.is_some() || message.sent <= arrived + timeout)
+                && other.encloses(message)
+        };
+        let mut earlier = self.evidence.calls(Instant::START, message.sent).iter().rev();
+        earlier.any(|other| {
+            other.request.dest == message.src && other.request.id != served.request.id && is_open(other)
+        })
+    }
+
+    /// The requests and responses of the calls.
+    pub(super) fn messages(&self) -> Vec<&'a Entry> {
+        let pairs = self.links.iter().map(|link| [Some(link.call.request), link.call.response]);
+        pairs.flatten().flatten().collect()
+    }
+
+    /// Whether the last call has no response or an error, and no other message can have made up for it.
+    pub(super) fn ends_in_failure(&self) -> bool {
+        let last = self.links.iter().rfind(|link| !self.is_outside_quorum(link));
+        last.is_some_and(|link| link.response.is_none_or(is_error)) && self.other_messages().is_empty()
+    }
+
+    /// Lists the calls, and counts the other messages that their nodes sent.
+    pub(super) fn describe(&self) -> String {
+        let mut clauses: Vec<_> = self.steps().iter().map(Step::describe).collect();
+        if clauses.len() > STEPS_MAX {
+            clauses.splice(1..clauses.len() - 1, ["…".to_owned()]);
+        }
+
+        let Call { request, kind, response } = self.root;
+        let when = if response.is_some() { format!("during the {kind}") } else { "after that".to_owned() };
+        let others = self.other_messages();
+        let (senders, receivers): (Vec<_>, Vec<_>) =
+            others.values().map(|entry| (entry.src, entry.dest)).unzip();
+        if !others.is_empty() {
+            let count =
+                counted(others.len(), if self.links.is_empty() { "message" } else { "other message" });
+            clauses.push(format!("{} sent {count} to {} {when}", names(&senders), names(&receivers)));
+        } else if self.links.is_empty() {
+            clauses.push(format!("{} sent no message to a node or a service {when}", request.dest));
+        }
+        clauses.join("; ")
+    }
+
+    /// The messages outside the chain that a node sent while it had a request of the chain, by their ids.
+    fn other_messages(&self) -> BTreeMap<u64, &'a Entry> {
+        let mut others = BTreeMap::new();
+        let served =
+            self.links.iter().map(|link| link.call).filter(|call| call.request.dest.node().is_some());
+        for call in served.chain([self.root]) {
+            let Some(arrived) = arrival(call.request) else { continue };
+            let sent = self.evidence.between_servers(arrived, call.responded());
+            let own = sent.filter(|entry| entry.src == call.request.dest && call.encloses(entry));
+            others.extend(own.filter(|entry| self.root.encloses(entry)).map(|entry| (entry.id, entry)));
+        }
+        for message in self.messages() {
+            others.remove(&message.id);
+        }
+        others
+    }
+
+    fn steps(&self) -> Vec<Step<'a>> {
+        let mut steps: Vec<Step<'a>> = Vec::new();
+        for link in self.links.iter().filter(|link| !self.is_outside_quorum(link)) {
+            let Link { call, .. } = link;
+            let result = self.describe_result(link);
+            match steps.iter_mut().find(|step| is_alike(step.first, call) && step.result == result) {
+                Some(step) => step.receivers.push(call.request.dest),
+                None => steps.push(Step { first: call, result, receivers: vec![call.request.dest] }),
+            }
+        }
+        steps
+    }
+
+    /// Whether a call has no response, but the client got one, and so did such a call to another node. That is normal
+    /// with quorums.
+    fn is_outside_quorum(&self, link: &Link<'_>) -> bool {
+        let replaces = |other: &Link<'_>| {
+            is_alike(other.call, link.call)
+                && other.call.request.dest != link.call.request.dest
+                && other.response.is_some()
+        };
+        link.response.is_none() && self.root.response.is_some() && self.links.iter().any(replaces)
+    }
+
+    fn describe_result(&self, link: &Link<'_>) -> String {
+        let copies = if link.call.request.received.len() > 1 { ", which arrived twice," } else { "" };
+        match link.response {
+            Some(response) => format!("{copies} and got {}", result(response)),
+            // The node has handled the missing response, so the fault is of no interest.
+            None if self.root.response.is_some_and(|response| !is_error(response)) => {
+                format!("{copies} and got no response in time")
+            }
+            None => format!("{copies} and got no response: {}", describe_open(self.evidence, link.call)),
+        }
+    }
+}
+
+impl Step<'_> {
+    fn describe(&self) -> String {
+        let Self { first, result, .. } = self;
+        let is_repeated = self.receivers.len() > BTreeSet::from_iter(&self.receivers).len();
+        let count = if is_repeated { format!(" {} times", self.receivers.len()) } else { String::new() };
+        format!("{} sent {} to {}{count}{result}", first.request.src, first.kind, names(&self.receivers))
+    }
+}
+
+/// States where a call without a response ended.
+pub(super) fn describe_open(evidence: &Evidence<'_>, call: &Call<'_>) -> String {
+    let receiver = call.request.dest;
+    match (call.response, arrival(call.request)) {
+        (Some(response), _) => {
+            format!("{receiver} sent {}, and {}", result(response), evidence.describe_delivery(response))
+        }
+        (None, Some(_)) => format!("{receiver} received it and sent none"),
+        (None, None) => evidence.describe_delivery(call.request),
+    }
+}
+
+fn is_alike(one: &Call<'_>, other: &Call<'_>) -> bool {
+    (one.request.src, &one.kind) == (other.request.src, &other.kind)
+}
+
+/// Lists the different nodes and services, or counts them if there are many.
+pub(super) fn names(all: &[Address]) -> String {
+    let distinct = BTreeSet::from_iter(all);
+    if distinct.len() > NAMES_MAX { format!("{} nodes or services", distinct.len()) } else { list(distinct) }
+}

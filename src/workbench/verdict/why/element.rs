@@ -1,0 +1,176 @@
+//! Explains why a node's own set lacks an element, from the messages that have its number.
+
+use super::calls::{Call, arrival, has_arrived, is_error};
+use super::chain::names;
+use super::evidence::Evidence;
+use super::reason::Why;
+use super::sockets;
+use super::unique::Unique;
+use crate::time::Instant;
+use crate::workbench::checker::question::Missed;
+use crate::workbench::environment::journal::{Address, Entry};
+use crate::workbench::history::Invocation;
+use crate::workbench::history::data::Data;
+use crate::workbench::relay::body::is_socket_body;
+use crate::workbench::text::format::counted;
+
+/// An element, and a read without it to which the node responded from its own state.
+struct Search<'a> {
+    evidence: &'a Evidence<'a>,
+    missed: &'a Missed,
+    add: &'a Call<'a>,
+    read: &'a Call<'a>,
+    node: Address,
+    number: Option<Unique<'a>>,
+}
+
+/// A sentence, and the message that it is about.
+type Observation<'a> = (String, Option<&'a Entry>);
+
+pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed, add: &Call<'_>, read: &Call<'_>) -> Option<Why> {
+    let number = Unique::new(evidence, &missed.mark, add.request);
+    let search = Search { evidence, missed, add, read, node: read.request.dest, number };
+
+    let later = evidence.between_servers(add.request.sent, Instant::END);
+    let (incoming, elsewhere): (Vec<_>, Vec<_>) =
+        later.filter(|entry| search.field(entry).is_some()).partition(|entry| entry.dest == search.node);
+    let (sentence, message) = search
+        .arrived(&incoming)
+        .or_else(|| search.undelivered(&incoming, &elsewhere))
+        .or_else(|| search.stopped())
+        .or_else(|| search.unreachable())?;
+    Some(Why::new(sentence, message.as_slice(), &[missed.write, missed.read]))
+}
+
+impl<'a> Search<'a> {
+    fn field(&self, entry: &Entry) -> Option<String> {
+        self.number?.field(&entry.body)
+    }
+
+    /// States when the node got the element: the first time since its last kill, or else the first time.
+    fn arrived(&self, incoming: &[&'a Entry]) -> Option<Observation<'a>> {
+        let Self { evidence, node, .. } = *self;
+        let requested = self.read.request.sent;
+        let own = self.add.response.filter(|response| response.src == node && !is_error(response));
+        let arrivals = incoming.iter().filter_map(|&entry| Some((arrival(entry)?, Some(entry))));
+        let all = own.map(|response| (response.sent, None)).into_iter().chain(arrivals);
+
+        let restart = evidence.last_kill(node, Instant::START, requested);
+        let (since, message) =
+            all.filter(|&(at, _)| at <= requested).min_by_key(|&(at, _)| (Some(at) <= restart, at))?;
+        let (shown, lacking) = self.reads_since(since)?;
+        let kill = evidence.last_kill(node, shown.unwrap_or(since), lacking);
+
+        let name = &self.missed.name;
+        let [since, shown_at, killed_at, lacking] =
+            evidence.times([since, shown.unwrap_or(since), kill.unwrap_or(since), lacking]);
+        let got = match message {
+            Some(entry) => {
+                format!("received {name} from {} in the field `{}`", entry.src, self.field(entry)?)
+            }
+            None => format!("acknowledged {name}"),
+        };
+        let clauses = [
+            Some(format!("{node} {got} at {since}")),
+            shown.map(|_| format!("its read at {shown_at} shows it")),
+            kill.map(|_| format!("{node} was killed at {killed_at}")),
+            Some(format!("its next read, at {lacking}, lacks it")),
+        ];
+        Some((clauses.into_iter().flatten().collect::<Vec<_>>().join("; "), message))
+    }
+
+    /// The times of the node's last read that shows the element, and of its next read.
+    fn reads_since(&self, since: Instant) -> Option<(Option<Instant>, Instant)> {
+        let (wrong, earlier) = self.evidence.world.history().get(..=self.missed.read)?.split_last()?;
+        let is_read =
+            |other: &&Invocation| (other.node, other.operation.f) == (wrong.node, wrong.operation.f);
+        let element: i64 = self.missed.mark.value.parse().ok()?;
+
+        let mut lacking = wrong.interval.invoked;
+        for read in earlier.iter().rev().take_while(|other| other.interval.invoked > since).filter(is_read) {
+            match read.answer().map(|set| Data::as_ints(set).is_some_and(|set| set.contains(&element))) {
+                Some(true) => return Some((Some(read.interval.invoked), lacking)),
+                Some(false) => lacking = read.interval.invoked,
+                None => {}
+            }
+        }
+        Some((None, lacking))
+    }
+
+    /// States where the messages with the number went, if none had arrived at the node.
+    fn undelivered(&self, incoming: &[&'a Entry], elsewhere: &[&'a Entry]) -> Option<Observation<'a>> {
+        let Self { evidence, node, .. } = *self;
+        let name = &self.missed.name;
+        let mut to_node =
+            evidence.between_servers(Instant::START, Instant::END).filter(|entry| entry.dest == node);
+        if to_node.any(|entry| is_socket_body(&entry.body)) {
+            return None;
+        }
+
+        let Some(&last) = incoming.iter().find(|entry| arrival(entry).is_some()).or(incoming.last()) else {
+            let first = *elsewhere.first()?;
+            let others = names(&elsewhere.iter().map(|entry| entry.dest).collect::<Vec<_>>());
+            let sentence = format!("no message to {node} has the number {name}, only messages to {others}");
+            return Some((sentence, Some(first)));
+        };
+        // If the message arrived between the request and the response, it is unclear whether it was too late.
+        if has_arrived(last, self.read.responded()) {
+            return None;
+        }
+
+        let later = evidence.inputs(node, last.sent, self.read.responded());
+        let end = match later.iter().filter(|(_, input)| !input.src.is_client() && input.id > last.id).count()
+        {
+            _ if arrival(last).is_some() => ", after the read".to_owned(),
+            0 => format!("; no later message to {node} has this number"),
+            count => format!(
+                "; no later message to {node} has this number, but {} arrived",
+                counted(count, "other")
+            ),
+        };
+        let sentence = format!(
+            "{} sent {name} to {node} in the field `{}` at {}; {}{end}",
+            last.src,
+            self.field(last)?,
+            evidence.time(last.sent),
+            evidence.describe_delivery(last)
+        );
+        Some((sentence, Some(last)))
+    }
+
+    /// States that faults stopped the segments and datagrams to the node during the add.
+    fn stopped(&self) -> Option<Observation<'a>> {
+        let first = sockets::first_stopped(self.evidence, self.add, self.node)?;
+        let sentence = format!(
+            "faults stopped all that {} sent to {} during the add of {}; {}{}",
+            first.src,
+            first.dest,
+            self.missed.name,
+            self.evidence.describe_message(first),
+            if arrival(first).is_some() { ", when its connection had ended" } else { "" }
+        );
+        Some((sentence, Some(first)))
+    }
+
+    /// States that no message can have brought the element to the node. This also holds if nodes encode elements.
+    fn unreachable(&self) -> Option<Observation<'a>> {
+        let Self { evidence, node, .. } = *self;
+        let reached = evidence.reached(self.add.request, self.read.responded());
+        if reached.contains_key(&node) {
+            return None;
+        }
+
+        let mut sent = evidence.between_servers(Instant::START, self.read.responded());
+        let last = sent.rfind(|entry| entry.dest == node && reached.contains_key(&entry.src));
+        let last = last.filter(|last| !has_arrived(last, self.read.responded()));
+        let sentence = format!(
+            "after {} received {} at {}, no message from there reached {node} before its read{}",
+            self.add.request.dest,
+            self.missed.name,
+            evidence.time(arrival(self.add.request)?),
+            last.map(|last| format!("; the last was {}", evidence.describe_message(last)))
+                .unwrap_or_default()
+        );
+        Some((sentence, last))
+    }
+}

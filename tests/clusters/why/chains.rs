@@ -1,0 +1,171 @@
+//! The calls of a wrong operation, and the operations that an anomaly marks.
+
+use messenger::workbench::Latency;
+use messenger::workbench::plan::Plan;
+use messenger::{HandlerFn, handler_fn};
+
+use super::*;
+
+fn test_plan<H: Handler>(plan: &Value, node: impl FnMut(usize) -> H) -> Results {
+    Results::of(&run(World::of_plan(Plan::from_json(&plan.to_string()).unwrap()).unwrap(), node))
+}
+
+fn slow(nodes: usize, workers: usize) -> Settings {
+    Settings { nodes, workers, latency: Latency::constant(Duration::from_millis(200)), ..settings(&[]) }
+}
+
+#[test]
+fn a_response_that_is_not_passed_on_is_shown() {
+    let node = |place| {
+        handler_fn(move |request, cx| match request.kind() {
+            "forward" => cx.reply(request, "forward_ok").send(),
+            _ if place == 1 => cx.call("n0", "forward").then(|_, _, _| {}).map(drop),
+            _ => cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send(),
+        })
+    };
+    assert_why(
+        &test(&Echo, &[], node),
+        &["n1 received echo of c", "; n1 sent forward to n0 and got forward_ok"],
+    );
+}
+
+/// Reads lin-kv, waits, writes it, and never responds.
+fn reading_then_writing(pause: Duration) -> HandlerFn {
+    handler_fn(move |request, cx| {
+        cx.wait(request, async move |node| {
+            let kv = Kv::<Lin, _>::new(&node);
+            kv.read_or("a", 0_i64).await?;
+            if pause > Duration::ZERO {
+                node.sleep(pause).await;
+            }
+            kv.write("b", 1).await?;
+            node.sleep(Duration::from_secs(10_000)).await;
+            Ok(Answer::new("echo_ok"))
+        })
+    })
+}
+
+#[test]
+fn a_chain_ends_where_a_call_can_be_of_another_request_or_a_timer() {
+    let test =
+        |workers, pause| Results::of(&world_with(&Echo, slow(1, workers), |_| reading_then_writing(pause)));
+    let [read, write] =
+        ["; n0 sent read to lin-kv and got error 20; ", "n0 sent write to lin-kv and got write_ok"];
+    assert_why(&test(1, Duration::ZERO), &[read, write]);
+
+    for results in [test(6, Duration::ZERO), test(1, Duration::from_millis(50))] {
+        assert_why(&results, &[read, " other messages to lin-kv after that"]);
+        assert_no_why(&results, write);
+    }
+}
+
+#[test]
+fn a_node_that_only_forwards_is_not_blamed() {
+    let plan = json!({"workload": "kafka", "nodes": 2, "workers": 2, "time_limit": "3s",
+        "planned_faults": ["kill n0 at 1s for 100ms", "kill n1 at 1s for 100ms"],
+        "operations": [{"at": "0s", "worker": 1, "f": "send", "value": [["send", "1", 1]]}]});
+    let results = test_plan(&plan, |_| Forwarding::default());
+    assert_why(&results, &["poll of n1 at ", ": n1 sent forward to n0 and got forward_ok"]);
+    assert_no_why(&results, "own state");
+}
+
+#[test]
+fn a_write_that_is_acknowledged_after_a_failed_call_shows_this_call() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let (key, value) = (request.integer("key")?, request.integer("value").ok());
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lin, _>::new(&node);
+                let Some(value) = value else {
+                    let stored: i64 = kv.read(key).await?;
+                    return Ok(Answer::new("read_ok").field("value", stored));
+                };
+                kv.cas(key, 0, value).await.ok();
+                Ok(Answer::new("write_ok"))
+            })
+        })
+    };
+    let plan = json!({"workload": "lin-kv", "nodes": 1, "workers": 1, "time_limit": "1s", "operations": [
+        {"at": "0s", "worker": 0, "f": "write", "value": [7, 3]},
+        {"at": "100ms", "worker": 0, "f": "read", "value": [7, null]}]});
+    assert_why(&test_plan(&plan, node), &[": for that write, n0 sent cas to lin-kv and got error 20"]);
+}
+
+#[test]
+fn a_lost_update_of_two_equal_adds_is_named() {
+    let add = |at, worker| json!({"at": at, "worker": worker, "f": "add", "value": 4});
+    let plan = json!({"workload": "g-counter", "nodes": 1, "workers": 2, "time_limit": "1s", "latency": "20ms",
+        "operations": [add("0s", 0), add("10ms", 1)]});
+    assert_why(&test_plan(&plan, |_| Overwriting), &["a lost update: n0 read no value", "this replaced 4"]);
+}
+
+#[test]
+fn a_small_element_is_not_searched_in_messages() {
+    let plan = json!({"workload": "g-set", "nodes": 2, "workers": 2, "time_limit": "1s",
+        "operations": [{"at": "0s", "worker": 0, "f": "add", "value": 1}]});
+    assert_no_why(&test_plan(&plan, |_| SendOnce { sends_count: true, ..SendOnce::ALL }), "round");
+}
+
+#[test]
+fn a_value_in_transit_has_no_cause() {
+    let drops = |place| if place == 1 { |value| value % 200 == 7 } else { |_| false };
+    let results = Results::of(&world_with(&Broadcast, slow(3, 6), |place| SendOnce {
+        drops: drops(place),
+        ..SendOnce::ALL
+    }));
+    let counts = results.finding.json();
+    assert!(counts["stale"].as_u64() > Some(0) && counts["lost"].as_u64() < Some(3), "{counts}");
+    assert_why(&results, &["n1 "]);
+    assert_eq!(counts["lost"], results.why.len(), "{}", sentences(&results));
+}
+
+/// A log with one key. `send` returns the response for the number of earlier messages.
+fn log(send: fn(usize) -> Result<usize, RpcError>) -> HandlerFn {
+    let mut messages = Vec::new();
+    handler_fn(move |request, cx| match request.kind() {
+        "send" => {
+            messages.push(request.integer("msg")?);
+            cx.reply(request, "send_ok").field("offset", send(messages.len() - 1)?).send()
+        }
+        "poll" => {
+            let offsets: Value = Data::from(request.required("offsets")?).to_string().parse().unwrap();
+            let from = offsets["1"].as_u64().map_or(usize::MAX, |from| from.try_into().unwrap());
+            let polled: Vec<_> = messages.iter().enumerate().skip(from).collect();
+            cx.reply(request, "poll_ok").field("msgs", json!({"1": polled})).send()
+        }
+        "commit_offsets" => cx.reply(request, "commit_offsets_ok").send(),
+        _ => cx.reply(request, "list_committed_offsets_ok").field("offsets", json!({})).send(),
+    })
+}
+
+/// Sends two messages to a [`log`]. Returns the results, and the kinds of the marked operations.
+fn test_log(send: fn(usize) -> Result<usize, RpcError>) -> (Results, Vec<&'static str>) {
+    let operation =
+        |at, message| json!({"at": at, "worker": 0, "f": "send", "value": [["send", "1", message]]});
+    let plan = json!({"workload": "kafka", "nodes": 1, "workers": 1, "time_limit": "1s",
+        "operations": [operation("0s", 1), operation("100ms", 2)]});
+    let world = run(World::of_plan(Plan::from_json(&plan.to_string()).unwrap()).unwrap(), |_| log(send));
+    let results = Results::of(&world);
+    let marked =
+        results.offending(world.history()).into_iter().map(|index| world.history()[index].operation.f);
+    let marked = marked.collect();
+    (results, marked)
+}
+
+#[test]
+fn a_failed_send_is_marked_with_the_poll_that_shows_it() {
+    let (_, marked) =
+        test_log(|count| if count == 1 { Err(RpcError::temporarily_unavailable("")) } else { Ok(count) });
+    assert_eq!(marked, ["send", "poll"]);
+}
+
+#[test]
+fn an_offset_is_named_with_the_operation_that_returned_it() {
+    let (results, marked) = test_log(|count| Ok(count + 1));
+    let first = results.explain().remove(0);
+    assert!(
+        first.contains("two messages are at offset 1: 1 (send of c") && first.contains("2 (poll of c"),
+        "{first}"
+    );
+    assert_eq!((marked, sentences(&results)), (vec!["poll", "send"], String::new()));
+}
