@@ -152,14 +152,14 @@ fn loss_from_state(value: i64, read: &Invocation, world: &World) -> Option<Place
 
     let value = value.to_string();
     let mut state = State::default();
-    let (mut had_value, mut lost_at) = (false, None);
+    let (mut was_known, mut lost_at) = (false, None);
     for event in events(world).into_iter().take_while(|event| event.at <= read.interval.invoked) {
         for_each_update(event.kind, world, |node, update| {
             if node == read.node {
                 state.apply(update, |_, _| {});
                 let has_value = state.fields().any(|(_, text)| has_number(text, &value));
-                lost_at = lost_at.or_else(|| had_value.then_some(event.at)).filter(|_| !has_value);
-                had_value = has_value;
+                lost_at = lost_at.or_else(|| was_known.then_some(event.at)).filter(|_| !has_value);
+                was_known = has_value;
             }
         });
     }
