@@ -46,21 +46,21 @@ pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bo
         return text.to_owned();
     }
 
+    let start = |end: usize| format!("{} …", &text[..end]);
     let ends: Vec<_> = text.char_indices().map(|(index, _)| index).take(length_max).collect();
-    let longest = ends.into_iter().rev().find(|&end| fits(&format!("{} …", &text[..end]))).unwrap_or(0);
-    let clause = text[..longest]
-        .rmatch_indices([';', '.'])
-        .map(|(index, _)| index + 1)
-        .find(|&end| ends_clause(text, end));
-    let ends = [clause, breaks(text).take_while(|&space| space <= longest).last()];
-    let end = ends.into_iter().flatten().find(|end| 3 * end >= longest).unwrap_or(longest);
-    format!("{} …", &text[..end])
+    let longest = ends.into_iter().rev().find(|&end| fits(&start(end))).unwrap_or(0);
+
+    let words: Vec<_> =
+        breaks(text).take_while(|&end| end <= longest).filter(|end| 3 * end >= longest).collect();
+    let clauses = words.iter().rev().filter(|&&end| ends_clause(text, end));
+    let mut starts = clauses.chain(words.iter().rev()).map(|&end| start(end));
+    starts.find(|start| fits(start)).unwrap_or_else(|| start(longest))
 }
 
 /// Whether a semicolon or the end of a sentence is before this position.
 fn ends_clause(text: &str, end: usize) -> bool {
     let (before, after) = text.split_at(end);
-    after.strip_prefix(' ').is_some_and(|next| before.ends_with(';') || next.starts_with(char::is_uppercase))
+    before.ends_with(';') || (before.ends_with('.') && after.trim_start().starts_with(char::is_uppercase))
 }
 
 #[cfg(test)]

@@ -43,22 +43,22 @@ fn in_terminal(folder: &Path, words: &str, columns: usize, variables: &[(&str, &
     (child.wait().unwrap().code().unwrap(), String::from_utf8(output).unwrap().replace("\r\n", "\n"))
 }
 
-/// Replaces the times of day in the names of reports, and the line of a search that has its speed.
+/// Replaces the times of day in the names of reports, and the lines of a search that have its speed.
 fn masked(output: &str) -> String {
     const TIME: &str = "20260101T000000.000";
     let shape = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "0");
-    let mask_line = |line: &str| {
-        if line.contains(" s simulated in ") {
-            return "[seeds, speed and faults]\n".to_owned();
-        }
-        let parts =
-            line.split_inclusive(['/', ' ', '\n']).map(|part| match part.split_at_checked(TIME.len()) {
-                Some((time, rest)) if shape(time) == shape(TIME) => [TIME, &rest[rest.len() - 1..]].concat(),
-                _ => part.to_owned(),
-            });
-        parts.collect()
+    let mask = |part: &str| match part.split_at_checked(TIME.len()) {
+        // A second report of the same millisecond has a suffix before the separator.
+        Some((time, rest)) if shape(time) == shape(TIME) => [TIME, &rest[rest.len() - 1..]].concat(),
+        _ => part.to_owned(),
     };
-    output.split_inclusive('\n').map(mask_line).collect()
+    let mut output: String = output.split_inclusive(['/', ' ', '\n']).map(mask).collect();
+
+    if let Some(speed) = output.find(" a second, ") {
+        let (start, end) = (output[..speed].rfind('\n').unwrap(), output.find("\nseed ").unwrap());
+        output.replace_range(start + 1..end, "[seeds, speed and faults]");
+    }
+    output
 }
 
 /// Returns the rows of the terminal, which continues a long line in the next row.
