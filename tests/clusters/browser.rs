@@ -151,7 +151,7 @@ fn a_stale_read_and_its_messages_have_links() {
         check(inner.top > outer.top && inner.bottom < outer.bottom && inner.right < outer.right, 'the request is hidden');"
     ));
     let reason = between(&html, "class=\"reason\"", "</section>");
-    assert_has(reason, &["not linearizable: c", "why: read of n", " asked seq-kv at "]);
+    assert_has(reason, &["not linearizable: c", "why: read misses ", " from seq-kv at "]);
     // The page opens with the message of the explanation and the longest valid order.
     let message = results.why[0].messages[0];
     assert_has(detail(&html), &[&format!("Message {message}: n")]);
@@ -207,7 +207,7 @@ fn a_lost_message_of_a_log_is_explained_on_its_page() {
     let Some(page) = Page::of("lost-message", &world) else { return };
     let html = page.check("checkPictures();");
     let reason = between(&html, "<header>", "</header>");
-    assert_has(reason, &["why: poll of n", "dropped it", "n0 was killed at 4.000 s"]);
+    assert_has(reason, &["why: poll of n", ": no message from n", "was killed at 4.000 s"]);
     assert_has(note(&html), &["partition n0|n1,n2 (3.000 s to 5.000 s)"]);
 }
 

@@ -19,7 +19,10 @@ fn a_response_that_is_not_passed_on_is_shown() {
     let node = |place| {
         handler_fn(move |request, cx| match request.kind() {
             "forward" => cx.reply(request, "forward_ok").send(),
-            _ if place == 1 => cx.call("n0", "forward").then(|_, _, _| {}).map(drop),
+            _ if place == 1 => {
+                cx.call("n0", "forward").then(|_, _, _| {})?;
+                Ok(())
+            }
             _ => cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send(),
         })
     };
