@@ -450,7 +450,8 @@ def stale_sum(run, node, key, service, time, got, newest, writer, written, other
         last = {str(call.request["body"]["key"]): call for call in reads if arrival(call.response) <= arrival(read.response)}
         stale = list(filter(run.is_stale, last.values()))
         lag = sum(run.stored(call)[1] - call.response["body"].get("value", 0) for call in stale)
-        if len(stale) > int(others or 0) and lag == missing == int(difference):
+        lags = [run.stored(call)[1] - call.response["body"].get("value", 0) for call in reads if sent_at(call.request, time)]
+        if missing == int(difference) and (missing in lags if others is None else len(stale) > int(others) and lag == missing):
             return True
     return False
 

@@ -65,7 +65,7 @@ fn a_chain_ends_where_a_call_can_be_of_another_request_or_a_timer() {
 #[test]
 fn a_node_that_only_forwards_is_not_blamed() {
     let plan = json!({"workload": "kafka", "nodes": 2, "workers": 2, "time_limit": "3s",
-        "planned_faults": ["kill n0 at 1s for 100ms", "kill n1 at 1s for 100ms"],
+        "faults": ["kill n0 at 1s for 100ms", "kill n1 at 1s for 100ms"],
         "operations": [{"at": "0s", "worker": 1, "f": "send", "value": [["send", "1", 1]]}]});
     let results = test_plan(&plan, |_| Forwarding::default());
     assert_why(&results, &["poll of n1 at ", ": n1 sent forward to n0 and got forward_ok"]);
@@ -89,7 +89,7 @@ fn a_write_that_is_acknowledged_after_a_failed_call_shows_this_call() {
         })
     };
     let plan = json!({"workload": "lin-kv", "nodes": 1, "workers": 1, "time_limit": "1s", "operations": [
-        {"at": "0s", "worker": 0, "f": "write", "value": [7, 3]},
+        {"at": "10ms", "worker": 0, "f": "write", "value": [7, 3]},
         {"at": "100ms", "worker": 0, "f": "read", "value": [7, null]}]});
     assert_why(&test_plan(&plan, node), &[": for that write, n0 sent cas to lin-kv and got error 20"]);
 }

@@ -147,7 +147,8 @@ fn the_state_of_a_cycle_is_at_its_last_transaction() {
 #[test]
 fn a_read_of_no_value_is_blamed_only_without_a_retry() {
     let Some(summary) = test_forgetful_node("stale", "--seed 9 --time-limit 10") else { return };
-    assert!(summary.contains("from lww-kv at 2.266 s and got the old state, no value"), "{summary}");
+    assert!(summary.contains("from lww-kv at 2.266"), "{summary}");
+    assert!(summary.contains(" and got the old state, no value"), "{summary}");
 
     let summary = test_forgetful_node("retried", "--seed 5 --time-limit 10 -- retry").unwrap();
     assert!(!summary.contains("possibly a stale read"), "{summary}");

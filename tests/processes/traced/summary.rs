@@ -199,7 +199,7 @@ fn a_write_without_compare_and_set_is_named() {
 }
 
 #[test]
-fn a_duplicate_of_another_operation_is_no_cause() {
+fn a_duplicate_is_named_only_as_a_call_of_the_wrong_operation() {
     let handle = r#"
 total = [0]
 def handle(message, body):
@@ -212,7 +212,8 @@ def handle(message, body):
     let flags = "-w counter --node-count 2 --rate 20 --time-limit 3 --fault duplicate,1,n0->n1,at,0s,for,2s";
     for pause in ["pause,n0,at,2.5s,for,0.1s", "pause,n0,at,0s,for,0.1s"] {
         let output = project.test_node(&format!("{flags} --fault {pause}"), 1);
-        assert!(!output.contains("the fault `duplicate`"), "{output}");
+        assert!(output.contains("n0 sent read to n1, which arrived twice"), "{output}");
+        assert_eq!(output.matches("why: ").count(), 1, "{output}");
         project.assert_true_reasons();
     }
 }

@@ -52,20 +52,22 @@ fn refused_too_early(
     let (request, arrived) = evidence.request(write)?;
     let refusal = request.response?;
 
-    let chain = Chain::of(evidence, request);
-    let is_own = |call: &Call<'_>| {
-        chain.links.iter().any(|link| link.call.request.id == call.request.id)
-            || number.is_some_and(|number| number.field(&call.request.body).is_some())
-    };
     // A read has no effect.
-    let is_success = |call: &Call<'_>| call.kind != "read" && call.response.is_some_and(|it| !is_error(it));
-    let calls = evidence.calls(arrived, refusal.sent).iter().filter(|call| call.request.src == refusal.src);
-    let successes: Vec<_> = calls.filter(|call| is_success(call) && is_own(call)).collect();
-    // A node that got the response to a success has another bug.
-    if successes.iter().any(|call| call.response_by(refusal.sent).is_some()) {
+    let is_success = |call: &&Call<'_>| call.kind != "read" && call.response.is_some_and(|it| !is_error(it));
+    let has_number =
+        |call: &&Call<'_>| number.is_some_and(|number| number.field(&call.request.body).is_some());
+    let is_of_node = |call: &&Call<'_>| call.request.src == refusal.src;
+
+    // Later calls with the number can have a copy of it.
+    let first =
+        evidence.calls(arrived, refusal.sent).iter().filter(is_of_node).filter(has_number).find(is_success);
+    let call = first.or_else(|| {
+        Chain::of(evidence, request).links.iter().map(|link| link.call).filter(is_of_node).rfind(is_success)
+    })?;
+    // A node that got the response has another bug.
+    if call.response_by(refusal.sent).is_some() {
         return None;
     }
-    let call = successes.first()?;
 
     let [refused, sent] = evidence.times([refusal.sent, call.request.sent]);
     let sentence = format!(

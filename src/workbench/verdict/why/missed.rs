@@ -24,7 +24,12 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
 
     let operations = [missed.write, missed.read];
     if let Some(stale) = StaleRead::of_request(evidence, read) {
-        let sentence = format!("{} misses {}: {}", read.kind, missed.name, stale.describe(evidence));
+        let sentence = format!(
+            "{} misses {}, possibly by a stale read: {}",
+            read.kind,
+            missed.name,
+            stale.describe(evidence)
+        );
         return Some(Why::new(sentence, &stale.messages(), &operations));
     }
 

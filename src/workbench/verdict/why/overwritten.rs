@@ -68,7 +68,7 @@ fn replay<'a>(evidence: &Evidence<'_>, calls: &[&'a Exchange<'a>]) -> Option<(i6
         let written = call.amount()?;
         let adds = open_adds(evidence, call);
         let is_sum = |base: i64, delta| base.checked_add(delta) == Some(written);
-        if call.effect == Effect::Write && !adds.iter().any(|&(_, delta)| is_sum(sum, delta)) {
+        if call.effect == Effect::Write {
             let base = adds.iter().find_map(|&(add, delta)| {
                 let during_add =
                     reads.iter().rev().take_while(|(read, _)| read.response.sent >= add.interval.invoked);
@@ -77,12 +77,13 @@ fn replay<'a>(evidence: &Evidence<'_>, calls: &[&'a Exchange<'a>]) -> Option<(i6
                     has_arrived(read.response, call.request.sent) && is_sum(seen, delta)
                 })
             });
+            let is_increment = adds.iter().any(|&(_, delta)| is_sum(sum, delta));
             match (base, last) {
-                (Some(&(read, _)), Some(replaced)) => {
+                (None, _) if written != sum => return None,
+                (Some(&(read, _)), Some(replaced)) if !is_increment => {
                     first_loss.get_or_insert(LostUpdate { read, replaced, write: call });
                 }
-                _ if written == sum => {}
-                _ => return None,
+                _ => {}
             }
         }
         (sum, last) = (written, Some(call));

@@ -43,6 +43,14 @@ impl<'a> StaleRead<'a> {
         calls.into_iter().rev().take(READS_MAX).filter_map(|call| Self::find(evidence, call)).collect()
     }
 
+    /// The stale reads of a node while it had a request. They can belong to its other requests.
+    pub(super) fn during(evidence: &'a Evidence<'a>, call: &Call<'_>) -> impl Iterator<Item = Self> {
+        let own = evidence.exchanges().iter().filter(|read| read.request.src == call.request.dest);
+        own.filter(|read| call.encloses(read.request))
+            .take(READS_MAX)
+            .filter_map(|read| Self::find(evidence, read))
+    }
+
     /// The first stale read among the calls of a request, unless its node read the key again before the response.
     pub(super) fn of_request(evidence: &'a Evidence<'a>, call: &'a Call<'a>) -> Option<Self> {
         let chain = Chain::of(evidence, call);

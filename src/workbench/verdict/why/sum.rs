@@ -27,33 +27,30 @@ struct MissedAdd {
 }
 
 pub(super) fn why(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
-    let invocation = evidence.operation(read)?;
-
-    let stale =
-        StaleRead::last_of_node(evidence, Address::Node(invocation.node), invocation.interval.completed);
-    let difference = stale.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
-    if difference == Some(missing) {
-        let mut why = stale_reads(evidence, read, &stale)?;
-        why.sentence = format!("{}; the difference, {missing}, is the missing amount", why.sentence);
-        return Some(why);
-    }
-
-    if let Some(why) = missing.checked_neg().and_then(|excess| denied::in_sum(evidence, read, excess)) {
-        return Some(why);
-    }
-
-    overwritten::why(evidence, read, missing, adds)
+    stale_reads(evidence, read, missing)
+        .or_else(|| denied::in_sum(evidence, read, missing.checked_neg()?))
+        .or_else(|| overwritten::why(evidence, read, missing, adds))
         .or_else(|| duplicated_adds(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))
 }
 
-/// Explains a sum with the old values that a service returned to the node.
-fn stale_reads(evidence: &Evidence<'_>, read: usize, stale: &[StaleRead<'_>]) -> Option<Why> {
+/// Explains a sum with old values from a service, if they lack exactly the missing amount.
+fn stale_reads(evidence: &Evidence<'_>, read: usize, missing: i64) -> Option<Why> {
+    let (call, _) = evidence.request(read)?;
+    let last = StaleRead::last_of_node(evidence, call.request.dest, call.responded());
+    let difference = last.iter().try_fold(0_i64, |sum, stale| sum.checked_add(stale.difference()?));
+    let stale = if difference == Some(missing) {
+        last
+    } else {
+        vec![StaleRead::during(evidence, call).find(|stale| stale.difference() == Some(missing))?]
+    };
+
     let (first, others) = stale.split_first()?;
     let mut clauses = vec![first.describe(evidence)];
     if !others.is_empty() {
         clauses.push(format!("it also got old values of {}", counted(others.len(), "other key")));
     }
+    clauses.push(format!("the difference, {missing}, is the missing amount"));
     Some(Why::new(clauses.join("; "), &first.messages(), &[read]))
 }
 
