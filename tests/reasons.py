@@ -180,7 +180,11 @@ class Run:
             return (call.request["dest"] == read.request["dest"] and call.request["body"]["type"] in ("write", "cas")
                     and call.request["body"]["key"] == read.request["body"]["key"]
                     and is_ok(call) and call.response["id"] < read.response["id"])
-        last = max(filter(is_earlier_write, self.calls), key=lambda call: call.response["id"], default=None)
+        writes = sorted(filter(is_earlier_write, self.calls), key=lambda call: call.response["id"])
+        # A compare-and-set from a value to itself can apply to an old state.
+        changes = [call for call in writes if call is writes[0] or "to" not in call.request["body"]
+                   or call.request["body"]["to"] != call.request["body"]["from"]]
+        last = changes[-1] if changes else None
         body = last.request["body"] if last else {}
         return last, body.get("to", body.get("value"))
 
@@ -304,7 +308,7 @@ def restarted(run, miss, node, time):
 
 CAUSES = [
     ("for that <name>, <text>", lambda run, miss, _, text: chain(run, miss.write, text)),
-    ("no message from <node> reached <node> between the two, directly or through others", uninformed),
+    ("no message from <node> since then had reached <node>, directly or through others", uninformed),
     ("<node> responded to both from its own state, and was killed at <time>", restarted),
     ("(.+)", lambda run, miss, text: chain(run, miss.read, text)),
 ]
@@ -578,11 +582,11 @@ REASONS = [
     (r"<name> sent <int> to <node> in the field `<text>` at <time>; <text>"
      r"(?:(, after the read)|; no later message to \3 has this number(?:, but [\d,]+ others? arrived)?)", undelivered),
     ("no message to <node> has the number <int>, only messages to <text>", sent_elsewhere),
-    ("after <node> received <int> at <time>, no message from there reached <node> before its read(?:; the last was <text>)?",
+    ("after <node> received <int> at <time>, it sent no message that reached <node> before the read(?:; the last was <text>)?",
      unreachable),
     ("<node> assigned <text> at <time>, was killed at <time>, and assigned it again after its restart", assigned_after_kill),
-    (r"<node> assigned <text> at <time>, and <node> assigned it at <time>, each from its own state: no message from \1 had "
-     r"reached \4 in between", assigned_apart),
+    (r"<node> assigned <text> at <time>, and <node> assigned it at <time>, each from its own state: no message from \1 since "
+     r"then had reached \4", assigned_apart),
     (f"{TRANSACTION} and {TRANSACTION} overlapped and were both acknowledged, though neither read what the other wrote", crossed),
     (STALE_READ + "(?:; it also got old values of <int> other keys?)?; the difference, <int>, is the missing amount", stale_sum),
     ("the network duplicated a message to <name> during <int> adds?, first one that <node> sent at <time>; their sum, <int>, "

@@ -59,7 +59,7 @@ pub(super) fn given_twice(evidence: &Evidence<'_>, first: usize, again: usize, w
         let [one_at, two_at] = evidence.times([one.responded(), two.responded()]);
         format!(
             "{node} assigned {what} at {one_at}, and {other} assigned it at {two_at}, each from its own state: no message \
-             from {node} had reached {other} in between"
+             from {node} since then had reached {other}"
         )
     };
     Some(Why::new(sentence, &[], &[first, again]))

@@ -164,7 +164,7 @@ impl<'a> Search<'a> {
         let last = sent.rfind(|entry| entry.dest == node && reached.contains_key(&entry.src));
         let last = last.filter(|last| !has_arrived(last, self.read.responded()));
         let sentence = format!(
-            "after {} received {} at {}, no message from there reached {node} before its read{}",
+            "after {} received {} at {}, it sent no message that reached {node} before the read{}",
             self.add.request.dest,
             self.missed.name,
             evidence.time(arrival(self.add.request)?),

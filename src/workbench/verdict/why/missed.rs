@@ -75,7 +75,7 @@ fn unreachable<'a>(
     let first =
         sent.find(|entry| (entry.src, entry.dest) == (writer, reader) && !has_arrived(entry, response.sent));
     let text =
-        format!("no message from {writer} reached {reader} between the two, directly or through others");
+        format!("no message from {writer} since then had reached {reader}, directly or through others");
     Some((text, Vec::from_iter(first)))
 }
 
