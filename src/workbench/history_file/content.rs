@@ -1,8 +1,7 @@
 //! Compares a completion with the open invocations of a file without processes.
 
 use super::event::Event;
-use super::shape::{self, Step};
-use super::{queues, registers};
+use super::{queues, registers, shape};
 use crate::workbench::history::Names;
 use crate::workbench::history::data::Data;
 use crate::workbench::workload::properties::Form;
@@ -12,8 +11,6 @@ use crate::workbench::workload::{Workload, properties};
 #[derive(PartialEq)]
 pub(super) struct Content {
     f: &'static str,
-    /// The direction of a change of a counter. Its value has no sign.
-    pub(super) step: Option<Step>,
     key: Option<i64>,
     value: Data,
 }
@@ -32,13 +29,12 @@ impl Content {
             Form::Queues => (queues::field_key(event, names), event.value.clone()),
             _ => shape::convert(workload, f, &event.value, names),
         };
-        Self { f, step: Step::of(workload, event.f.as_deref()), key, value }
+        Self { f, key, value }
     }
 
     /// Whether two events can belong to one operation: they are equal in all parts that both have.
     pub(super) fn matches(&self, other: &Self) -> bool {
         self.f == other.f
-            && self.step.zip(other.step).is_none_or(|(own, other)| own == other)
             && self.key.zip(other.key).is_none_or(|(own, other)| own == other)
             && values_match(&self.value, &other.value)
     }

@@ -131,11 +131,14 @@ impl<'a> Pairing<'a> {
             }
             None => {}
         }
-        let is_step = Step::of(self.workload, event.f.as_deref()).is_some();
-        let f = if is_step { Step::KIND } else { self.kind(&event)? };
+        let step = Step::of(self.workload, event.f.as_deref());
+        let f = if step.is_some() { Step::KIND } else { self.kind(&event)? };
 
         let value = self.workload.import(f, mem::take(&mut event.value), &event.more);
         event.value = shape::with_key(self.workload, value, event.key(), &self.names);
+        if let Some(step) = step {
+            event.value = step.delta(event.value);
+        }
 
         self.names.add_event(event.line, event.index);
         if let Some(time) = event.time {
@@ -215,12 +218,7 @@ impl<'a> Pairing<'a> {
         self.names.events.len() - 1
     }
 
-    fn invoke(
-        &mut self,
-        process: Option<usize>,
-        f: &'static str,
-        mut event: Event,
-    ) -> Result<(), InvalidEvent> {
+    fn invoke(&mut self, process: Option<usize>, f: &'static str, event: Event) -> Result<(), InvalidEvent> {
         self.has_invocations = true;
         if let Some(process) = process {
             self.begin_in_process(process, f, event.line)?;
@@ -228,7 +226,6 @@ impl<'a> Pairing<'a> {
             let content = Content::new(self.workload, f, &event, self.key_check.has_keys(), &mut self.names);
             self.open.push((self.history.len(), content));
         }
-        self.convert_step(&mut event);
         self.push(process, f, event)
     }
 
@@ -256,13 +253,6 @@ impl<'a> Pairing<'a> {
             }
         };
         Err(InvalidEvent::new(expected, format!("the invocation of another {f}")))
-    }
-
-    /// Converts the amount of a step to the added number. This follows the pairing, in which nil is a missing amount, not 1.
-    fn convert_step(&self, event: &mut Event) {
-        if let Some(step) = Step::of(self.workload, event.f.as_deref()) {
-            event.value = step.delta(mem::take(&mut event.value));
-        }
     }
 
     /// Adds an open operation for its first event.
@@ -305,7 +295,6 @@ impl<'a> Pairing<'a> {
             Some(process) => self.end_in_process(process, f, completion, event.line)?,
             None => self.end_by_value(f, &event)?,
         };
-        self.convert_step(&mut event);
         let reason = event.error.take();
         let (index, value) = if let Some(index) = open {
             if let Some(key) = self.queue_keys.get_mut(index)
@@ -393,8 +382,7 @@ impl<'a> Pairing<'a> {
             (0..self.open.len()).filter(|&position| self.open[position].1.matches(&completion)).collect();
         // Nil can be a value, so an equal invocation comes before those that nil would match.
         let is_equal = |&position: &usize| self.open[position].1 == completion;
-        let is_exact = event.completion == Some(Completion::Ok) || completion.step.is_some();
-        if is_exact && candidates.iter().any(is_equal) {
+        if event.completion == Some(Completion::Ok) && candidates.iter().any(is_equal) {
             candidates.retain(is_equal);
         }
 
@@ -418,7 +406,6 @@ impl<'a> Pairing<'a> {
             let completions = self.entries.iter().filter_map(|entry| entry.completed);
             self.names.completions = completions.map(|event| (instants[event], events[event].0)).collect();
             self.names.completions.sort_unstable();
-            self.names.exact_times = self.clock.exact_times(&instants);
             instants
         } else {
             sort_events(&mut self.names.events)

@@ -33,7 +33,7 @@ pub(super) fn kind(names: &[&'static str], f: Option<&str>) -> Option<&'static s
 }
 
 /// An operation that changes a counter, and whose value has no sign.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 pub(super) enum Step {
     Increment,
     Decrement,

@@ -285,12 +285,6 @@ fn a_write_needs_its_key_in_a_file_with_keys() {
 fn without_processes_nil_is_a_missing_value_unless_an_invocation_has_it() {
     for (workload, events) in [
         (&LinKv as &dyn Workload, &[("invoke", "cas", "[3 [1 2]]"), ("fail", "cas", "[3 nil]")][..]),
-        (&PnCounter, &[("invoke", "increment", "5"), ("info", "increment", "nil")]),
-        (&PnCounter, &[("invoke", "inc", "nil"), ("invoke", "inc", "5"), ("fail", "inc", "nil")]),
-        (
-            &PnCounter,
-            &[("invoke", "decrement", "5"), ("invoke", "increment", "1"), ("fail", "decrement", "nil")],
-        ),
         (
             &Queue,
             &[("invoke", "enqueue", "[1 nil]"), ("invoke", "enqueue", "[1 5]"), ("ok", "enqueue", "[1 nil]")],
@@ -303,17 +297,6 @@ fn without_processes_nil_is_a_missing_value_unless_an_invocation_has_it() {
         let recorded = recorded(workload, &lines.iter().map(String::as_str).collect::<Vec<_>>()).unwrap();
         assert!(recorded.histories[0].1[0].is_complete(), "{lines:?}");
     }
-}
-
-#[test]
-fn without_processes_a_failed_step_without_an_amount_is_not_taken_for_a_step_of_one() {
-    let lines = [
-        "{:type :invoke :f :increment :value 5}",
-        "{:type :invoke :f :increment :value 1}",
-        "{:type :fail :f :increment :value nil}",
-    ];
-    let error = recorded(&PnCounter, &lines).unwrap_err();
-    assert!(error.contains("2 open operations that it can complete"), "{error}");
 }
 
 #[test]
