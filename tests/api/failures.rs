@@ -69,16 +69,14 @@ fn a_simulation_of_many_nodes_has_the_state_of_the_wrong_one() {
 
 /// The test runs itself in another process, to read its stderr.
 #[test]
-fn a_test_cluster_prints_a_failed_task() {
+fn a_test_cluster_prints_nothing_for_a_failed_task() {
     const IS_CHILD: &str = "FAILING_CLUSTER";
 
     if env::var_os(IS_CHILD).is_some() {
         return n1(Breaking(Phase::Serving), Config::default()).pass_ms(2000);
     }
-    let arguments = ["--exact", "failures::a_test_cluster_prints_a_failed_task", "--nocapture"];
+    let arguments = ["--exact", "failures::a_test_cluster_prints_nothing_for_a_failed_task", "--nocapture"];
     let child = Command::new(env::current_exe().unwrap()).args(arguments).env(IS_CHILD, "").output().unwrap();
-    assert_eq!(
-        String::from_utf8(child.stderr).unwrap(),
-        format!("1.000000 n1: messenger: warn: {FAILURE}\n")
-    );
+    assert!(String::from_utf8(child.stdout).unwrap().contains("1 passed"));
+    assert_eq!(String::from_utf8(child.stderr).unwrap(), "");
 }
