@@ -406,6 +406,7 @@ impl<'a> Pairing<'a> {
             let completions = self.entries.iter().filter_map(|entry| entry.completed);
             self.names.completions = completions.map(|event| (instants[event], events[event].0)).collect();
             self.names.completions.sort_unstable();
+            self.names.exact_times = self.clock.exact_times(&instants);
             instants
         } else {
             sort_events(&mut self.names.events)
