@@ -11,9 +11,9 @@ use signal_hook::{flag, low_level};
 
 use super::terminal::{NO_VERDICT, print_error};
 use crate::reactor::ending_signals;
-use crate::workbench::driver::interrupt;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::subject::Driver;
+use crate::workbench::interrupt;
 use crate::workbench::processes::interrupted;
 
 /// Signals within this time count as one. `timeout` sends two, and a wrapper can pass on a Ctrl-C that both have got.
@@ -30,11 +30,13 @@ pub(super) fn survive_file_size_limit() {
 
 /// Lets the first signal end the running tests and call `on_first`. A second signal ends this process and its nodes.
 ///
-/// The command has to [check](interrupt::check) for the first signal, and end when it has written its results.
+/// The command has to [check](check_signal) for the first signal, and end when it has written its results.
 pub(super) fn catch_signals(on_first: impl FnOnce(i32) + Send + 'static) -> io::Result<()> {
     let ending = ending_signals();
     // The actions of a signal run in this order, so it is noted before the thread wakes.
-    ending.iter().try_for_each(|&signal| interrupt::catch(signal))?;
+    for &signal in &ending {
+        flag::register_usize(signal, interrupt::share_signal(), signal.unsigned_abs() as usize)?;
+    }
     let mut signals = Signals::new(ending)?;
 
     thread::spawn(move || {
@@ -52,9 +54,19 @@ pub(super) fn catch_signals(on_first: impl FnOnce(i32) + Send + 'static) -> io::
     Ok(())
 }
 
-/// After a signal, ends a command in virtual time by that signal. In real time, its exit status is [`NO_VERDICT`].
-pub(super) fn pass_on_signal(driver: Driver) {
+/// Returns an error such as `interrupted by SIGINT` after a signal.
+pub(super) fn check_signal() -> io::Result<()> {
+    interrupt::signal().map_or(Ok(()), |signal| Err(io::Error::other(interrupted(signal))))
+}
+
+/// After a signal, prints the error of a command in virtual time, and ends it by that signal.
+///
+/// In real time, the exit status is [`NO_VERDICT`].
+pub(super) fn pass_on_signal(driver: Driver, error: Option<&io::Error>) {
     if let Some(signal) = interrupt::signal().filter(|_| driver.is_virtual()) {
+        if let Some(error) = error {
+            print_error(error);
+        }
         end_by(signal);
     }
 }
@@ -85,7 +97,7 @@ pub(super) fn with_deadline<T>(
                     && let Some(text) = give_up()
                 {
                     print_error(&format_args!("{} {text}", interrupted(signal)));
-                    pass_on_signal(driver);
+                    pass_on_signal(driver, None);
                     process::exit(NO_VERDICT.into());
                 }
             }

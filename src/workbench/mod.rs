@@ -42,6 +42,8 @@ pub mod grade;
 pub mod history;
 #[doc(hidden)]
 pub mod history_file;
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) mod interrupt;
 pub(crate) mod relay;
 #[doc(hidden)]
 pub mod report;

@@ -27,7 +27,7 @@ const LAYERS: [&str; 18] = [
 ];
 
 /// The folders of `src/workbench`, from the bottom up.
-const WORKBENCH: [&str; 19] = [
+const WORKBENCH: [&str; 20] = [
     "text",
     "history",
     "checker",
@@ -38,6 +38,7 @@ const WORKBENCH: [&str; 19] = [
     "workload",
     "history_file",
     "world",
+    "interrupt",
     "verdict",
     "events",
     "tracer",

@@ -10,14 +10,13 @@ use std::{env, io};
 pub(super) use self::args::BenchArgs;
 use self::args::CommandLine;
 use self::progress::Progress;
-use super::interrupt::catch_signals;
+use super::interrupt::{catch_signals, check_signal};
 use super::outcome::{create_folder, publish};
 use super::own_node::OwnNode;
 use super::shell::{program_name, quoted_command};
 use super::terminal::{print, print_note, print_styled, verdict_status};
 use super::text::Text;
 use crate::workbench::bench::{self, Candidate, Report, Settings};
-use crate::workbench::driver::interrupt;
 use crate::workbench::processes::Program;
 
 pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
@@ -46,7 +45,7 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     report.write(&folder)?;
     publish(&args.store, workload, &folder);
     print_report(&report, &folder, args.json)?;
-    interrupt::check().map(|()| verdict_status(report.verdict()).into())
+    check_signal().map(|()| verdict_status(report.verdict()).into())
 }
 
 /// Returns the node of `--bin` or this program's own node, and then the nodes of `--against`.

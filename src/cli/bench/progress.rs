@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
+use crate::cli::interrupt::check_signal;
 use crate::workbench::bench::{Candidate, Load, Observer};
-use crate::workbench::driver::interrupt;
 use crate::workbench::text::format::printable;
 
 /// A progress bar, which is drawn only if stderr is a terminal.
@@ -32,7 +32,7 @@ impl Observer for Progress {
     }
 
     fn on_tick(&self) -> io::Result<()> {
-        interrupt::check()?;
+        check_signal()?;
         self.bar.set_position(millis(self.bar.elapsed()));
         Ok(())
     }

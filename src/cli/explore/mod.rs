@@ -21,23 +21,23 @@ use self::args::{print_line, print_lines, print_text, screen};
 use self::output::Output;
 use self::reduction::reduce_and_print;
 use self::summary::Stage;
-use super::interrupt::{HANDLER_TIME_MAX, catch_signals, pass_on_signal, with_deadline};
+use super::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, pass_on_signal, with_deadline};
 use super::nodes::check_positional;
 use super::options::read_plan;
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::progress::with_progress_lines;
 use super::slips::note_slips;
-use super::terminal::{invalid, print_error, verdict_status};
+use super::terminal::{invalid, verdict_status};
 use super::tested::Tested;
 use super::text::Text;
 use crate::reactor;
 use crate::workbench::checker::Verdict;
-use crate::workbench::driver::interrupt;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::explore::search::{
     Coverage, DIFFERENCE, DataFolder, Findings, Found, Runner, Seeds, search,
 };
+use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
@@ -68,20 +68,21 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
     let tested = tested(&args, own);
     let driver = tested.as_ref().map(Tested::driver).ok();
     let conclusion = tested.and_then(|tested| explore(&args, tested, plan, &mut findings));
-    let conclusion = conclusion.and_then(|conclusion| interrupt::check().map(|()| conclusion));
+    // A failure is certain, also if a signal has ended the search.
+    let failure =
+        Some(junit_outcome(&conclusion)).filter(|outcome| matches!(outcome, CaseOutcome::Failed(_)));
+    let conclusion = conclusion.and_then(|conclusion| check_signal().map(|()| conclusion));
     let written =
         summary::write(&args, &findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
     if let Some(path) = &args.junit {
         let workload = args.load.workload.name();
         let name = format!("explore {workload}");
-        let case = Case { name, took: started.elapsed(), outcome: junit_outcome(&conclusion) };
+        let outcome = failure.unwrap_or_else(|| junit_outcome(&conclusion));
+        let case = Case { name, took: started.elapsed(), outcome };
         write_junit(path, workload, &[case])?;
     }
-    if let (Some(driver), Some(_), Err(error)) = (driver, interrupt::signal(), &conclusion)
-        && driver.is_virtual()
-    {
-        print_error(error);
-        pass_on_signal(driver);
+    if let (Some(driver), Err(error)) = (driver, &conclusion) {
+        pass_on_signal(driver, Some(error));
     }
     let verdict = conclusion?.verdict;
     written.map(|()| ExitCode::from(verdict_status(verdict)))

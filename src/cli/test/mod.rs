@@ -43,8 +43,6 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
         }
         write_junit(path, suite, &cases)?;
     }
-    if status.is_ok() {
-        pass_on_signal(args.driver());
-    }
+    pass_on_signal(args.driver(), status.as_ref().err());
     status.map(ExitCode::from)
 }

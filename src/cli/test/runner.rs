@@ -10,7 +10,7 @@ use super::progress::Progress;
 use super::replay::{self, Origin};
 use crate::cli::brief;
 use crate::cli::faults::check_faults;
-use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, with_deadline};
+use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::screen::{Rank, Screen};
@@ -21,7 +21,6 @@ use crate::cli::terminal::{
 use crate::cli::tested::Tested;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
-use crate::workbench::driver::interrupt;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
@@ -102,7 +101,7 @@ impl Runner<'_> {
         // The recordings are written first, so that they exist if a signal interrupts a long check.
         let recorded = report::write_recordings(&world, &folder);
         let results = self.check(&world, &folder);
-        if let Err(error) = interrupt::check()
+        if let Err(error) = check_signal()
             && results.verdict == Verdict::Valid
         {
             ending.cut_short = Some(error.to_string());
@@ -139,10 +138,15 @@ impl Runner<'_> {
             print_error(&format_args!("the report is incomplete: {error}"));
             return Ok(NO_VERDICT);
         }
-        print_styled(&footer)?;
 
-        let is_complete =
-            ending.cut_short.is_none() && interrupt::signal().is_none() && !has_crashed(&report, &ending);
+        // A signal that the report does not name is an error. The last line must not state a success then.
+        let late_signal = if ending.cut_short.is_some() { Ok(()) } else { check_signal() };
+        if late_signal.is_ok() || results.verdict != Verdict::Valid {
+            print_styled(&footer)?;
+        }
+        late_signal?;
+
+        let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
         Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
     }
 

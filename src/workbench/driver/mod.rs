@@ -10,8 +10,6 @@ pub(crate) mod hosts;
 mod init_hint;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod injection;
-#[cfg(all(unix, feature = "cli"))]
-pub(crate) mod interrupt;
 #[cfg(unix)]
 mod last_lines;
 #[cfg(unix)]

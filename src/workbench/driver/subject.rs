@@ -5,13 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use super::interrupt;
-use super::processes::{self, Ending};
+use super::processes::{self, Ending, interrupted};
 use super::program::Program;
 use super::slow_start::{Starts, Stopwatch};
 use super::traced::{self, Originals};
 use crate::time::Instant;
 use crate::workbench::environment::fault::{Fault, Needs};
+use crate::workbench::interrupt;
 use crate::workbench::world::World;
 
 /// The nodes to test. `test` and `explore` run each of their tests through this type.
@@ -65,10 +65,10 @@ impl Subject<'_> {
         each_turn: impl FnMut(&World, Instant),
     ) -> io::Result<Ending> {
         let driven = interrupt::run(world, |world| self.drive(world, data, logs, originals, each_turn));
-        let ending = match interrupt::check() {
-            Ok(()) => driven.expect("only a signal prevents the start")?,
+        let ending = match interrupt::signal() {
+            None => driven.expect("only a signal prevents the start")?,
             // The signal can also have ended a node, or its start.
-            Err(error) => Ending { cut_short: Some(error.to_string()), ..Ending::default() },
+            Some(signal) => Ending { cut_short: Some(interrupted(signal)), ..Ending::default() },
         };
         if ending.cut_short.is_some() {
             world.abandon();

@@ -226,7 +226,9 @@ impl Tracer {
         nix::sys::ptrace::cont(self.ticker.tid, None)?;
         // The turn of a node that computes can take seconds.
         #[cfg(feature = "cli")]
-        super::driver::interrupt::check()?;
+        if super::interrupt::signal().is_some() {
+            return Err(io::Error::other("interrupted by a signal"));
+        }
         if let Some(node) = &mut self.nodes[running_node] {
             node.handle_tick()?;
             if node.effort.is_endless() {

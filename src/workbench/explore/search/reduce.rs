@@ -9,13 +9,13 @@ use super::runner::{Run, Runner};
 use super::starts::start_seed_of_group;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
-use crate::workbench::driver::interrupt;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::shrink::hints::until_failure;
 use crate::workbench::explore::shrink::trials::with_threads;
 use crate::workbench::explore::shrink::{Options, Shrunk, shrink_with};
 use crate::workbench::explore::{FoundFailure, explained, first_difference, signature};
+use crate::workbench::interrupt;
 use crate::workbench::world::plan::Plan;
 
 /// Maximum recovery phase while the test of a program is reduced. The test for the report has the full phase.

@@ -8,12 +8,12 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::starts::{REACHES_MACHINE, Sharing};
-use crate::workbench::driver::interrupt;
 use crate::workbench::driver::processes::Ending;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::driver::traced::Originals;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::run_plan;
+use crate::workbench::interrupt;
 use crate::workbench::report::Report;
 use crate::workbench::text::format::with_path;
 use crate::workbench::verdict::Results;

@@ -2,14 +2,10 @@
 //!
 //! A driver needs no check of its own: its world [is over](World::is_over).
 
-use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 
-use signal_hook::flag;
-
-use super::processes::interrupted;
-use crate::workbench::world::World;
+use super::world::World;
 
 /// The latest signal, or 0.
 static SIGNAL: LazyLock<Arc<AtomicUsize>> = LazyLock::new(Arc::default);
@@ -17,19 +13,14 @@ static SIGNAL: LazyLock<Arc<AtomicUsize>> = LazyLock::new(Arc::default);
 /// The running tests with their seeds, and the flags that abandon them.
 static RUNNING: Mutex<Vec<(u64, Arc<AtomicBool>)>> = Mutex::new(Vec::new());
 
-/// Replaces the default effect of a signal: [`signal`] returns it.
-pub(crate) fn catch(signal: i32) -> io::Result<()> {
-    flag::register_usize(signal, Arc::clone(&SIGNAL), signal.unsigned_abs() as usize).map(drop)
+/// Returns the place in which a handler stores the number of its signal.
+pub(crate) fn share_signal() -> Arc<AtomicUsize> {
+    Arc::clone(&SIGNAL)
 }
 
 /// The signal that has interrupted this process, if there is one.
 pub(crate) fn signal() -> Option<i32> {
     i32::try_from(SIGNAL.load(Ordering::SeqCst)).ok().filter(|&signal| signal != 0)
-}
-
-/// Returns an error such as `interrupted by SIGINT` after a signal.
-pub(crate) fn check() -> io::Result<()> {
-    signal().map_or(Ok(()), |signal| Err(io::Error::other(interrupted(signal))))
 }
 
 /// Runs a test that [`abandon_tests`] can end. After a signal, it does not start the test and returns `None`.
