@@ -3,11 +3,8 @@
 use super::logged::Logged;
 use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
-use crate::workbench::workload;
+use crate::workbench::workload::Finding;
 use crate::workbench::world::World;
-
-/// The named anomalies that a later read can disprove.
-const PROVISIONAL: [&str; 3] = ["lost-write", "unseen", "lost-element"];
 
 impl Results {
     /// Sets the reasons and the verdict of an abandoned test, which is never valid.
@@ -22,7 +19,12 @@ impl Results {
         self.is_isolated = false;
         self.stats.without_success.clear();
         self.stats.verdict = Verdict::Unknown;
-        self.remove_provisional_anomalies(world);
+
+        let is_provisional =
+            world.workload().final_phase().is_some() && self.finding.verdict() != Verdict::Valid;
+        if is_provisional && !self.finding.keep_certain_anomalies() {
+            self.finding = Box::new(Discarded);
+        }
 
         let has_anomaly = self.finding.verdict() == Verdict::Invalid;
         self.reasons.extend(self.breaches.first().map(|_| Reason::ProtocolError));
@@ -36,27 +38,18 @@ impl Results {
             self.why = self.find_causes(world);
         }
     }
+}
 
-    /// Discards a finding with anomalies that the final phase could have disproved. Notes its other anomalies.
-    fn remove_provisional_anomalies(&mut self, world: &World) {
-        if world.workload().final_phase().is_none() || self.finding.verdict() == Verdict::Valid {
-            return;
-        }
+/// Replaces a finding that the final phase could have disproved. It has no anomalies and no figures.
+#[derive(Debug)]
+struct Discarded;
 
-        // The meaning of an anomaly is known only for the workloads of this crate.
-        let is_known = workload::by_name(self.workload).is_some();
-        let is_certain = |name: &String| is_known && !PROVISIONAL.contains(&name.as_str());
-        let (certain, provisional): (Vec<_>, Vec<_>) =
-            self.finding.anomalies().into_iter().partition(is_certain);
-        if !certain.is_empty() {
-            if provisional.is_empty() {
-                return;
-            }
-            if self.finding.first_anomaly().as_ref().is_some_and(is_certain) {
-                self.notes.extend(self.finding.explain_without_maelstrom().into_iter().next());
-            }
-            self.notes.push(format!("anomalies so far: {}", certain.join(", ")));
-        }
-        self.finding = world.workload().check(&[], world.settings());
+impl Finding for Discarded {
+    fn verdict(&self) -> Verdict {
+        Verdict::Unknown
+    }
+
+    fn explain(&self) -> Vec<String> {
+        Vec::new()
     }
 }

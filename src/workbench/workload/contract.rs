@@ -284,6 +284,14 @@ pub trait Finding: fmt::Debug {
         false
     }
 
+    /// Removes the anomalies that the final phase of an interrupted test could have disproved.
+    ///
+    /// Returns `false` if it is unknown which these are. The verdict must not be valid.
+    #[doc(hidden)]
+    fn keep_certain_anomalies(&mut self) -> bool {
+        false
+    }
+
     /// Counts and other results, for `json` and `facts`.
     fn details(&self) -> Vec<Detail> {
         Vec::new()

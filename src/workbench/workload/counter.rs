@@ -198,6 +198,10 @@ impl Finding for counter::CounterResults {
         if self.wrong.is_empty() { Vec::new() } else { vec!["wrong-value".to_owned()] }
     }
 
+    fn keep_certain_anomalies(&mut self) -> bool {
+        true
+    }
+
     fn offending(&self, history: &[Invocation]) -> Vec<usize> {
         answered_at(history, self.wrong.listed.iter().map(counter::Read::response))
     }

@@ -32,6 +32,17 @@ impl Finding for ObjectResults {
         names.filter(|name| seen.insert(*name)).map(str::to_owned).collect()
     }
 
+    fn keep_certain_anomalies(&mut self) -> bool {
+        // Lost elements come last, so all other anomalies are listed before the first one.
+        if let Some(count) = self.wrong.listed.iter().position(|wrong| wrong.anomaly == "lost-element") {
+            self.wrong.listed.truncate(count);
+            self.wrong.total = count;
+            self.notes.clear();
+            self.verdict = if count == 0 { Verdict::Unknown } else { Verdict::Invalid };
+        }
+        true
+    }
+
     fn offending(&self, _: &[Invocation]) -> Vec<usize> {
         self.wrong.listed.iter().map(|wrong| wrong.operation).collect()
     }

@@ -488,6 +488,10 @@ impl Finding for IsolationResults {
         self.forbidden().map(|finding| finding.anomaly.name().to_owned()).collect()
     }
 
+    fn keep_certain_anomalies(&mut self) -> bool {
+        true
+    }
+
     fn first_anomaly(&self) -> Option<String> {
         self.simplest().map(|(finding, _)| finding.anomaly.name().to_owned())
     }

@@ -239,6 +239,15 @@ impl Finding for kafka::KafkaResults {
         self.anomalies.keys().map(ToString::to_string).collect()
     }
 
+    fn keep_certain_anomalies(&mut self) -> bool {
+        self.anomalies.retain(|kind, _| !matches!(kind, kafka::Kind::LostWrite | kafka::Kind::Unseen));
+        let listed = self.anomalies.values().flat_map(|findings| &findings.listed);
+        let is_broken = |key| listed.clone().any(|anomaly| *anomaly.key == *self.key_name(key));
+        self.broken = self.broken.iter().copied().filter(|&(key, _)| is_broken(key)).collect();
+        self.verdict = if self.anomalies.is_empty() { Verdict::Unknown } else { Verdict::Invalid };
+        true
+    }
+
     fn details(&self) -> Vec<Detail> {
         let mut anomalies = serde_json::Map::new();
         let mut counts = Vec::new();
