@@ -24,11 +24,11 @@ use self::stop::Stop;
 use self::submission::Submission;
 use self::suite::Checked;
 use self::task::Grader;
-use super::interrupt::catch_signals;
+use super::interrupt::{catch_signals, check_signal};
 use super::outcome::write_junit;
 use super::own_node::OwnNode;
 use super::screen::Screen;
-use super::terminal::{NO_VERDICT, invalid, print, print_styled};
+use super::terminal::{NO_VERDICT, invalid, print, print_error, print_styled};
 use super::text::Text;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
@@ -51,14 +51,15 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     let stop = Arc::new(Stop::default());
     catch_signals({
         let stop = Arc::clone(&stop);
-        move |signal| stop.stop(signal)
+        move |_| stop.stop()
     })?;
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
     let grader = Grader { args, stop: &stop, progress: Progress::new(), command: own.command() };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
-    if stop.is_stopped() {
+    if let Err(error) = check_signal() {
+        print_error(&format_args!("{error} before the grade was complete"));
         return Ok(ExitCode::from(NO_VERDICT));
     }
 
@@ -142,7 +143,7 @@ fn grade_in_order<'a>(
         for _ in 0..grader.args.jobs() {
             let sender = sender.clone();
             scope.spawn(move || {
-                while !grader.stop.is_stopped() {
+                while check_signal().is_ok() {
                     let index = next.fetch_add(1, Ordering::Relaxed);
                     let Some(submission) = submissions.get(index / tasks.len()) else { break };
                     let _ = sender.send((index, grader.grade(submission, &tasks[index % tasks.len()])));
@@ -155,9 +156,7 @@ fn grade_in_order<'a>(
         let mut handled = 0;
         for (index, graded) in finished {
             waiting.insert(index, graded);
-            while !grader.stop.is_stopped()
-                && let Some(graded) = waiting.remove(&handled)
-            {
+            while let Some(graded) = waiting.remove(&handled) {
                 grader.progress.suspend(|| handle(graded));
                 handled += 1;
             }

@@ -1,6 +1,6 @@
 //! Stops the processes of tests after a signal, or at their timeout.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::process::{Command, Output, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,8 +10,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::terminal::print_error;
-use crate::workbench::processes::interrupted;
+use crate::cli::interrupt::check_signal;
 
 /// Time in which a test can terminate its nodes after its timeout. Then it is killed.
 const GRACE: Duration = Duration::from_secs(10);
@@ -25,25 +24,18 @@ pub(super) struct Stop {
 }
 
 impl Stop {
-    pub(super) fn stop(&self, signal: i32) {
+    pub(super) fn stop(&self) {
         let tests = self.tests.lock().expect(NO_PANIC);
-        print_error(&format_args!("{} before the grade was complete", interrupted(signal)));
         self.is_stopped.store(true, Ordering::SeqCst);
         for &test in &*tests {
             let _ = kill_process(test, Signal::TERM);
         }
     }
 
-    pub(super) fn is_stopped(&self) -> bool {
-        self.is_stopped.load(Ordering::SeqCst)
-    }
-
     /// Runs a test, and returns its output when it has ended. A test that takes longer than `timeout` is an error.
     pub(super) fn run(&self, command: &mut Command, timeout: Duration) -> io::Result<Output> {
         let mut tests = self.tests.lock().expect(NO_PANIC);
-        if self.is_stopped() {
-            return Err(ErrorKind::Interrupted.into());
-        }
+        check_signal()?;
 
         let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let id = i32::try_from(child.id()).ok().and_then(Pid::from_raw);

@@ -15,6 +15,7 @@ use super::stop::Stop;
 use super::submission::Submission;
 use super::suite::Checked;
 use super::test::Test;
+use crate::cli::interrupt::check_signal;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::{NOTE, PROGRESS};
 use crate::time;
@@ -97,6 +98,8 @@ impl Attempt<'_> {
             let run = || conversation.run(command, &args.args, args.timeout.into(), &stop.is_stopped);
             let outcome = progress.step(&step, run);
             if outcome != CaseOutcome::Passed {
+                // A signal ends the wait for a line, which is no failure of the program.
+                check_signal()?;
                 return Ok(outcome);
             }
         }
@@ -218,11 +221,14 @@ impl Attempt<'_> {
     }
 }
 
-/// Returns the sentences that belong to the first reason of a test: the consequence of an error on stderr, and the first cause.
+/// Returns the sentences that belong to the first reason of a test.
+///
+/// They are the consequence of an error on stderr, the first finding of an incomplete test, and the first cause.
 fn details(results: &Value) -> Vec<String> {
     let sentences = &results["explanations"];
     let consequence = sentences[1].as_str().filter(|_| sentences[0] == results["stderr_cause"]);
-    let lines = [("then", consequence), ("cause", results["causes"][0].as_str())];
+    let so_far = sentences[1].as_str().filter(|_| results["verdict"] == "incomplete");
+    let lines = [("then", consequence), ("so far", so_far), ("cause", results["causes"][0].as_str())];
     lines.into_iter().filter_map(|(label, sentence)| Some(format!("{label}: {}", sentence?))).collect()
 }
 
