@@ -10,7 +10,8 @@ use crate::workbench::verdict::effects::{NO_MESSAGES_NOTE, SOCKETS_NOTE};
 /// Returns the lines that name the injected kinds with and without an effect.
 pub(super) fn effects(coverage: &Coverage) -> Vec<String> {
     let Coverage { tried, ineffective, idle_network, .. } = coverage;
-    let names = if tried.is_empty() { "no faults".to_owned() } else { join(tried, ", ") };
+    let none = if ineffective.is_empty() { "no faults" } else { "no faults that had an effect" };
+    let names = if tried.is_empty() { none.to_owned() } else { join(tried, ", ") };
     let mut lines = vec![format!("  tried: {names}")];
 
     let (explained, others): (Vec<Fault>, Vec<Fault>) = ineffective.iter().partition(|fault| {
@@ -48,7 +49,8 @@ pub(super) fn lines(
     }
 
     let mut groups: BTreeSet<_> = disabled.iter().map(|fault| fault.kind().group).collect();
-    if *has_calls_to_services && groups.remove(&Group::Services) {
+    let are_services_first = *has_calls_to_services && groups.remove(&Group::Services);
+    if are_services_first {
         lines.push(
             not_tried(Group::Services, disabled, driver) + "; try them first: the nodes call a service",
         );
@@ -57,7 +59,8 @@ pub(super) fn lines(
         lines.extend(groups.into_iter().map(|group| not_tried(group, disabled, driver)));
     } else if !groups.is_empty() {
         let kinds = groups.into_iter().flat_map(Group::faults).filter(|kind| disabled.contains(kind));
-        lines.push(format!("  not tried: {}", join(&kinds.collect::<Vec<_>>(), ", ")));
+        let also = if are_services_first { "also " } else { "" };
+        lines.push(format!("  {also}not tried: {}", join(&kinds.collect::<Vec<_>>(), ", ")));
     }
     lines
 }

@@ -25,7 +25,7 @@ pub(super) fn print_failure(
 ) -> io::Result<()> {
     let args = output.args;
     let seed = failure.plan.settings.seed;
-    print_line(args, &format!("seed {seed} fails: {}; its reduction was interrupted", failure.signature))?;
+    print_line(args, &format!("seed {seed} fails; its reduction was interrupted"))?;
 
     if size(smallest) != size(&failure.plan) {
         let path = args.store.join(format!("reduced-{}-{seed}.json", smallest.workload.name()));
@@ -35,6 +35,7 @@ pub(super) fn print_failure(
             args,
             &Text::from_line(format_args!("  run it with: {}", output.tested.command_for(&path))),
         )?;
+        print_line(args, &format!("the test of seed {seed}, not reduced:"))?;
     }
 
     // A failure of simulated nodes can lack a report.
