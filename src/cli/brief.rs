@@ -69,22 +69,29 @@ pub(super) fn add_stderr(screen: &mut Screen, lines: &[String], is_explained: bo
 }
 
 fn add_evidence(screen: &mut Screen, report: &Report<'_>) {
+    if report.cut_short.is_some() {
+        screen.prose(Rank::Evidence, "operations", &operations(report));
+    }
     screen.group(Rank::Evidence, report.results.experiment.iter().cloned(), 2);
     add_stderr(screen, report.last_words, report.results.logged.cause.is_some());
     let states = report.states();
     screen.excerpt(Rank::Detail, &states.title, &states.lines);
 }
 
+/// Returns a text such as `40 ok, 5 info`.
+fn operations(report: &Report<'_>) -> String {
+    let Counts { ok, fail, info, .. } = report.results.stats.all;
+    let counts = [(ok, "ok"), (fail, "fail"), (info, "info")].into_iter();
+    let counts = counts.filter(|&(count, name)| count > 0 || name == "ok");
+    counts.map(|(count, name)| format!("{} {name}", thousands(count))).collect::<Vec<_>>().join(", ")
+}
+
 /// Adds what a valid test did, and every note that qualifies its verdict.
 fn add_figures(screen: &mut Screen, report: &Report<'_>) {
     let Report { world, results, .. } = *report;
 
-    let Counts { ok, fail, info, latencies, .. } = results.stats.all;
-    let counts = [(ok, "ok"), (fail, "fail"), (info, "info")].into_iter();
-    let counts = counts.filter(|&(count, name)| count > 0 || name == "ok");
-    let counts: Vec<_> = counts.map(|(count, name)| format!("{} {name}", thousands(count))).collect();
-    screen.paragraph("operations", &counts.join(", "));
-    if let Some(latencies) = latencies.filter(|latencies| latencies.max > Duration::ZERO) {
+    screen.paragraph("operations", &operations(report));
+    if let Some(latencies) = results.stats.all.latencies.filter(|latencies| latencies.max > Duration::ZERO) {
         screen.paragraph("latency", &latencies.to_string());
     }
     if results.servers.sent > 0 {

@@ -217,6 +217,16 @@ fn a_valid_test_keeps_its_notes_and_an_unknown_test_its_reason() {
     assert_screen(&folder, "unknown", &format!("test -w kafka {SHORT} --rate 0.1"), 2, &parts);
 }
 
+#[test]
+fn an_interrupted_test_counts_its_operations() {
+    let folder = numbered_folder();
+    fs::write(folder.join("node.sh"), "kill -TERM $PPID; exec sleep 600").unwrap();
+    let words = "test -w echo --node-count 1 --bin sh -- node.sh";
+    let (status, output) = in_terminal(&folder, words, COLUMNS, &[("NO_COLOR", "1")]);
+    assert_eq!(status, 255, "{output}");
+    assert!(output.contains("INCOMPLETE\n") && output.contains("\n  operations: 0 ok\n"), "{output}");
+}
+
 const PLANTED: &str = "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 2";
 
 #[test]
