@@ -79,7 +79,7 @@ Without a subcommand, messenger is a node itself: `messenger node --help` has it
 enum Command {
     #[command(flatten)]
     Workbench(WorkbenchCommand),
-    /// Create a folder with a small node in Rust, Python, Go or JavaScript
+    /// Create a folder with a node in Rust, Python, Go or JavaScript
     New(new::NewArgs),
     /// Serve the reports of earlier tests over HTTP
     Serve(serve::ServeArgs),
@@ -101,7 +101,7 @@ enum Command {
         /// Shell
         shell: clap_complete::Shell,
     },
-    /// Print the manual page, or that of a subcommand: messenger man test | man -l -
+    /// Print the manual page of a command: messenger man test | man -l -
     Man {
         /// Subcommand
         subcommand: Option<String>,

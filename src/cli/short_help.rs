@@ -178,7 +178,11 @@ pub(super) fn shorten(program: Command) -> Command {
 
     // `messenger` lists the options of a node only for its subcommand `node`.
     let is_node = program.get_arguments().any(|arg| !arg.is_hide_set());
-    let program = if is_node { with_groups(program, NODE_GROUPS) } else { program };
+    let program = if is_node {
+        with_groups(program, NODE_GROUPS)
+    } else {
+        program.help_template("{about}\n\n{usage-heading} {usage}\n\nCommands:\n{subcommands}{after-help}")
+    };
     let name = program_name();
     program.after_help(format!("More: {name} --help, {name} COMMAND -h"))
 }

@@ -66,6 +66,8 @@ fn the_short_help_fits_a_screen_and_the_long_help_has_its_options() {
             assert!(long.contains(option.trim_end_matches([']', ',', ';'])), "{subcommand} {option}");
         }
     }
+    let (_, commands, _) = run_text(messenger(&["-h"]), b"");
+    assert!(commands.lines().count() <= 24 && commands.lines().all(|line| line.len() <= 80), "{commands}");
     assert!(
         !help("test", "-h").contains("--zipf-writes") && help("test", "--help").contains("--zipf-writes")
     );
