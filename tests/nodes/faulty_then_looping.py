@@ -1,10 +1,19 @@
 #!/usr/bin/env python3
-"""Gives wrong echoes, error 11 and empty reads. Then it creates the file `looping`, and loops without a system call.
+"""Gives wrong echoes, equal offsets, error 11 and empty reads.
 
+Then it creates the file `looping`, and loops without a system call.
 The argument says when: `late` is at the 20th request, and `alone` is as the only node.
 """
 import json
 import sys
+
+FIELDS = {
+    "echo": {"echo": "wrong"},
+    "read": {"messages": []},
+    "send": {"offset": 0},
+    "poll": {"msgs": {}},
+    "list_committed_offsets": {"offsets": {}},
+}
 
 for count, line in enumerate(sys.stdin):
     message = json.loads(line)
@@ -16,7 +25,7 @@ for count, line in enumerate(sys.stdin):
         while True:
             pass
 
-    response = {"type": kind + "_ok", **{"echo": {"echo": "wrong"}, "read": {"messages": []}}.get(kind, {})}
+    response = {"type": kind + "_ok", **FIELDS.get(kind, {})}
     if count == 5:
         response = {"type": "error", "code": 11}
     response["in_reply_to"] = request["msg_id"]

@@ -102,6 +102,63 @@ fn a_test_of_a_looping_program_prints_only_certain_findings() {
     }
 }
 
+/// Interrupts a command when its node loops, and returns its output.
+fn interrupt_loop(folder: &Path, words: &str) -> String {
+    let mut process = start(messenger(&[]), folder, &format!("{words} --bin ./node.py -- late"));
+    wait_for_loop(&mut process, folder);
+    press_ctrl_c(&process);
+
+    let (status, output) = finish(process);
+    assert_eq!(status.code(), Some(255), "{output}");
+    output
+}
+
+#[test]
+fn the_results_of_an_interrupted_test_have_true_figures_or_none() {
+    let details = |workload: &str| {
+        let folder = with_node(&format!("figures-{workload}"))?;
+        interrupt_loop(&folder, &format!("test -w {workload} --node-count 1 --rate 200 --seed 1"));
+        Some(json(&folder.join("store/latest/results.json"))["workload"]["details"].take())
+    };
+
+    let Some(kafka) = details("kafka") else { return };
+    assert!(kafka["sent"].as_u64() > Some(1), "{kafka}");
+    // No poll returns a message, so each one is also unseen.
+    let anomalies: Vec<_> = kafka["anomalies"].as_object().unwrap().keys().collect();
+    assert_eq!(anomalies, ["inconsistent-offsets"]);
+    assert_eq!(details("broadcast"), Some(serde_json::json!({})));
+}
+
+#[test]
+fn an_interrupted_grade_prints_the_findings_of_its_running_test() {
+    let Some(folder) = with_node("grade") else { return };
+    let task = "name = 'first'\nabout = 'x'\ntest = '-w echo --node-count 1 --rate 200'";
+    fs::write(folder.join("suite.toml"), format!("about = 'x'\n[[task]]\n{task}\n")).unwrap();
+
+    let output = interrupt_loop(&folder, "grade suite.toml");
+    assert!(output.contains("ERROR  first") && output.contains("so far: wrong echo"), "{output}");
+    assert!(
+        output.contains("index.html") && output.ends_with(" before the grade was complete\n"),
+        "{output}"
+    );
+}
+
+#[test]
+fn a_signal_after_the_verdict_is_no_success() {
+    let folder = folder("late");
+    let words = "test -w echo --sim --time-limit 1 --test-count 1000000 --junit j.xml";
+    let mut test = start(messenger(&[]), &folder, words);
+    test.line();
+    assert_eq!(test.line(), "echo: valid");
+    terminate(&test);
+
+    let (status, output) = finish(test);
+    assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{output}");
+    let last_test = output.rsplit("testing ").next().unwrap();
+    assert!(last_test.contains("interrupted by SIGTERM") && !last_test.contains("looks good"), "{output}");
+    assert!(fs::read_to_string(folder.join("j.xml")).unwrap().contains(r#"errors="1""#));
+}
+
 #[test]
 fn an_interrupted_shard_prints_its_seeds_and_is_unfinished() {
     let folder = folder("shard");
@@ -123,7 +180,7 @@ fn an_interrupted_shard_prints_its_seeds_and_is_unfinished() {
 #[test]
 fn an_interrupted_reduction_keeps_the_failure_and_its_smallest_plan() {
     let Some(folder) = with_node("reduction").filter(|_| HAS_TRACER) else { return };
-    let words = "explore -w echo --nemesis none --jobs 1 --new-starts --shrink 1h --bin ./node.py -- alone";
+    let words = "explore -w echo --nemesis none --jobs 1 --new-starts --shrink 1h --junit j.xml --bin ./node.py -- alone";
     let mut search = start(messenger(&[]), &folder, words);
     wait_for_loop(&mut search, &folder);
     terminate(&search);
@@ -131,6 +188,8 @@ fn an_interrupted_reduction_keeps_the_failure_and_its_smallest_plan() {
     let (status, output) = finish(search);
     assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{output}");
     assert!(output.contains("its reduction was interrupted") && output.contains("echo: INVALID"), "{output}");
+    let junit = fs::read_to_string(folder.join("j.xml")).unwrap();
+    assert!(junit.contains(r#"failures="1" errors="0""#), "{junit}");
     wait_until(|| !has_process(&folder));
 
     let command = output.lines().find_map(|line| line.strip_prefix("  run it with: messenger ")).unwrap();
