@@ -3,7 +3,6 @@
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::files::Results;
 use super::moment::Moment;
 use super::record::{Kind, Record};
 use crate::json::value::Value;
@@ -30,7 +29,12 @@ pub(crate) struct Message {
 
 impl Log {
     /// Gives each event of a message its node and its type. The messages must exist.
-    pub(crate) fn new(mut records: Vec<Record>, messages: Vec<Message>, results: Results) -> Self {
+    pub(crate) fn new(
+        mut records: Vec<Record>,
+        messages: Vec<Message>,
+        wrong: Vec<usize>,
+        moment: Option<Moment>,
+    ) -> Self {
         for record in &mut records {
             record.version = None;
             if let Some(message) = record.message.map(|id| &messages[id]) {
@@ -39,7 +43,7 @@ impl Log {
                 record.name = message.kind().map(Into::into);
             }
         }
-        Self { records, messages, wrong: results.wrong_operations, moment: results.moment }
+        Self { records, messages, wrong, moment }
     }
 
     pub(crate) fn message(&self, record: &Record) -> Option<&Message> {

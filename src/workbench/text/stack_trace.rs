@@ -115,7 +115,7 @@ impl<'a> Excerpt<'a> {
         let frames =
             self.own_frame().into_iter().chain(self.python_frames()).chain(go).chain(self.frames_below());
         let frames: Vec<_> = frames.filter(|frame| !is_of_library(frame.path)).collect();
-        let (innermost, callers) = starter::frames_of_user(&frames).split_first()?;
+        let (innermost, callers) = frames_of_user(&frames).split_first()?;
 
         let mut place = innermost.to_string();
         if !innermost.source.is_empty() {
@@ -155,12 +155,21 @@ impl<'a> Excerpt<'a> {
     }
 }
 
+/// Returns the innermost run of frames of the user's code, or all frames if there is none.
+fn frames_of_user<'a, 'b>(frames: &'a [Frame<'b>]) -> &'a [Frame<'b>] {
+    let is_of_runtime = |frame: &Frame<'_>| starter::is_of_runtime(frame.path, frame.function, frame.source);
+    if !frames.iter().any(|frame| starter::is_entry(frame.function) && is_of_runtime(frame)) {
+        return frames;
+    }
+    frames.split(is_of_runtime).find(|run| !run.is_empty()).unwrap_or(frames)
+}
+
 /// A line of a file. `function` and `source` are empty if the trace lacks them.
-pub(super) struct Frame<'a> {
-    pub(super) path: &'a str,
+struct Frame<'a> {
+    path: &'a str,
     number: u32,
-    pub(super) function: &'a str,
-    pub(super) source: &'a str,
+    function: &'a str,
+    source: &'a str,
 }
 
 impl<'a> Frame<'a> {

@@ -1,8 +1,6 @@
-//! Tells the frames of a starter's runtime from those of the user's code, which can be in the same file.
+//! Distinguishes the frames of a starter's runtime from those of the user's code, which can be in the same file.
 
 use std::path::Path;
-
-use super::stack_trace::Frame;
 
 const PYTHON: &str = include_str!("../../cli/new/python/node.py");
 const JAVASCRIPT: &str = include_str!("../../cli/new/js/node.js");
@@ -13,15 +11,13 @@ const END_OF_RUNTIME: &str = "---- Your code ----";
 /// The functions from which the runtimes of Python, JavaScript and Go call the user's code.
 const ENTRIES: [&str; 3] = ["attempt", "spawn", "main.attempt"];
 
-/// Returns the innermost run of frames of the user's code, or all frames if there is none.
-pub(super) fn frames_of_user<'a, 'b>(frames: &'a [Frame<'b>]) -> &'a [Frame<'b>] {
-    if !frames.iter().any(|frame| ENTRIES.contains(&frame.function) && is_of_runtime(frame)) {
-        return frames;
-    }
-    frames.split(is_of_runtime).find(|run| !run.is_empty()).unwrap_or(frames)
+/// Whether a runtime calls the user's code from a function of this name.
+pub(super) fn is_entry(function: &str) -> bool {
+    ENTRIES.contains(&function)
 }
 
-fn is_of_runtime(&Frame { path, function, source, .. }: &Frame<'_>) -> bool {
+/// Whether a frame is of a runtime. `source` is its line of code, if the trace has it.
+pub(super) fn is_of_runtime(path: &str, function: &str, source: &str) -> bool {
     let has = |starter: &str, text: &str| {
         starter.split(END_OF_RUNTIME).next().is_some_and(|part| part.contains(text))
     };
