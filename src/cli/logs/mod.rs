@@ -8,10 +8,12 @@ mod states;
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 
+use anstream::StripStream;
 use clap::Args;
 
 use self::filter::Filter;
 use self::print::Bodies;
+use super::screen::Screen;
 use super::terminal::{invalid, print_note};
 use crate::args::seconds;
 use crate::time::Duration;
@@ -99,7 +101,31 @@ pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
     let folded =
         (!args.full && !args.moment && !args.filter.selects_content()).then(|| folding::fold(&records));
     let records = folded.as_ref().map_or(records, |folded| folded.iter().map(AsRef::as_ref).collect());
-    print::text(&records, &log, bodies, BufWriter::new(anstream::stdout().lock()))
+    let shown = match (Screen::of_stdout(args.full), log.moment.as_ref().filter(|_| args.moment)) {
+        (Some(screen), Some(moment)) => count_until(moment.place.time_us, &records, &log, &screen)?,
+        _ => records.len(),
+    };
+
+    print::text(&records[..shown], &log, bodies, BufWriter::new(anstream::stdout().lock()))?;
+    if shown < records.len() {
+        print_note(&format_args!("--full also lists {}", counted(records.len() - shown, "later event")));
+    }
+    Ok(())
+}
+
+/// Returns the number of events to print, so that the last event up to this time stays in the middle of the screen.
+fn count_until(time_us: u64, records: &[&Record], log: &Log, screen: &Screen) -> io::Result<usize> {
+    let mut text = StripStream::new(Vec::new());
+    print::text(records, log, Bodies::Short, &mut text)?;
+    let text = text.into_inner();
+
+    let earlier = records.partition_point(|record| record.time_us <= Some(time_us));
+    let mut rows = 0;
+    let fits = |line: &&str| {
+        rows += screen.height_of(line);
+        rows <= screen.rows() / 2
+    };
+    Ok(earlier + String::from_utf8_lossy(&text).lines().skip(earlier).take_while(fits).count())
 }
 
 /// Returns the events of `--moment`, and prints a note that they are not all.
@@ -146,7 +172,7 @@ fn read(folder: &Path) -> io::Result<Log> {
     let results = files::read_results(folder)?;
     if folder.join(record::FILE).exists() {
         let records = files::read_events(folder, messages.len())?;
-        return Ok(Log::new(records, messages, results));
+        return Ok(Log::new(records, messages, results.wrong_operations, results.moment));
     }
 
     print_note(&format_args!(
@@ -154,7 +180,7 @@ fn read(folder: &Path) -> io::Result<Log> {
         record::FILE
     ));
     let records = released::records(folder, &messages, &results.faults)?;
-    Ok(Log::new(records, messages, results))
+    Ok(Log::new(records, messages, results.wrong_operations, results.moment))
 }
 
 /// Returns the numbers of the operations that an option names.
