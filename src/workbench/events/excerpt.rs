@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::{Log, is_client};
-use super::moment::{Moment, Place, has_number};
+use super::moment::{Moment, Place};
 use super::record::{Kind, Record};
+use crate::workbench::text::number::has_number;
 use crate::workbench::text::pattern::pattern;
 
 /// Maximum number of events after each group is added. A group can use what the earlier ones have left.
@@ -80,7 +81,17 @@ impl Excerpt<'_> {
         for &id in messages {
             events.extend(self.find(|record| record.message.is_some_and(|own| own as u64 == id)));
         }
+        events.extend(self.drops_of_value());
         events
+    }
+
+    /// Returns the first drops of messages with the lost value.
+    fn drops_of_value(&self) -> Vec<usize> {
+        let Some(value) = self.moment.value.map(|value| value.to_string()) else { return Vec::new() };
+        let has_value = |record: &Record| {
+            self.log.message(record).is_some_and(|message| has_number(message.body.get(), &value))
+        };
+        self.find(|record| record.event == Kind::Drop && has_value(record)).take(SIMILAR_MAX).collect()
     }
 
     /// Returns the last event of a place, other than that of an operation.

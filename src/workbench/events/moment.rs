@@ -13,6 +13,7 @@ use crate::workbench::checker::UNKNOWN_NODE;
 use crate::workbench::checker::question::Question;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::focus::Focus;
 use crate::workbench::world::World;
@@ -20,9 +21,6 @@ use crate::workbench::world::World;
 /// Maximum operations of each source of evidence, and maximum messages.
 const OPERATIONS_MAX: usize = 3;
 const MESSAGES_MAX: usize = 4;
-
-/// Smaller numbers in a state or a body are also counts, offsets and terms.
-const VALUE_MIN: i64 = 100;
 
 /// The field `moment` of `results.json`.
 #[derive(Debug, Deserialize, Serialize)]
@@ -115,7 +113,7 @@ impl Moment {
 
         let loss = self.value.and_then(|value| loss_from_state(value, read, world));
         let difference = self.difference.filter(|place| place.time_us < read.interval.invoked.as_micros());
-        loss.or(difference).or_else(dropped).or_else(write)
+        loss.or_else(dropped).or(difference).or_else(write)
     }
 }
 
@@ -139,7 +137,7 @@ impl Place {
 
 /// Returns the argument of an operation, if it is a large integer that no other operation has.
 fn unique_integer(write: &Invocation, history: &[Invocation]) -> Option<i64> {
-    let Data::Int(value @ VALUE_MIN..) = write.operation.value else { return None };
+    let Data::Int(value @ IDENTIFYING_MIN..) = write.operation.value else { return None };
     let same = history.iter().filter(|other| other.operation.value == write.operation.value);
     (same.count() == 1).then_some(value)
 }
@@ -167,9 +165,4 @@ fn loss_from_state(value: i64, read: &Invocation, world: &World) -> Option<Place
     lost_at
         .filter(|_| !state.omissions.contains(&Omission::LongValue))
         .map(|at| Place::new(Some(read.node), at))
-}
-
-/// Whether a text has this number, and not only as a part of a word or of another number.
-pub(super) fn has_number(text: &str, number: &str) -> bool {
-    text.split(|c: char| !c.is_alphanumeric() && !"-.".contains(c)).any(|word| word == number)
 }

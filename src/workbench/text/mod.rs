@@ -5,6 +5,7 @@ pub(crate) mod format;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod lines;
 pub(crate) mod log_line;
+pub(crate) mod number;
 pub(crate) mod pattern;
 pub(crate) mod stack_trace;
 mod starter;

@@ -8,12 +8,12 @@ use super::calls::has_arrived;
 use super::evidence::Evidence;
 use super::reason::Why;
 use super::service::{Effect, Exchange};
-use super::unique::has_number;
 use crate::json::text::beginning;
 use crate::workbench::checker::question::Missed;
 use crate::workbench::environment::journal::Address;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::text::number::has_number;
 
 /// Maximum appends that are examined.
 const APPENDS_MAX: usize = 16;

@@ -7,9 +7,7 @@ use crate::time::Instant;
 use crate::workbench::checker::question::Mark;
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::relay::body::is_socket_body;
-
-/// Smaller numbers are also counts, offsets and terms. A generated element has six digits, but a plan can have any.
-const NUMBER_MIN: u64 = 100;
+use crate::workbench::text::number::{IDENTIFYING_MIN, has_number};
 
 /// A written number that was in no message before its write.
 #[derive(Clone, Copy)]
@@ -21,7 +19,7 @@ impl<'a> Unique<'a> {
         let unique = Self(&mark.value);
         let mut earlier = evidence.between_servers(Instant::START, write.sent);
         let is_unique = mark.key.is_none()
-            && mark.value.parse().is_ok_and(|number: u64| number >= NUMBER_MIN)
+            && mark.value.parse().is_ok_and(|number: i64| number >= IDENTIFYING_MIN)
             && !earlier.any(|entry| entry.id < write.id && unique.field(&entry.body).is_some());
         is_unique.then_some(unique)
     }
@@ -36,12 +34,6 @@ impl<'a> Unique<'a> {
         let mut fields = fields.into_iter().filter(|(name, _)| !matches!(&**name, "msg_id" | "in_reply_to"));
         fields.find(|(_, value)| has_number(&value.to_string(), self.0)).map(|(name, _)| name)
     }
-}
-
-/// Whether a text has a number, other than as a part of a longer one.
-pub(super) fn has_number(text: &str, number: &str) -> bool {
-    let mut numbers = text.split(|c: char| !c.is_ascii_digit() && c != '.');
-    numbers.any(|found| found.strip_suffix(".0").unwrap_or(found) == number)
 }
 
 #[cfg(test)]
