@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::args::{print_line, print_text};
 use super::output::{Output, Size};
-use super::reduction::size;
+use super::steps::size;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;

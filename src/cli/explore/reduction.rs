@@ -10,7 +10,6 @@ use crate::cli::progress::with_progress_lines;
 use crate::cli::screen::{Rank, Screen};
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
-use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::FoundFailure;
 use crate::workbench::explore::search::{Failures, Reduction, ReductionLimits, Run, Runner, reduce};
 use crate::workbench::explore::shrink::Shrunk;
@@ -112,7 +111,7 @@ fn add_reduction(screen: &mut Screen, plan: &Plan, shrunk: &Shrunk, run: &Run) {
 /// Returns the lines that compare a plan with its reduced form.
 fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
     let Shrunk { tries, is_minimal, .. } = *shrunk;
-    let [before, after] = [plan, &shrunk.plan].map(size);
+    let [before, after] = [plan, &shrunk.plan].map(steps::size);
     let remark = match (is_minimal, before == after) {
         (true, _) => "",
         (false, true) => "; --shrink reached its time limit before it could remove anything",
@@ -126,17 +125,6 @@ fn describe(plan: &Plan, shrunk: &Shrunk, took: Duration) -> Text {
         format!("  after:  {after}"),
     ];
     sizes.into_iter().chain(remaining_faults(shrunk)).collect()
-}
-
-/// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
-pub(super) fn size(plan: &Plan) -> String {
-    let Settings { nodes, workers, planned_faults, time_limit, .. } = &plan.settings;
-    let operations = plan.operations.as_ref().map_or(0, Vec::len);
-
-    let counts =
-        [(*nodes, "node"), (*workers, "client"), (operations, "operation"), (planned_faults.len(), "fault")];
-    let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
-    format!("{counts}, {:.3} s", time_limit.as_secs_f64())
 }
 
 /// Lists the faults of a reduced plan, as `--fault` takes them.

@@ -1,17 +1,34 @@
-//! A small test as its steps: faults, operations, and the dropped messages of its cause.
+//! Describes a reduced test by its size, or by its steps: faults, operations, and the dropped messages of its cause.
 
 use crate::json::text::beginning;
 use crate::time::Instant;
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::Run;
 use crate::workbench::history::{Invocation, Outcome};
+use crate::workbench::text::format::counted;
 use crate::workbench::workload::Workload;
+use crate::workbench::world::plan::Plan;
 
 /// Maximum steps of a small test.
 const STEPS_MAX: usize = 8;
 
-/// Maximum characters of a request, and of its result.
-const VALUE_MAX: usize = 24;
+/// Maximum characters of a request.
+const REQUEST_MAX: usize = 24;
+
+/// Maximum characters of an operation that leave room for its time and its mark in a row of 80.
+const MARKED_MAX: usize = 54;
+
+/// Returns a text such as `3 nodes, 3 clients, 4 operations, 1 fault, 1.200 s`.
+pub(super) fn size(plan: &Plan) -> String {
+    let Settings { nodes, workers, planned_faults, time_limit, .. } = &plan.settings;
+    let operations = plan.operations.as_ref().map_or(0, Vec::len);
+
+    let counts =
+        [(*nodes, "node"), (*workers, "client"), (operations, "operation"), (planned_faults.len(), "fault")];
+    let counts = counts.map(|(count, noun)| counted(count, noun)).join(", ");
+    format!("{counts}, {:.3} s", time_limit.as_secs_f64())
+}
 
 /// Returns a line for each step, in the order of time. Returns `None` if the test has too many steps.
 pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
@@ -24,14 +41,17 @@ pub(super) fn lines(run: &Run) -> Option<Vec<String>> {
         steps.push((*from, format!("{} {target}{end}", fault.name())));
     }
 
-    // The plan has no final reads and probes, so only the first wrong one is a step.
-    let wrong = results.offending(world.history()).first().copied();
+    // The plan has no final reads and probes, so only those of the anomaly are steps.
+    let offending = results.offending(world.history());
+    let marks: Vec<_> = offending.into_iter().zip(["wrong", "evidence"]).collect();
     for (index, invocation) in world.history().iter().enumerate() {
-        let is_wrong = wrong == Some(index);
-        if is_wrong || !(invocation.is_final || invocation.is_probe) {
-            let mark = if is_wrong { "  <- wrong" } else { "" };
-            steps.push((invocation.interval.invoked, describe(invocation, world.workload()) + mark));
-        }
+        let operation = || describe(invocation, world.workload());
+        let step = match marks.iter().find(|(marked, _)| *marked == index) {
+            Some((_, mark)) => format!("{}  <- {mark}", beginning(&operation(), MARKED_MAX)),
+            None if invocation.is_final || invocation.is_probe => continue,
+            None => operation(),
+        };
+        steps.push((invocation.interval.invoked, step));
     }
 
     let messages = results.why.first().map_or(&[][..], |why| &why.messages);
@@ -61,9 +81,5 @@ fn describe(invocation: &Invocation, workload: &dyn Workload) -> String {
         Outcome::Silence { .. } => "no response".to_owned(),
     };
     let phase = if *is_final { "final " } else { "" };
-    format!(
-        "n{node}: {phase}{} => {}",
-        beginning(&operation.to_string(), VALUE_MAX),
-        beginning(&result, VALUE_MAX)
-    )
+    format!("n{node}: {phase}{} => {result}", beginning(&operation.to_string(), REQUEST_MAX))
 }
