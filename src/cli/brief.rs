@@ -72,7 +72,7 @@ fn add_evidence(screen: &mut Screen, report: &Report<'_>) {
     if report.cut_short.is_some() {
         screen.prose(Rank::Evidence, "operations", &operations(report));
     }
-    screen.group(Rank::Evidence, report.results.experiment.iter().cloned(), 2);
+    screen.group(Rank::Steps, report.results.experiment.iter().cloned(), 2);
     add_stderr(screen, report.last_words, report.results.logged.cause.is_some());
     let states = report.states();
     screen.excerpt(Rank::Detail, &states.title, &states.lines);

@@ -47,9 +47,17 @@ pub(super) fn explain(runner: &Runner<'_>, plan: &Plan, failed: &mut Run) {
 
     let in_states = Difference::first(&with.states, &without.states);
     let Some(difference) = in_states.or_else(|| Difference::first(&with.sent, &without.sent)) else { return };
-    failed.results.difference = Some((difference.stream.node, difference.output.at));
     failed.results.experiment = vec![format!("without `{fault}` the test is valid")];
-    failed.results.experiment.extend(difference.describe());
+
+    // The wrong response differs in each experiment, and the finding already has it.
+    let history = failed.world.history();
+    let wrong = failed.results.offending(history).first().and_then(|&index| history.get(index));
+    let Difference { stream, outputs, .. } = difference;
+    let at = outputs[0].unwrap_or(difference.earlier).at;
+    if stream.target != Target::Clients || wrong.is_none_or(|wrong| at < wrong.interval.invoked) {
+        failed.results.difference = Some((stream.node, at));
+        failed.results.experiment.extend(difference.describe());
+    }
 }
 
 /// Outputs whose order does not depend on the timing of other outputs.
@@ -135,10 +143,10 @@ fn content(body: &str) -> Option<String> {
 /// The first outputs of a stream that differ.
 struct Difference<'a> {
     stream: Stream,
-    /// The output of the run with the fault, or that of the other run if the first has no more.
-    output: &'a Output<'a>,
-    /// The texts with and without the fault.
-    texts: [Option<&'a str>; 2],
+    /// The outputs with and without the fault. A run can have no further output.
+    outputs: [Option<&'a Output<'a>>; 2],
+    /// The output from which on the runs differ.
+    earlier: &'a Output<'a>,
 }
 
 impl<'a> Difference<'a> {
@@ -147,10 +155,10 @@ impl<'a> Difference<'a> {
             let both = [with, without].map(|streams| streams.get(&stream).map_or(&[][..], Vec::as_slice));
             let same = both[0].iter().zip(both[1]).take_while(|(one, other)| one.text == other.text).count();
             let outputs = both.map(|outputs| outputs.get(same));
-            let texts = outputs.map(|output| output.map(|output| &*output.text));
-            Some(Self { stream, output: outputs[0].or(outputs[1])?, texts })
+            let earlier = outputs.into_iter().flatten().min_by_key(|output| output.at)?;
+            Some(Self { stream, outputs, earlier })
         };
-        with.keys().chain(without.keys()).filter_map(of_stream).min_by_key(|difference| difference.output.at)
+        with.keys().chain(without.keys()).filter_map(of_stream).min_by_key(|difference| difference.earlier.at)
     }
 
     fn describe(&self) -> [String; 3] {
@@ -160,16 +168,19 @@ impl<'a> Difference<'a> {
             Target::Server(dest) => (format!("the messages from n{node} to {dest}"), "no further message"),
             Target::Clients => (format!("the responses of n{node}"), "no further response"),
         };
-        let time = seconds(self.output.at - Instant::START);
-        let after = self.output.after.map(|entry| {
+        let time = seconds(self.earlier.at - Instant::START);
+        let is_with_fault = self.outputs[0].is_some_and(|output| output.at == self.earlier.at);
+        let run = if is_with_fault { "" } else { " without the fault" };
+        let after = self.earlier.after.map(|entry| {
             let kind = serde_json::from_str::<BodyHeader>(&entry.body).unwrap_or_default().kind;
             format!(", after {} from {}", printable(&beginning(&kind, TEXT_MAX)), entry.src)
         });
 
-        let [with, without] = shortened(self.texts).map(|text| text.unwrap_or_else(|| absent.to_owned()));
+        let texts = self.outputs.map(|output| output.map(|output| &*output.text));
+        let [with, without] = shortened(texts).map(|text| text.unwrap_or_else(|| absent.to_owned()));
         [
             format!(
-                "first difference in {what} (it need not be the bug), at {time} s{}:",
+                "first difference in {what} (it need not be the bug), at {time} s{run}{}:",
                 after.unwrap_or_default()
             ),
             format!("  with the fault:    {with}"),
