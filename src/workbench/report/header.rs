@@ -7,7 +7,7 @@ use super::html::{bullet_list, figure, output_lines};
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
 use crate::workbench::events::states::States;
-use crate::workbench::text::format::{printable, thousands};
+use crate::workbench::text::format::{counted, printable};
 use crate::workbench::verdict::Results;
 use crate::workbench::verdict::diagnostic::Diagnostic;
 use crate::workbench::verdict::why::Why;
@@ -107,9 +107,14 @@ fn failure_section(report: &Report<'_>, failure: &Failure, diagnostic: &Diagnost
 
 /// Shows the diagnostic with its picture, and below them the other evidence and sentences.
 fn reason_section(report: &Report<'_>, diagnostic: &Diagnostic, picture: Option<&Picture>) -> Markup {
-    let Diagnostic { finding, example, causes: shown_causes, .. } = diagnostic;
+    let Diagnostic { finding, example, logged, causes: shown_causes, .. } = diagnostic;
     let is_new = |sentence: &String| {
-        sentence != finding && example.first() != Some(sentence) && !shown_causes.contains(sentence)
+        ![finding]
+            .into_iter()
+            .chain(example.first())
+            .chain(logged)
+            .chain(shown_causes)
+            .any(|shown| shown == sentence)
     };
     let causes: Vec<_> = report.results.why.iter().filter(|why| is_new(&why.sentence)).collect();
     let (linked, unlinked) = causes.split_at(causes.len().min(CAUSES_MAX));
@@ -139,7 +144,7 @@ fn reason_section(report: &Report<'_>, diagnostic: &Diagnostic, picture: Option<
         (bullet_list(&visible))
         @if !folded.is_empty() {
             details {
-                summary { (thousands(folded.len())) " more" }
+                summary { (counted(folded.len(), "more observation")) }
                 (bullet_list(&folded))
             }
         }
@@ -164,6 +169,9 @@ fn split_further(report: &Report<'_>, sentences: impl Iterator<Item = String>) -
 
 fn causes_and_help(report: &Report<'_>, diagnostic: &Diagnostic) -> Markup {
     html! {
+        @if let Some(sentence) = &diagnostic.logged {
+            p.why { "note: " (printable(sentence)) }
+        }
         @for sentence in &diagnostic.causes {
             @if let Some(why) = report.results.why.iter().find(|why| why.sentence == *sentence) {
                 (cause(why))

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Judgement, Reason, Results, catalog};
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
+use crate::workbench::environment::journal::Entry;
 use crate::workbench::text::format::{counted, share};
 use crate::workbench::workload::{Finding, Headline, UnknownCause};
 use crate::workbench::world::World;
@@ -18,11 +19,13 @@ pub(crate) struct Diagnostic {
     pub(crate) finding: String,
     /// One occurrence, and then the evidence for it.
     pub(crate) example: Vec<String>,
+    /// An earlier error on stderr. It can be the cause, but a correct node can write it too.
+    pub(crate) logged: Option<String>,
     /// What the test shows about the cause, the most direct first.
     pub(crate) causes: Vec<String>,
     /// The next step.
     pub(crate) help: Option<String>,
-    /// Further reasons of an unknown verdict, and observations of the driver.
+    /// Further reasons of the verdict, and observations that need not be its cause.
     pub(crate) notes: Vec<String>,
 }
 
@@ -79,20 +82,34 @@ impl Results {
     pub(crate) fn diagnostic(&self, world: &World) -> Option<Diagnostic> {
         let reason = self.main_reason()?;
         let (mut name, mut diagnostic) = match reason {
-            Reason::Ended(_) => self.diagnose_failure(self.failure.as_ref()?),
+            Reason::Ended(_) => self.diagnose_failure(self.failure.as_ref()?, world),
             Reason::ProtocolError => self.diagnose_protocol_error(self.breaches.first()?),
-            Reason::Anomaly => self.diagnose_anomaly(),
-            _ => (reason_name(reason), self.diagnose(reason, world)),
+            Reason::Anomaly => self.diagnose_anomaly(world),
+            _ => (reason_name(reason)?, self.diagnose(reason, world)),
         };
 
         // An error on stderr that repeats a missing handler is no cause of it.
-        if let Some(logged) = self.logged.cause.as_ref().filter(|_| !matches!(reason, Reason::Unsupported(_)))
-        {
-            diagnostic.causes.insert(0, logged.sentence.clone());
-            name = "exception";
+        match self.logged.cause.as_ref().filter(|_| !matches!(reason, Reason::Unsupported(_))) {
+            // The other causes can be consequences of the mistake.
+            Some(logged) if logged.is_mistake => {
+                diagnostic.causes = vec![logged.sentence.clone()];
+                name = "exception";
+            }
+            logged => diagnostic.logged = logged.map(|logged| logged.sentence.clone()),
         }
-        diagnostic.causes.extend(self.losses.first().cloned());
+        diagnostic.notes.extend(self.losses.first().cloned());
+        diagnostic.notes.extend(self.further_anomaly(reason));
         Some(diagnostic.named(name, self.workload))
+    }
+
+    /// Names an anomaly that is not the main reason. It need not be a consequence of that reason.
+    fn further_anomaly(&self, main: &Reason) -> Option<String> {
+        if *main == Reason::Anomaly || !self.reasons.contains(&Reason::Anomaly) {
+            return None;
+        }
+        let (_, Diagnostic { finding, .. }) =
+            Diagnostic::of_anomaly(&*self.finding, self.describe_anomalies());
+        Some(format!("also, {finding}; `--verbose` prints all findings"))
     }
 
     /// The first reason that decides the verdict, or the missing handler behind it.
@@ -108,14 +125,15 @@ impl Results {
         }
     }
 
-    fn diagnose_failure(&self, failure: &Failure) -> (&'static str, Diagnostic) {
+    fn diagnose_failure(&self, failure: &Failure, world: &World) -> (&'static str, Diagnostic) {
         let Failure { node, at, reason, line, kind, .. } = failure;
-        let mut diagnostic =
-            Diagnostic::new(format!("n{node} ended the test after {}", self.names.time(*at)));
+        let (time, noun) = (self.names.time(*at), failure_noun(kind));
+        let mut diagnostic = Diagnostic::new(format!("n{node} ended the test after {time}: {noun}"));
         diagnostic.example.push(reason.clone());
         diagnostic.example.extend(line.iter().map(|line| format!("the line: {line}")));
 
-        let mut name = if failure.verdict == kind.verdict() { failure_name(kind) } else { "real-time" };
+        let excuse = if world.waits().real_time.is_some() { "real-time" } else { "busy-machine" };
+        let mut name = if failure.verdict == kind.verdict() { failure_name(kind) } else { excuse };
         if self.swapped.is_some() {
             name = "swapped";
             self.explain_swapped(&mut diagnostic.causes);
@@ -144,7 +162,7 @@ impl Results {
         sentences
     }
 
-    fn diagnose_anomaly(&self) -> (&'static str, Diagnostic) {
+    fn diagnose_anomaly(&self, world: &World) -> (&'static str, Diagnostic) {
         let (mut name, mut diagnostic) = Diagnostic::of_anomaly(&*self.finding, self.describe_anomalies());
         let isolation = self.is_isolated.then(|| super::explain::ISOLATED.to_owned());
         if self.is_isolated && self.finding.is_mere_lack() {
@@ -153,6 +171,16 @@ impl Results {
         } else {
             diagnostic.causes.extend(self.first_cause().or(isolation));
         }
+
+        // A retry cannot help if no message was dropped.
+        if name == "lost"
+            && world.faults().is_empty()
+            && !world.journal().entries().iter().any(Entry::is_lost)
+        {
+            name = "lost-without-fault";
+        }
+        let absorbed = self.errors.iter().find(|line| line.is_absorbed);
+        diagnostic.notes.extend(absorbed.map(|line| line.sentence.clone()));
         (name, diagnostic)
     }
 
@@ -213,16 +241,14 @@ impl Results {
     }
 }
 
-/// The name of a reason in the catalog, unless its details have a more exact one.
-const fn reason_name(reason: &Reason) -> &'static str {
-    match reason {
-        Reason::Ended(_) => "exited",
-        Reason::ProtocolError => "not-a-message",
+/// The name of a reason in the catalog. Returns `None` if the name depends on its details.
+const fn reason_name(reason: &Reason) -> Option<&'static str> {
+    Some(match reason {
+        Reason::Ended(_) | Reason::ProtocolError | Reason::Anomaly => return None,
         Reason::Unresponsive => "unresponsive",
         Reason::NoRecovery => "no-recovery",
         Reason::Unsupported(_) => "not-supported",
         Reason::Unread(_) => "no-final-read",
-        Reason::Anomaly => "wrong-result",
         Reason::Undecided => "undecided",
         Reason::NothingChecked => "nothing-checked",
         Reason::NoSuccess(_) => "no-success",
@@ -232,6 +258,19 @@ const fn reason_name(reason: &Reason) -> &'static str {
         Reason::RealTime => "real-time",
         Reason::BusyMachine => "busy-machine",
         Reason::PowerLossNotApplied => "power-loss-not-applied",
+    })
+}
+
+const fn failure_noun(kind: &FailureKind) -> &'static str {
+    match kind {
+        FailureKind::Protocol(_) => "protocol error",
+        FailureKind::Assertion(_) => "failed assertion",
+        FailureKind::Disagreement(_) => "disagreement",
+        FailureKind::Panic(_) => "panic",
+        FailureKind::Crash => "crash",
+        FailureKind::Timeout(_) => "no response",
+        FailureKind::UnreadInbox => "unread stdin",
+        FailureKind::Limit(_) => "limit reached",
     }
 }
 
@@ -267,13 +306,10 @@ mod tests {
     #[test]
     fn each_reason_and_failure_has_a_next_step() {
         let reasons = [
-            Reason::Ended(Verdict::Invalid),
-            Reason::ProtocolError,
             Reason::Unresponsive,
             Reason::NoRecovery,
             Reason::Unsupported("cas"),
             Reason::Unread("read"),
-            Reason::Anomaly,
             Reason::Undecided,
             Reason::NothingChecked,
             Reason::NoSuccess(String::new()),
@@ -285,19 +321,32 @@ mod tests {
             Reason::PowerLossNotApplied,
         ];
         let failures = [
+            FailureKind::Protocol(ProtocolErrorKind::BlankLine),
             FailureKind::Protocol(ProtocolErrorKind::UnknownDest),
             FailureKind::Protocol(ProtocolErrorKind::MissingInReplyTo),
             FailureKind::Protocol(ProtocolErrorKind::InvalidHeader { field: "type".into() }),
             FailureKind::Assertion(String::new()),
             FailureKind::Disagreement(String::new()),
             FailureKind::Panic(String::new()),
+            FailureKind::Crash,
             FailureKind::Timeout("init"),
             FailureKind::UnreadInbox,
             FailureKind::Limit(""),
         ];
 
-        let names = reasons.iter().map(reason_name).chain(failures.iter().map(failure_name));
-        for name in names.chain(["swapped", "isolated", "lost", "denied", "unexpected"]) {
+        let names = reasons
+            .iter()
+            .map(|reason| reason_name(reason).unwrap())
+            .chain(failures.iter().map(failure_name));
+        for name in names.chain([
+            "swapped",
+            "isolated",
+            "lost",
+            "lost-without-fault",
+            "denied",
+            "unexpected",
+            "wrong-result",
+        ]) {
             assert!(catalog::next_step(name, "echo").is_some(), "{name}");
         }
     }

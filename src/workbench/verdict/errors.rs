@@ -36,6 +36,8 @@ pub(crate) struct ErrorLine {
     pub(crate) sentence: String,
     /// Whether the sentence is about errors that only a mistake of a node causes.
     pub(crate) is_suspicious: bool,
+    /// Whether a service refused a change, and no client got an error with that code.
+    pub(crate) is_absorbed: bool,
 }
 
 /// Returns a sentence for each group of errors, the most suspicious group first.
@@ -52,9 +54,16 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     });
 
     let (listed, others) = groups.split_at(groups.len().min(LISTED_MAX));
+    let is_absorbed = |group: &Group<'_>| {
+        let code = group.error.code;
+        matches!(Route::of(group.first()), Route::FromService(_))
+            && code != Some(ErrorCode::KEY_DOES_NOT_EXIST)
+            && !groups.iter().any(|other| other.error.code == code && other.first().dest.is_client())
+    };
     let line = |group: &Group<'_>| ErrorLine {
         sentence: group.describe(entries, names),
         is_suspicious: !is_routine(group.error.code),
+        is_absorbed: is_absorbed(group),
     };
     let mut notes = Vec::new();
     if let Some(Group { error, .. }) = others.iter().min_by_key(|group| Reverse(group.messages.len())) {
@@ -68,7 +77,8 @@ pub(super) fn describe(journal: &Journal, names: &Names) -> Vec<ErrorLine> {
     if !groups.is_empty() && (entries.len() as u64) < journal.clients.sent + journal.servers.sent {
         notes.push(format!("errors are counted in the first {}", counted(entries.len(), "message")));
     }
-    let notes = notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false });
+    let notes =
+        notes.into_iter().map(|sentence| ErrorLine { sentence, is_suspicious: false, is_absorbed: false });
     listed.iter().map(line).chain(notes).collect()
 }
 

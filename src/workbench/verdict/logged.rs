@@ -46,6 +46,8 @@ pub(crate) struct LoggedCause {
     pub(crate) node: usize,
     pub(crate) at: Instant,
     pub(crate) sentence: String,
+    /// Whether the error is a mistake of the node. A correct node can write the others too.
+    pub(crate) is_mistake: bool,
 }
 
 /// The times up to which an error of each [`Class`] can be the cause of the verdict.
@@ -68,7 +70,7 @@ impl Logged {
         if let Some(failure) = world.failure() {
             // The summary has the last lines of the node in place of other errors.
             let group = lines.get(&failure.node).and_then(|stderr| fatal_error(stderr, failure));
-            return Self { cause: group.map(|group| group.into_cause(names)), others: Vec::new() };
+            return Self { cause: group.map(|group| group.into_cause(true, names)), others: Vec::new() };
         }
 
         // A correct node can log errors while it starts, and from the first fault on.
@@ -85,7 +87,12 @@ impl Logged {
         groups.sort_by_key(|group| {
             (group.first.class, group.first.at, group.first.place.is_none(), group.first.line)
         });
-        let cause = groups.iter().position(can_be_cause).map(|index| groups.remove(index).into_cause(names));
+        let cause = groups.iter().position(can_be_cause).map(|index| {
+            let group = groups.remove(index);
+            // A node can print an exception that it handles while it starts, such as that for a missing file.
+            let Error { class, is_exception, at, .. } = group.first;
+            group.into_cause(class == Class::Bug && (!is_exception || at > world.started()), names)
+        });
 
         groups.sort_by_key(|group| (group.first.class, Reverse(group.count)));
         groups.truncate(LISTED_MAX - usize::from(cause.is_some()));
@@ -238,8 +245,8 @@ impl Group {
         format!("on stderr of n{node} at {}: {}{place}{count}", names.time(*at), shortened(text))
     }
 
-    fn into_cause(self, names: &Names) -> LoggedCause {
-        LoggedCause { node: self.first.node, at: self.first.at, sentence: self.describe(names) }
+    fn into_cause(self, is_mistake: bool, names: &Names) -> LoggedCause {
+        LoggedCause { node: self.first.node, at: self.first.at, sentence: self.describe(names), is_mistake }
     }
 }
 

@@ -22,7 +22,11 @@ impl Finding for ObjectResults {
     }
 
     fn headline(&self) -> Option<Headline> {
-        let sentence = format!("the history has {}", counted(self.wrong.total, "wrong result"));
+        let sentence = format!(
+            "the history has {}: {}",
+            counted(self.wrong.total, "wrong result"),
+            self.anomalies().join(", ")
+        );
         Some(Headline::new(self.wrong.listed.first()?.anomaly, sentence))
     }
 
