@@ -215,7 +215,7 @@ fn brief(mut screen: Screen, judgement: &Judgement, size: &str) -> Text {
     screen.diagnostic(&diagnostic, |_| {});
     screen.blank_line(Rank::Detail);
     for (label, items) in lists(judgement) {
-        screen.prose(Rank::Events, label, &items);
+        screen.prose(Rank::Events, if label == "not" { "violated models" } else { label }, &items);
     }
     add_meaning(&mut screen, &diagnostic, &program_name());
     screen.finish()

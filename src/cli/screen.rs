@@ -30,14 +30,14 @@ pub(super) enum Rank {
     Always,
     Cause,
     Steps,
-    Example,
     Events,
+    Example,
     Evidence,
     Detail,
 }
 
 impl Rank {
-    /// Maximum rows of a paragraph of a diagnostic, which leave room for the next ranks.
+    /// Rows that a paragraph of a diagnostic can take before the next ranks have theirs.
     const fn rows_max(self) -> usize {
         if matches!(self, Self::Cause) { 5 } else { 3 }
     }
@@ -54,7 +54,7 @@ pub(super) struct Screen {
 
 #[derive(Clone)]
 enum Part {
-    /// Is shortened to the rows that are left.
+    /// Is shortened to the rows that are left. It exceeds `rows_max` only with rows that no other part needs.
     Prose { paragraph: Paragraph, rows_max: usize },
     /// Is shown whole or not at all.
     Whole(Rows),
@@ -132,6 +132,11 @@ impl Screen {
         self.rows
     }
 
+    /// Returns the rows that a line takes.
+    pub(super) fn height_of(&self, line: &str) -> usize {
+        rows_of(width(line), self.columns)
+    }
+
     /// Returns the screen with this number of rows for its parts.
     pub(super) fn with_rows(self, rows: usize) -> Self {
         Self { rows, ..self }
@@ -202,16 +207,21 @@ impl Screen {
 
     /// Adds a diagnostic. `evidence` adds further parts between its causes and the next step.
     pub(super) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
-        let Diagnostic { finding, example, causes, help, notes, .. } = diagnostic;
+        let Diagnostic { finding, example, logged, causes, help, notes, .. } = diagnostic;
         let rows_max =
             if example.is_empty() && causes.is_empty() { ALONE_ROWS_MAX } else { Rank::Always.rows_max() };
         self.parts
             .push((Rank::Always, Part::Prose { paragraph: Paragraph::new(INDENT, "", finding), rows_max }));
 
         for (number, sentence) in example.iter().enumerate() {
-            let paragraph = Paragraph::new(INDENT + 2, "", sentence);
+            // A sentence can start with the name of its anomaly, which the finding already has.
+            let named = sentence.split_once(": ").filter(|(name, _)| number == 0 && finding.ends_with(name));
+            let paragraph = Paragraph::new(INDENT + 2, "", named.map_or(sentence, |(_, rest)| rest));
             let rank = if number == 0 { Rank::Example } else { Rank::Evidence };
             self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
+        }
+        if let Some(logged) = logged {
+            self.prose(Rank::Cause, "note", logged);
         }
         for (number, cause) in causes.iter().enumerate() {
             self.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
@@ -253,7 +263,7 @@ impl Screen {
 
         let mut shown = vec![Rows::default(); self.parts.len()];
         let mut left = self.rows;
-        for (index, (rank, part)) in order {
+        for &(index, (rank, part)) in &order {
             let room = if *rank == Rank::Always { usize::MAX } else { left };
             shown[index] = match part {
                 Part::Prose { paragraph, rows_max } if room > 0 => {
@@ -263,6 +273,14 @@ impl Screen {
                 Part::Prose { .. } | Part::Whole(_) => continue,
             };
             left = left.saturating_sub(shown[index].count);
+        }
+
+        for (index, (_, part)) in order {
+            if let (Part::Prose { paragraph, .. }, 1..) = (part, left) {
+                let room = left.saturating_add(shown[index].count);
+                shown[index] = paragraph.rows(self.columns, room);
+                left = room.saturating_sub(shown[index].count);
+            }
         }
         shown
     }
@@ -308,6 +326,14 @@ mod tests {
                 assert!(lines.iter().any(|line| line.starts_with(start)), "{start} is not in {lines:#?}");
             }
         }
+    }
+
+    #[test]
+    fn a_text_is_cut_only_if_the_screen_is_full() {
+        let mut screen = Screen::new(40, 24);
+        screen.prose(Rank::Example, "", &format!("{}end", "word ".repeat(50)));
+        assert!(lines(&screen).concat().ends_with("end"));
+        assert!(lines(&screen.with_rows(5))[4].ends_with('…'));
     }
 
     #[test]

@@ -40,7 +40,7 @@ fn is_before_unit(text: &str, space: usize) -> bool {
 
 /// Returns the text if it fits, or else a start of it that fits with an ellipsis. `length_max` bounds the search.
 ///
-/// The start ends after a clause or a word, unless that loses most of it.
+/// The start ends after a clause if that keeps a third of it, or else after a word if that keeps two thirds.
 pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bool) -> String {
     if fits(text) {
         return text.to_owned();
@@ -53,7 +53,8 @@ pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bo
     let words: Vec<_> =
         breaks(text).take_while(|&end| end <= longest).filter(|end| 3 * end >= longest).collect();
     let clauses = words.iter().rev().filter(|&&end| ends_clause(text, end));
-    let mut starts = clauses.chain(words.iter().rev()).map(|&end| start(end));
+    let last_words = words.iter().rev().filter(|&&end| 3 * end >= 2 * longest);
+    let mut starts = clauses.chain(last_words).map(|&end| start(end));
     starts.find(|start| fits(start)).unwrap_or_else(|| start(longest))
 }
 
@@ -88,6 +89,7 @@ mod tests {
         assert_eq!(within("the first clause; the second clause", 30), "the first clause; …");
         assert_eq!(within("the case no. 1 is too long", 20), "the case no. 1 is …");
         assert_eq!(within("a; many more words follow", 16), "a; many more …");
+        assert_eq!(within("dropped {abcdefghijklmnop}", 20), "dropped {abcdefghi …");
         assert_eq!(within("a ééééééééééééééééééé", 12), "a éééééééé …");
     }
 }
