@@ -21,13 +21,15 @@ pub(super) struct Brief {
     printed: usize,
     /// The first task that is not passed, and its next step.
     first_help: Option<(String, String)>,
+    /// The hints of a built-in suite repeat the next step of the usual finding.
+    is_built_in: bool,
 }
 
 impl Brief {
-    pub(super) fn new(screen: Screen, tasks: usize) -> Self {
+    pub(super) fn new(screen: Screen, tasks: usize, is_built_in: bool) -> Self {
         let room = screen.rows().saturating_sub(tasks + 1);
         let empty = screen.clone().with_rows(room.max(ROWS_MIN));
-        Self { empty, table: screen, room, printed: 0, first_help: None }
+        Self { empty, table: screen, room, printed: 0, first_help: None, is_built_in }
     }
 
     /// Adds a task to the table. Returns its diagnostic, or no lines if it is passed.
@@ -47,8 +49,10 @@ impl Brief {
         screen.diagnostic(&diagnostic, |screen| {
             add_stderr(screen, &graded.stderr, !diagnostic.causes.is_empty());
         });
-        if let Some(hint) = graded.hint().filter(|hint| diagnostic.help.as_deref() != Some(hint)) {
-            screen.prose(Rank::Evidence, "hint", hint);
+        match graded.hint() {
+            Some(hint) if diagnostic.help.is_none() => screen.prose(Rank::Always, "hint", hint),
+            Some(hint) if !self.is_built_in => screen.prose(Rank::Evidence, "hint", hint),
+            _ => {}
         }
         if let Some(command) = &graded.command {
             screen.verbatim(Rank::Always, "repeat with", command);
@@ -59,7 +63,8 @@ impl Brief {
         screen.blank_line(Rank::Always);
 
         self.printed += screen.height();
-        self.first_help = self.first_help.take().or_else(|| Some((name.clone(), diagnostic.help?)));
+        let advice = diagnostic.help.or_else(|| graded.hint().map(str::to_owned));
+        self.first_help = self.first_help.take().or_else(|| Some((name.clone(), advice?)));
         screen.finish()
     }
 
@@ -75,7 +80,5 @@ impl Brief {
 /// Returns the diagnostic of the task's last test, or else one for its conversation, limit or error.
 fn diagnostic(graded: &Graded<'_>) -> Option<Diagnostic> {
     let reason = graded.reason()?;
-    let of_task =
-        || Diagnostic { help: graded.hint().map(str::to_owned), ..Diagnostic::new(reason.to_owned()) };
-    Some(graded.diagnostic.clone().unwrap_or_else(of_task))
+    Some(graded.diagnostic.clone().unwrap_or_else(|| Diagnostic::new(reason.to_owned())))
 }
