@@ -1,11 +1,14 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::io;
 use std::process::ExitCode;
 
-use clap::builder::PossibleValuesParser;
-use clap::{Args, Command};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::error::{ContextKind, ContextValue};
+use clap::{Arg, Args, Command};
 
 use super::anomalies;
 use super::options::with_workloads;
@@ -51,26 +54,56 @@ const TOPICS: [Topic; 4] = [
     },
 ];
 
-/// Sets the workloads of all subcommands, and the topics that `help` accepts. Errors and shell completions list these names.
+/// Sets the workloads of all subcommands, and the topics that `help` accepts. Shell completions list these names.
 pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
     let command = with_workloads(command, all);
 
     let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
     let mut topics: Vec<String> = subcommands.map(|subcommand| subcommand.get_name().to_owned()).collect();
     topics.extend(all.iter().map(|workload| workload.name().to_owned()));
-    let findings = catalog::names();
     let others = TOPICS.map(|topic| topic.name).into_iter().chain(Service::ALL.map(Service::name));
-    for name in others.chain(findings.iter().map(String::as_str)) {
+    for name in others {
         if !topics.iter().any(|topic| topic == name) {
             topics.push(name.to_owned());
         }
     }
+    let findings = catalog::names().into_iter().filter(|name| !topics.contains(name)).collect();
+    let parser = TopicParser { topics, findings };
 
     command.mut_subcommand("help", |help| {
-        help.mut_arg("topic", |arg| {
-            arg.value_parser(PossibleValuesParser::new(topics)).hide_possible_values(true)
-        })
+        help.mut_arg("topic", |arg| arg.value_parser(parser).hide_possible_values(true))
     })
+}
+
+/// Accepts a name in any case. Its error lists no findings, because they would fill a screen.
+#[derive(Clone)]
+struct TopicParser {
+    topics: Vec<String>,
+    findings: BTreeSet<String>,
+}
+
+impl TopicParser {
+    fn names(&self) -> impl Iterator<Item = &String> {
+        self.topics.iter().chain(&self.findings)
+    }
+}
+
+impl TypedValueParser for TopicParser {
+    type Value = String;
+
+    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
+        if let Some(topic) = self.names().find(|topic| value.eq_ignore_ascii_case(topic)) {
+            return Ok(topic.clone());
+        }
+        PossibleValuesParser::new(self.names()).parse_ref(command, arg, value).map_err(|mut error| {
+            error.insert(ContextKind::ValidValue, ContextValue::Strings(self.topics.clone()));
+            error
+        })
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(self.names().map(PossibleValue::new)))
+    }
 }
 
 pub(super) fn run(

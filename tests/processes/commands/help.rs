@@ -220,3 +220,12 @@ fn an_exploration_without_a_verdict_exits_with_status_2() {
         assert_eq!(status, Some(expected), "{stderr}");
     }
 }
+
+#[test]
+fn a_topic_can_have_any_case_and_a_wrong_one_gets_a_short_error() {
+    assert_eq!(output(&["help", "g1a"]), output(&["help", "G1a"]));
+
+    let (status, _, error) = output(&["help", "lots"]);
+    assert_eq!(status, Some(254));
+    assert!(error.contains("'lost'") && !error.contains("G1a"), "{error}");
+}
