@@ -104,11 +104,12 @@ mod tests {
     use crate::node::{Config, Node};
     use crate::workbench::driver::simulation;
     use crate::workbench::environment::settings::Settings;
+    use crate::workbench::workload::Workload;
+    use crate::workbench::workload::broadcast::Broadcast;
     use crate::workbench::workload::echo::Echo;
 
-    #[test]
-    fn a_stall_excuses_only_the_timeouts_that_it_overlaps() {
-        let mut world = World::new(&Echo, Settings { nodes: 1, ..Settings::default() }).unwrap();
+    fn without_responses(workload: &'static dyn Workload) -> World {
+        let mut world = World::new(workload, Settings { nodes: 1, ..Settings::default() }).unwrap();
         simulation::run(&mut world, |_, _| {
             let unresponsive = handler_fn(|request, cx| {
                 std::mem::forget(cx.defer(request));
@@ -116,7 +117,21 @@ mod tests {
             });
             Box::new(Node::new(unresponsive, Config::default()))
         });
+        world
+    }
 
+    #[test]
+    fn a_stall_during_the_start_has_its_own_next_step() {
+        let mut world = without_responses(&Broadcast);
+        world.waits_mut().stalls = [Stall { node: None, from: Instant::START, to: world.now() }].into();
+        let results = Results::of(&world);
+        assert!(results.failure.is_some());
+        assert_eq!(results.diagnostic(&world).unwrap().name.as_deref(), Some("busy-machine"));
+    }
+
+    #[test]
+    fn a_stall_excuses_only_the_timeouts_that_it_overlaps() {
+        let mut world = without_responses(&Echo);
         let (start, end) = (Instant::START, world.now());
         let middle = start + Duration::from_secs(8);
         for (from, to, expected) in [
