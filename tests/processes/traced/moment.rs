@@ -103,18 +103,18 @@ fn the_experiment_finds_the_first_difference_in_the_state_of_a_program() {
     let lines: Vec<String> = serde_json::from_value(results(&folder)["experiment"].take()).unwrap();
 
     assert!(lines[0].starts_with("without `slow n0->n1 2s") && output.contains(&lines[0]), "{output}");
-    assert!(lines[1].contains("the state of n1 (it need not be the bug), at 0.62"), "{lines:?}");
-    assert!(lines[1].ends_with("after sync from n0:"), "{lines:?}");
+    assert!(lines[1].contains("the state of n1 (it need not be the bug), at 0.22"), "{lines:?}");
+    assert!(lines[1].ends_with(" s without the fault, after sync from n0:"), "{lines:?}");
     assert_eq!(lines[2..], ["  with the fault:    set=[4001, 4002]", "  without the fault: set=[4001]"]);
 }
 
 #[test]
-fn the_experiment_also_runs_for_simulated_nodes() {
+fn the_experiment_of_simulated_nodes_does_not_repeat_the_wrong_response() {
     let folder = folder("simulated");
     run(&folder, "explore -w broadcast --planted --jobs 1", 1);
     let experiment = results(&folder)["experiment"].to_string();
     assert!(
-        experiment.contains("the test is valid") && experiment.contains("first difference"),
+        experiment.contains("the test is valid") && !experiment.contains("first difference"),
         "{experiment}"
     );
 }
@@ -154,6 +154,9 @@ for line in sys.stdin:
     let summary = run(&folder, "test --sim --plan plan.json --bin ./node.py", 1);
     assert!(summary.contains("power-loss at 0.5") && !summary.contains("power-loss at 3.0"), "{summary}");
     assert!(summary.contains("faults: 2"), "{summary}");
+
+    let page = fs::read_to_string(folder.join("store/latest/index.html")).unwrap();
+    assert!(page.contains("power-loss at 0.5") && !page.contains("why: strict-power-loss"));
 }
 
 #[test]
