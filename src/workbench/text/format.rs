@@ -126,3 +126,8 @@ pub(crate) fn printable_with_tabs(text: &str) -> String {
 fn needs_escape(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }
+
+/// Formats two times as `1.100 s to 1.203 s`, or as one time if they are equal.
+pub(crate) fn span(from: &str, to: &str) -> String {
+    if from == to { from.to_owned() } else { format!("{from} to {to}") }
+}

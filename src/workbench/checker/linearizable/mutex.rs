@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::{Action, Anomaly, LinearizableResults, RegisterOperation, check_from};
 use crate::workbench::checker::{Completion, unchecked};
 use crate::workbench::history::Names;
+use crate::workbench::text::format::span;
 
 const FREE: i64 = 0;
 const HELD: i64 = 1;
@@ -71,7 +72,7 @@ impl MutexResults {
         let verb = if operation.action == ACQUIRE { "acquired" } else { "released" };
         let invoked = names.time(operation.interval.invoked);
         if operation.completion == Completion::Ok {
-            format!("{client} {verb} {lock} ({invoked} to {})", names.time(operation.interval.completed))
+            format!("{client} {verb} {lock} ({})", span(&invoked, &names.time(operation.interval.completed)))
         } else {
             format!("{client} {verb} {lock} ({invoked}, indeterminate)")
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use crate::time::Instant;
 use crate::workbench::checker::{Completion, Interval};
 use crate::workbench::history::Names;
+use crate::workbench::text::format::span;
 
 /// An operation on one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +45,7 @@ impl RegisterOperation {
     }
 
     /// Returns the value that the register must have for this cas or read.
-    pub(super) const fn needs(&self) -> Option<i64> {
+    pub(crate) const fn needs(&self) -> Option<i64> {
         match self.action {
             Action::Read(value) => value,
             Action::Cas { from, .. } => Some(from),
@@ -87,10 +88,8 @@ impl RegisterOperation {
         let invoked = names.time_among(self.interval.invoked, &times);
         match self.completion {
             Completion::Ok => {
-                format!(
-                    "{client} {action} ({invoked} to {})",
-                    names.time_among(self.interval.completed, &times)
-                )
+                let completed = names.time_among(self.interval.completed, &times);
+                format!("{client} {action} ({})", span(&invoked, &completed))
             }
             Completion::Fail => format!("{client} {action} ({invoked}, failed)"),
             Completion::Info => format!("{client} {action} ({invoked}, indeterminate)"),

@@ -10,6 +10,7 @@ use self::search::Search;
 use crate::workbench::checker::graph::search::LimitReached;
 use crate::workbench::checker::{Completion, Findings, Verdict, unchecked};
 use crate::workbench::history::Names;
+use crate::workbench::text::format::span;
 
 /// The result of a check of strings.
 #[derive(Debug)]
@@ -116,7 +117,7 @@ fn describe(operation: &StringOperation<'_>, names: &Names) -> String {
     };
     let [invoked, completed] =
         [operation.interval.invoked, operation.interval.completed].map(|at| names.time(at));
-    format!("{} {verb} {text:?} ({invoked} to {completed})", names.client(operation.process))
+    format!("{} {verb} {text:?} ({})", names.client(operation.process), span(&invoked, &completed))
 }
 
 #[cfg(test)]
