@@ -47,8 +47,16 @@ impl Finding for ObjectResults {
         true
     }
 
-    fn offending(&self, _: &[Invocation]) -> Vec<usize> {
-        self.wrong.listed.iter().map(|wrong| wrong.operation).collect()
+    fn offending(&self, history: &[Invocation]) -> Vec<usize> {
+        let enqueue =
+            |rank| (0..history.len()).filter(|&index| history[index].operation.f == "enqueue").nth(rank);
+        let all = self
+            .wrong
+            .listed
+            .iter()
+            .flat_map(|wrong| [Some(wrong.operation), wrong.enqueue.and_then(enqueue)]);
+        let mut seen = BTreeSet::new();
+        all.flatten().filter(|&index| seen.insert(index)).collect()
     }
 
     fn details(&self) -> Vec<Detail> {

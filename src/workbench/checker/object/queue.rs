@@ -48,8 +48,8 @@ pub(crate) fn check_queue_with_drains(
     first_drain: Option<Instant>,
 ) -> ObjectResults {
     let mut elements = BTreeMap::<&str, Element<'_>>::new();
-    for enqueue in enqueues.iter().filter(|enqueue| enqueue.completion != Completion::Fail) {
-        elements.entry(&enqueue.element).or_default().enqueues.push(enqueue);
+    for (index, enqueue) in enqueues.iter().enumerate().filter(|(_, it)| it.completion != Completion::Fail) {
+        elements.entry(&enqueue.element).or_default().enqueues.push((index, enqueue));
     }
 
     let mut wrong = Vec::new();
@@ -67,8 +67,9 @@ pub(crate) fn check_queue_with_drains(
     let empty_dequeues = dequeues.iter().filter(|dequeue| dequeue.is_empty);
     let last_empty = empty_dequeues.max_by_key(|dequeue| dequeue.interval.invoked);
     if let Some(empty) = last_empty.filter(|empty| !is_disproved(empty, dequeues, &elements)) {
-        let missing: Vec<_> =
-            remaining.extract_if(.., |enqueue| enqueue.interval.completed < empty.interval.invoked).collect();
+        let missing: Vec<_> = remaining
+            .extract_if(.., |(_, enqueue)| enqueue.interval.completed < empty.interval.invoked)
+            .collect();
         let indeterminate = indeterminate_until(dequeues, empty.interval.completed);
 
         if missing.len() <= indeterminate {
@@ -79,7 +80,7 @@ pub(crate) fn check_queue_with_drains(
                 Some(format!("no dequeue returned {elements}, which an indeterminate drain can have taken"));
         } else {
             note = describe_missing(missing.len(), indeterminate);
-            wrong.extend(missing.into_iter().map(|enqueue| lost(enqueue, empty)));
+            wrong.extend(missing.into_iter().map(|(index, enqueue)| lost(index, enqueue, empty)));
         }
     }
 
@@ -101,7 +102,7 @@ fn is_disproved(empty: &Dequeue, dequeues: &[Dequeue], elements: &BTreeMap<&str,
 
     later.iter().flat_map(|dequeue| &dequeue.elements).any(|name| {
         let enqueues = &elements[name.as_str()].enqueues;
-        let is_earlier = |enqueue: &&Enqueue| {
+        let is_earlier = |(_, enqueue): &(usize, &Enqueue)| {
             enqueue.completion == Completion::Ok && enqueue.interval.completed < empty.interval.invoked
         };
         taken.get(name).copied().unwrap_or(0) < enqueues.len() && enqueues.iter().all(is_earlier)
@@ -146,8 +147,8 @@ fn lack_of_evidence(remaining: usize, dequeues: &[Dequeue]) -> Option<String> {
 /// The operations on one element.
 #[derive(Default)]
 struct Element<'a> {
-    /// The enqueues that did not fail.
-    enqueues: Vec<&'a Enqueue>,
+    /// The enqueues that did not fail, each with its index among all enqueues.
+    enqueues: Vec<(usize, &'a Enqueue)>,
     /// Number of dequeues that returned the element so far.
     dequeues: usize,
 }
@@ -156,7 +157,7 @@ impl<'a> Element<'a> {
     /// Checks the latest dequeue that returned the element.
     fn check_dequeue(&self, name: &str, dequeue: &Dequeue) -> Option<Wrong> {
         let operation = dequeue.operation;
-        if self.enqueues.iter().all(|enqueue| enqueue.interval.invoked > dequeue.interval.completed) {
+        if self.enqueues.iter().all(|(_, enqueue)| enqueue.interval.invoked > dequeue.interval.completed) {
             let text = format!("{name} was dequeued, but not enqueued before");
             return Some(Wrong::new(operation, "unexpected-element", text));
         }
@@ -171,14 +172,14 @@ impl<'a> Element<'a> {
     }
 
     /// The acknowledged enqueues for which there is no dequeue.
-    fn never_dequeued(&self) -> impl Iterator<Item = &'a Enqueue> {
-        let acknowledged = self.enqueues.iter().filter(|enqueue| enqueue.completion == Completion::Ok);
+    fn never_dequeued(&self) -> impl Iterator<Item = (usize, &'a Enqueue)> {
+        let acknowledged = self.enqueues.iter().filter(|(_, enqueue)| enqueue.completion == Completion::Ok);
         acknowledged.copied().skip(self.dequeues)
     }
 }
 
 /// The anomaly of an element that was missing when a dequeue found the queue empty.
-fn lost(enqueue: &Enqueue, empty: &Dequeue) -> Wrong {
+fn lost(index: usize, enqueue: &Enqueue, empty: &Dequeue) -> Wrong {
     let text = format!("{} was acknowledged and never dequeued, but the queue is empty", enqueue.element);
-    Wrong::new(empty.operation, "lost-element", text)
+    Wrong { enqueue: Some(index), ..Wrong::new(empty.operation, "lost-element", text) }
 }

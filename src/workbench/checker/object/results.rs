@@ -15,11 +15,13 @@ pub struct Wrong {
     pub text: String,
     /// The client, the node and the time of the operation, if the history is known.
     pub(crate) place: Option<String>,
+    /// For a lost element, the index of its enqueue among all enqueues.
+    pub(crate) enqueue: Option<usize>,
 }
 
 impl Wrong {
     pub(super) const fn new(operation: usize, anomaly: &'static str, text: String) -> Self {
-        Self { operation, anomaly, text, place: None }
+        Self { operation, anomaly, text, place: None, enqueue: None }
     }
 
     fn sentence(&self) -> String {
