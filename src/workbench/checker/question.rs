@@ -69,7 +69,7 @@ pub struct Missed {
     pub is_unique: bool,
     /// The operation that did not see the write.
     pub read: usize,
-    /// What that operation saw instead, if messages can show it: a text for the report, and the value in a body.
+    /// Has no effect on the answer. The checkers leave it `None`.
     pub saw: Option<(String, String)>,
 }
 

@@ -20,7 +20,7 @@ use crate::workbench::checker::question::{Mark, Missed, QUESTIONS_MAX, Question}
 use crate::workbench::checker::{Completion, Verdict};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::history::data::Data;
-use crate::workbench::history::{Invocation, Names, Operation, Outcome};
+use crate::workbench::history::{ErrorKind, Invocation, Names, Operation, Outcome};
 
 const KEY: Field = Field::new("key", Integer, "the register", "5");
 
@@ -348,7 +348,11 @@ const PICTURES_MAX: usize = 8;
 /// Creates the question about the newest write that an operation should have seen.
 fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<Question> {
     let reader = &anomaly.operation;
-    if let linearizable::Origin::Failed(write) = &anomaly.origin {
+    let failed = match anomaly.origin {
+        linearizable::Origin::Failed(write) => Some(write),
+        _ => failed_overwrite(anomaly, history),
+    };
+    if let Some(write) = &failed {
         let mark = Mark::of(&write.key, &write.writes()?);
         return Some(Question::Denied {
             write: index_of(write, history)?,
@@ -367,14 +371,6 @@ fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<
         }
         _ => format!("the write of {} to key {key}", names.value(value)),
     };
-    let saw = match reader.action {
-        Action::Read(Some(value)) => Some((names.value(value), value.to_string())),
-        Action::Read(None) => {
-            let code = ErrorCode::KEY_DOES_NOT_EXIST.0.to_string();
-            Some((format!("error {code}: there is nothing"), code))
-        }
-        _ => None,
-    };
     let same_writes = history.iter().filter_map(register_operation).filter(|other| {
         other.key == reader.key
             && other.writes() == Some(value)
@@ -388,8 +384,28 @@ fn question(anomaly: &Anomaly, history: &[Invocation], names: &Names) -> Option<
         mark: Mark::of(&reader.key, &value),
         is_unique: same_writes.count() == 1,
         read: index_of(reader, history)?,
-        saw,
+        saw: None,
     }))
+}
+
+/// Returns a failed write of the value that an operation saw, if it can have replaced the write that seems to be missed.
+fn failed_overwrite(anomaly: &Anomaly, history: &[Invocation]) -> Option<RegisterOperation> {
+    let (reader, missed) = (&anomaly.operation, anomaly.missed_write()?);
+    let seen = reader.needs()?;
+    // Most histories have many failed comparisons with each value.
+    let is_mismatch = |invocation: &&Invocation| {
+        matches!(
+            invocation.error,
+            Some(ErrorKind::Code(ErrorCode::PRECONDITION_FAILED | ErrorCode::KEY_DOES_NOT_EXIST))
+        )
+    };
+    history.iter().filter(|invocation| !is_mismatch(invocation)).filter_map(register_operation).rfind(
+        |write| {
+            (write.key, write.writes(), write.completion) == (reader.key, Some(seen), Completion::Fail)
+                && write.interval.invoked <= reader.interval.completed
+                && write.interval.completed >= missed.interval.invoked
+        },
+    )
 }
 
 fn index_of(operation: &RegisterOperation, history: &[Invocation]) -> Option<usize> {
