@@ -111,6 +111,11 @@ def is_ok(call):
     return call.response is not None and call.response["body"]["type"] != "error"
 
 
+def call_key(caller, callee, msg_id):
+    """Any node can respond to a client."""
+    return caller, None if is_client(caller) else callee, msg_id
+
+
 class Run:
     def __init__(self, folder):
         self.results = json.loads((folder / "results.json").read_text())
@@ -121,12 +126,12 @@ class Run:
         requests, responses = [], {}
         for of in self.messages:
             if "in_reply_to" in of["body"]:
-                responses.setdefault((of["dest"], of["src"], of["body"]["in_reply_to"]), []).append(of)
+                responses.setdefault(call_key(of["dest"], of["src"], of["body"]["in_reply_to"]), []).append(of)
             elif "msg_id" in of["body"]:
                 requests.append(of)
         self.calls = []
         for of in requests:
-            later = [to for to in responses.get((of["src"], of["dest"], of["body"]["msg_id"]), []) if to["id"] > of["id"]]
+            later = [to for to in responses.get(call_key(of["src"], of["dest"], of["body"]["msg_id"]), []) if to["id"] > of["id"]]
             self.calls.append(Call(of, later[0] if later else None))
         self.operations = [call for call in self.calls if is_client(call.request["src"])]
 
@@ -229,20 +234,21 @@ def step(run, root, src, kind, receivers, count, twice, got):
     return names(receivers) <= set(found) and len(found) >= int(count or 1)
 
 
-def other_messages(run, root, senders, count, other, receivers):
-    sent = [of for of in run.sent(arrival(root.request), NEVER) if of["src"] in names(senders) and is_during(of, root)]
-    count, found = int(count.replace(",", "")), {of["dest"] for of in sent}
-    if other:
-        return count < len(sent) and names(receivers) <= found
-    return senders == root.request["dest"] and count == len(sent) and (not sent or names(receivers) == found)
+def sent_during(run, root, senders):
+    return [of for of in run.sent(arrival(root.request), NEVER) if of["src"] in names(senders) and is_during(of, root)]
+
+
+def other_messages(run, root, senders, count, receivers):
+    sent = sent_during(run, root, senders)
+    return int(count.replace(",", "")) < len(sent) and names(receivers) <= {of["dest"] for of in sent}
 
 
 def chain(run, root, text):
     return all(dispatch([
         ("…", lambda *_: True),
-        (r"<text> sent ([\d,]+) (other )?messages? to <text> (?:during the [a-z_]+|after that)", other_messages),
+        (r"<text> sent ([\d,]+) other messages? to <text> (?:during the [a-z_]+|after that)", other_messages),
         ("<node> sent no message to a node or a service (?:during the [a-z_]+|after that)",
-         lambda run, root, node: other_messages(run, root, node, "0", None, "")),
+         lambda run, root, node: node == root.request["dest"] and not sent_during(run, root, node)),
         ("<node> sent <name> to <text>(?: <int> times)?(, which arrived twice,)? and got <text>", step),
     ], clause, run, root) for clause in text.split("; "))
 
@@ -288,7 +294,8 @@ def missed_write(run, kind, node, time, what, writer, verb, written, cause):
 
     def is_write(call):
         is_then = is_ok(call) and sent_at(call.response, written) if verb == "acknowledged" else arrived_at(call.request, written)
-        return (is_then and call.request["dest"] == writer and client in (None, call.request["src"])
+        actor = call.response["src"] if is_then and verb == "acknowledged" else call.request["dest"]
+        return (is_then and actor == writer and client in (None, call.request["src"])
                 and writes(call.request["body"], key, value))
 
     return any(dispatch(CAUSES, cause, run, Miss(key, value, write, read))
@@ -326,13 +333,13 @@ def with_number(run, value, dest=None):
     return [of for of in run.sent(0, NEVER, dest=dest) if value in strings(of["body"])]
 
 
-def dropped_by_node(run, node, own, value, src, field, time, shown, killed, lacking):
+def dropped_by_node(run, node, own, value, src, field, time, shown, killed, lacking, is_last):
     miss = miss_of(run, node, own or value)
     if own:
         had = miss.write.request["dest"] == node and is_ok(miss.write) and sent_at(miss.write.response, time)
     else:
         had = any(of["src"] == src and arrived_at(of, time) and value in strings(of["body"].get(field))
-                  for of in with_number(run, value, node))
+                  for of in with_number(run, value, node)[-1 if is_last else 0:])
 
     reads = [call for call in run.requests(node, "read") if is_ok(call) and call.request["id"] <= miss.read.request["id"]]
     showing = [call for call in reads if miss.value in strings(call.response["body"])]
@@ -351,6 +358,14 @@ def undelivered(run, src, value, node, field, time, delivery, is_late):
 
 def sent_elsewhere(run, node, value, others):
     return not with_number(run, value, node) and names(others) == {of["dest"] for of in with_number(run, value)}
+
+
+def unsent(run, node, value, time, other):
+    def add(value):
+        return next(call.request for call in run.operations if writes(call.request["body"], None, value))
+
+    return (node == add(value)["dest"] == add(other)["dest"] and arrived_at(add(value), time)
+            and not with_number(run, value) and with_number(run, other))
 
 
 def unreachable(run, writer, value, time, node, last):
@@ -399,7 +414,7 @@ def assigned_apart(run, one, what, time, other, other_time):
 def crossed(run, *parts):
     def find(client, node, start, end):
         return [call for call in run.requests(node, "txn") if call.request["src"] == client and is_ok(call)
-                and sent_at(call.request, start) and arrived_at(call.response, end)]
+                and sent_at(call.request, start) and arrived_at(call.response, end or start)]
 
     def misses(reader, writer):
         return arrival(reader.request) <= arrival(writer.response) and any(
@@ -492,14 +507,6 @@ def erased(run, node, key, service, read_time, time, item, writer, stored_time):
         and item in call.request["body"].get("to", call.request["body"].get("value", [])) for call in calls)
 
 
-def duplicated_adds(run, dest, count, src, time, excess):
-    twice = [of for of in run.sent(0, NEVER, dest=dest) if len(of["received_us"]) > 1]
-    during = [add for add in adds(run) if total([add]) and any(
-        of["src"] == add.request["dest"] and arrival(add.request) <= of["sent_us"] <= add.response["sent_us"] for of in twice)]
-    return (len(during) == int(count) and any(of["src"] == src and sent_at(of, time) for of in twice)
-            and total(during) == int(excess) and any(missing == -int(excess) for _, missing in final_reads(run)))
-
-
 def is_own_loss(run, node, read, killed):
     """Whether a node can have lost only its own adds: no message reached it."""
     is_alone = all(arrival(of) > arrival(read.response) for of in run.sent(0, NEVER, dest=node))
@@ -531,13 +538,13 @@ def unreachable_adds(run, count, nodes, start, node, last, amounts):
 # Unresponsive nodes.
 
 def unanswered(run, node, kind, client, time):
-    return [call for call in run.operations if node in (None, call.request["dest"]) and call.request["src"] == client
+    return [call for call in run.operations if call.request["dest"] == node and call.request["src"] == client
             and call.request["body"]["type"] == kind and sent_at(call.request, time)
             and (call.response is None or not call.response["received_us"])]
 
 
-def request_dropped(run, kind, client, time, delivery):
-    return any(run.is_delivery(call.request, delivery) for call in unanswered(run, None, kind, client, time))
+def request_dropped(run, kind, client, time, node, delivery):
+    return any(run.is_delivery(call.request, delivery) for call in unanswered(run, node, kind, client, time))
 
 
 def stopped(run, node, kind, client, time, activity):
@@ -566,7 +573,7 @@ def denied(run, node, operation, error, refused, kind, dest, time, end):
 
 OWN_ADDS = r", from adds that n\d+ itself acknowledged(?:; it was killed at <time>)?"
 REQUEST = r"<name> of (c\d+) at <time>"
-TRANSACTION = r"(c\d+) \(<node>, <time> to <time>\)"
+TRANSACTION = r"(c\d+) \(<node>, <time>(?: to <time>)?\)"
 STALE_READ = r"<node> read key <text> from <name> at <time> and got <text>, although \3 had stored <text>, which <node> sent at <time>"
 REASONS = [
     ("a lost update: <node> read <text> from key <text> of <name>, and wrote <int> at <time> without compare-and-set; "
@@ -578,10 +585,13 @@ REASONS = [
     (r"the network delivered <name> from <name> to <node> twice, at <time> and at <time>, just before \3 failed",
      duplicate_before_failure),
     (r"<node> (?:acknowledged <int>|received <int> from <name> in the field `<text>`) at <time>(?:; its read at <time> shows it)?"
-     r"(?:; \1 was killed at <time>)?; its next read, at <time>, lacks it", dropped_by_node),
+     r"(?:; \1 was killed at <time>)?; its next read, at <time>, lacks it(; no later message to \1 has this number)?",
+     dropped_by_node),
     (r"<name> sent <int> to <node> in the field `<text>` at <time>; <text>"
      r"(?:(, after the read)|; no later message to \3 has this number(?:, but [\d,]+ others? arrived)?)", undelivered),
     ("no message to <node> has the number <int>, only messages to <text>", sent_elsewhere),
+    ("<node> received <int> at <time>, but no message between nodes has this number; messages have its other values, such as <int>",
+     unsent),
     ("after <node> received <int> at <time>, it sent no message that reached <node> before the read(?:; the last was <text>)?",
      unreachable),
     ("<node> assigned <text> at <time>, was killed at <time>, and assigned it again after its restart", assigned_after_kill),
@@ -589,23 +599,21 @@ REASONS = [
      r"then had reached \4", assigned_apart),
     (f"{TRANSACTION} and {TRANSACTION} overlapped and were both acknowledged, though neither read what the other wrote", crossed),
     (STALE_READ + "(?:; it also got old values of <int> other keys?)?; the difference, <int>, is the missing amount", stale_sum),
-    ("the network duplicated a message to <name> during <int> adds?, first one that <node> sent at <time>; their sum, <int>, "
-     "is the excess", duplicated_adds),
     ("no message of another node reached <node>, so <int> is missing" + OWN_ADDS, lost_own_adds),
     ("<int> adds? that <text> acknowledged from <time> on cannot have reached <node> in a message"
      "(?:; the last was <text>)?; (their sum.+)", unreachable_adds),
-    (f"the first request without a response is {REQUEST}; <text>", request_dropped),
-    (f"<node> received {REQUEST}, its first request without a response(?: in time)?; <text>", stopped),
+    (f"{REQUEST} did not reach <node>: <text>", request_dropped),
+    (f"<node> received {REQUEST}, which got no response(?: in time)?; <text>", stopped),
     (rf"<node> received {REQUEST}; <text>; \3 got <text>", own_calls),
     (r"<node> responded to <name> with the definite (error \d+) at <time>, while its <name> to <name> at <time> had no response: "
-     r"<text>\. Such a result is indeterminate: use code 0", denied),
+     r"<text>\. A timeout is indeterminate: use code 0", denied),
 ]
 
 
 def problem(run, sentence):
     """Returns "false", "unknown" or None."""
     try:
-        is_true = not sentence.startswith("why: ") or dispatch(REASONS, sentence.removeprefix("why: "), run)
+        is_true = not sentence.startswith("why: ") or dispatch(REASONS, re.sub("^why: (in another case: )?", "", sentence), run)
     except UnknownForm:
         return "unknown"
     return None if is_true and not run.unknown_clients(sentence) else "false"

@@ -598,26 +598,12 @@ fn an_old_sum_from_a_service_is_named() {
 }
 
 #[test]
-fn duplicated_adds_are_named() {
-    let results = test(&GCounter, &["duplicate 0.5 at 2s for 4s"], Copies::<i64>::new);
-    assert_why(&results, &["the network duplicated a message to n", " adds, first one ", "is the excess"]);
-}
-
-#[test]
 fn a_duplicated_request_to_another_node_is_named() {
     let results = test(&Kafka, &["duplicate 1 n1->n0 at 0s for 4s"], |_| Forwarding::default());
     assert_why(
         &results,
         &["n1 received send of c", "; n1 sent forward to n0, which arrived twice, and got forward_ok; "],
     );
-}
-
-#[test]
-fn duplicates_are_named_only_if_their_adds_are_the_excess() {
-    let duplicate = "duplicate 0.5 at 2s for 4s";
-    let node = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
-    assert_why(&test(&GCounter, &[duplicate], node), &["is the excess"]);
-    assert_eq!(sentences(&test(&GCounter, &[duplicate, PARTITION], node)), "");
 }
 
 /// Refuses every fifth value, but stores it.

@@ -68,8 +68,162 @@ fn a_node_that_only_forwards_is_not_blamed() {
         "faults": ["kill n0 at 1s for 100ms", "kill n1 at 1s for 100ms"],
         "operations": [{"at": "0s", "worker": 1, "f": "send", "value": [["send", "1", 1]]}]});
     let results = test_plan(&plan, |_| Forwarding::default());
-    assert_why(&results, &["poll of n1 at ", ": n1 sent forward to n0 and got forward_ok"]);
-    assert_no_why(&results, "own state");
+    assert_no_why(&results, "poll of n1");
+    assert_no_why(&results, "n1 responded to both");
+}
+
+/// Tests `lin-kv` with two nodes. An operation has a time, a node, a kind and a value.
+fn test_registers(
+    faults: &[&str],
+    operations: &[(&str, usize, &str, Value)],
+    node: impl FnMut(usize) -> HandlerFn,
+) -> Results {
+    let operations: Vec<_> = operations
+        .iter()
+        .map(|(at, worker, f, value)| json!({"at": at, "worker": worker, "f": f, "value": value}))
+        .collect();
+    let plan = json!({"workload": "lin-kv", "nodes": 2, "workers": 2, "time_limit": "2s", "latency": "10ms",
+        "faults": faults, "operations": operations});
+    test_plan(&plan, node)
+}
+
+/// A register that sends a backup without waiting for it. It ignores a second write, and applies a `cas` that it refuses.
+fn with_backup(_: usize) -> HandlerFn {
+    let mut stored = None;
+    handler_fn(move |request, cx| {
+        match request.kind() {
+            "backup" => return cx.reply(request, "backup_ok").send(),
+            "read" => return cx.reply(request, "read_ok").field("value", stored).send(),
+            _ => drop(cx.call("n1", "backup").then(|_, _, _| {})?),
+        }
+        if request.kind() == "cas" {
+            stored = Some(request.integer("to")?);
+            return Err(RpcError::precondition_failed(""));
+        }
+        stored.get_or_insert(request.integer("value")?);
+        cx.reply(request, "write_ok").send()
+    })
+}
+
+#[test]
+fn a_call_for_which_a_node_does_not_wait_is_not_blamed() {
+    for (f, value) in [("write", json!([7, 2])), ("cas", json!([7, [3, 2]]))] {
+        let operations = [
+            ("0s", 0, "write", json!([7, 1])),
+            ("100ms", 0, f, value),
+            ("200ms", 0, "read", json!([7, null])),
+        ];
+        assert_no_why(&test_registers(&[], &operations, with_backup), "backup");
+    }
+}
+
+#[test]
+fn a_read_of_a_failed_write_does_not_miss_the_write_before_it() {
+    // n1 forwards writes to n0, and turns a timeout into a definite error.
+    let node = |place| {
+        let mut stored = None;
+        handler_fn(move |request, cx| {
+            let Ok(value) = request.integer("value") else {
+                return cx.reply(request, "read_ok").field("value", stored).send();
+            };
+            if place == 0 {
+                stored = Some(value);
+                return cx.reply(request, "write_ok").send();
+            }
+            cx.wait(request, async move |node| {
+                let call = node.call("n0", "write").field("value", value);
+                let reply = call.policy(Policy::once(Duration::from_millis(500))).await;
+                reply.map_err(|_| RpcError::temporarily_unavailable(""))?;
+                Ok(Answer::new("write_ok"))
+            })
+        })
+    };
+    let operations = [
+        ("0s", 0, "write", json!([7, 3])),
+        ("100ms", 0, "write", json!([7, 4])),
+        ("200ms", 1, "write", json!([7, 3])),
+        ("300ms", 0, "read", json!([7, null])),
+    ];
+    let results = test_registers(&["partition n0->n1 at 0s for 1s"], &operations, node);
+    assert_why(&results, &["n1 responded to write with the definite error 11", "use code 0"]);
+    assert_no_why(&results, "misses");
+    assert!(results.explain()[0].contains(" read 3 (0.300 s) on key 7"), "{:?}", results.explain());
+}
+
+#[test]
+fn a_message_that_gets_a_response_without_its_id_is_no_open_call() {
+    let node = |_| {
+        handler_fn(|request, cx| match request.kind() {
+            "echo" => Ok(cx.call("n1", "propose").then(|_, _, _| {}).map(drop)?),
+            "propose" => cx.message("n0", "accepted").send(),
+            _ => Ok(()),
+        })
+    };
+    assert_no_why(&Results::of(&world_with(&Echo, slow(2, 1), node)), " sent ");
+}
+
+#[test]
+fn an_add_that_is_acknowledged_after_a_refused_swap_is_shown() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let delta = request.integer("delta").ok();
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lin, _>::new(&node);
+                let sum: i64 = kv.read_or("sum", 0).await?;
+                let Some(delta) = delta else { return Ok(Answer::new("read_ok").field("value", sum)) };
+                let _: Cas = kv.cas_or_create("sum", sum, sum + delta).await?;
+                Ok(Answer::new("add_ok"))
+            })
+        })
+    };
+    let add = |at, worker| json!({"at": at, "worker": worker, "f": "add", "value": 4});
+    let plan = json!({"workload": "g-counter", "nodes": 2, "workers": 2, "time_limit": "1s", "latency": "20ms",
+        "operations": [add("0s", 0), add("10ms", 1)]});
+    let results = test_plan(&plan, node);
+    assert_why(&results, &["n1 received add of ", "n1 sent cas to lin-kv and got error 22; ", " got add_ok"]);
+    assert_no_why(&results, "received read");
+}
+
+#[test]
+fn a_lost_element_of_a_queue_is_marked_with_its_enqueue() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            cx.reply(request, &format!("{}_ok", request.kind())).field("element", Value::Null).send()
+        })
+    };
+    let plan = json!({"workload": "queue", "nodes": 1, "workers": 1, "time_limit": "1s", "operations": [
+        {"at": "0s", "worker": 0, "f": "dequeue", "value": null},
+        {"at": "100ms", "worker": 0, "f": "enqueue", "value": 5}]});
+    let world = run(World::of_plan(Plan::from_json(&plan.to_string()).unwrap()).unwrap(), node);
+    assert_eq!(Results::of(&world).offending(world.history())[1..], [1]);
+}
+
+/// Keeps each log in lin-kv, and changes it without a `cas`.
+#[test]
+fn the_cause_of_two_messages_at_one_offset_is_about_these_sends() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let (Ok(key), Ok(message)) = (request.string("key"), request.integer("msg")) else {
+                let reply = cx.reply(request, &format!("{}_ok", request.kind()));
+                return reply.field("msgs", json!({})).field("offsets", json!({})).send();
+            };
+            let key = key.to_string();
+            cx.wait(request, async move |node| {
+                let kv = Kv::<Lin, _>::new(&node);
+                let log: Vec<i64> = kv.read_or(key.as_str(), Vec::new()).await?;
+                kv.write(key.as_str(), [&log[..], &[message]].concat()).await?;
+                Ok(Answer::new("send_ok").field("offset", log.len()))
+            })
+        })
+    };
+    let results = Results::of(&world_with(&Kafka, slow(2, 6), node));
+    assert_why(&results, &["a lost update"]);
+    let (finding, cause) = (results.explain().remove(0), &results.why[0].sentence);
+    let key = finding.split(": ").nth(1).unwrap().strip_prefix("key ").unwrap();
+    assert!(
+        cause.starts_with("a lost update") && cause.contains(&format!("key \"{key}\"")),
+        "{finding}\n{cause}"
+    );
 }
 
 #[test]

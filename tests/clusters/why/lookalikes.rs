@@ -306,7 +306,7 @@ fn a_dropped_message_is_not_the_cause_if_a_retry_arrived() {
     };
     let results = test(&GSet, &[PARTITION], repeating);
     assert_why(&results, &["n2 received "]);
-    assert_no_why(&results, "no later message");
+    assert_no_why(&results, "dropped it");
 }
 
 #[test]
@@ -316,8 +316,34 @@ fn a_value_that_was_never_sent_differs_from_one_that_was_ignored() {
     assert_no_why(&never_sent, "n2 received ");
 
     let ignored = test(&Broadcast, &[], ignoring);
-    assert_why(&ignored, &["n2 received "]);
+    assert_why(&ignored, &["n2 received ", " lacks it; no later message to n2 has this number"]);
     assert_no_why(&ignored, "no message to ");
+}
+
+#[test]
+fn a_value_that_is_in_no_message_differs_from_encoded_values() {
+    let node = |encode: fn(i64) -> i64| {
+        move |_| {
+            let mut values = Vec::new();
+            handler_fn(move |request, cx| match request.kind() {
+                "add" => {
+                    let element = request.integer("element")?;
+                    values.push(element);
+                    if element % 10 != 7 {
+                        cx.broadcast("copy").field("element", encode(element)).send()?;
+                    }
+                    cx.reply(request, "add_ok").send()
+                }
+                "copy" => {
+                    values.push(encode(request.integer("element")?));
+                    Ok(())
+                }
+                _ => cx.reply(request, "read_ok").field("value", &values).send(),
+            })
+        }
+    };
+    assert_why(&test(&GSet, &[], node(|value| value)), &["but no message between nodes has this number"]);
+    assert_no_why(&test(&GSet, &[], node(|value| value ^ (1 << 40))), "has this number");
 }
 
 /// Go writes the unused fields of a struct as 0, so each heartbeat looks like a write of 0 to key 0.
@@ -434,11 +460,13 @@ fn numbered_adds(count: fn(i64) -> i64) -> impl FnMut(usize) -> HandlerFn {
     }
 }
 
+/// The journal does not show whether a node ignores a duplicate.
 #[test]
-fn duplicated_adds_differ_from_adds_that_a_node_counts_twice() {
-    let duplicate = ["duplicate 0.5 at 2s for 4s"];
-    assert_why(&test(&GCounter, &duplicate, Copies::<i64>::new), &["is the excess"]);
-    assert_no_why(&test(&GCounter, &duplicate, numbered_adds(|delta| 2 * delta)), "the network duplicated");
+fn a_sum_that_is_too_high_is_not_blamed_on_duplicates() {
+    for duplicate in ["duplicate 0.5 at 2s for 4s", "duplicate 1 at 0s"] {
+        assert_eq!(sentences(&test(&GCounter, &[duplicate], Copies::<i64>::new)), "");
+        assert_no_why(&test(&GCounter, &[duplicate], numbered_adds(|delta| 2 * delta)), "duplicate");
+    }
 }
 
 #[test]
@@ -463,9 +491,7 @@ fn a_duplicated_request_differs_from_a_node_that_appends_twice() {
 
 #[test]
 fn duplicates_after_the_wrong_result_are_no_possible_cause() {
-    let encoded = |place| Copies::<i64> { is_encoded: true, ..Copies::new(place) };
     let late = ["duplicate 0.5 at 8s for 1s"];
-    assert_why(&test(&GCounter, &late, encoded), &["the network duplicated"]);
 
     // The fourth id of each node repeats its third.
     let early_bug = telling_ids(|place, count| 1000 * place + if count == 4 { 3 } else { count });

@@ -199,6 +199,21 @@ fn a_write_without_compare_and_set_is_named() {
 }
 
 #[test]
+fn the_node_that_responds_to_a_forwarded_write_has_acknowledged_it() {
+    let handle = r#"
+def handle(message, body):
+    if body["type"] == "forward": reply(body["request"])
+    elif body["type"] == "write" and me == "n1": call("n0", lambda _: None, type="forward", request=message)
+    elif body["type"] == "read": reply(message, value=None)
+    else: reply(message, type="error", code=11)
+"#;
+    let Some(project) = Project::new("direct", handle) else { return };
+    let output = project.test_node("-w lin-kv --node-count 2 --concurrency 2n --rate 20 --time-limit 3", 1);
+    assert!(output.contains(", which n0 acknowledged") && !output.contains("no response"), "{output}");
+    project.assert_true_reasons();
+}
+
+#[test]
 fn a_duplicate_is_named_only_as_a_call_of_the_wrong_operation() {
     let handle = r#"
 total = [0]

@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::time::Instant;
+use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, BodyHeader, Entry};
+
+/// Maximum time from an input of a node to a message that it causes. A later message can come from a timer.
+pub(super) const REACTION_MAX: Duration = Duration::from_millis(1);
 
 /// A request of a client or a node.
 pub(super) struct Call<'a> {
@@ -27,6 +30,12 @@ impl<'a> Call<'a> {
         self.response.filter(|response| has_arrived(response, by))
     }
 
+    /// Whether the receiver can have waited for a call before it responded.
+    pub(super) fn awaits(&self, call: &Self) -> bool {
+        let responded = self.responded();
+        call.response_by(responded).is_some() || responded.saturating_since(call.request.sent) > REACTION_MAX
+    }
+
     /// Whether a message was sent after the request and before the response.
     pub(super) fn encloses(&self, entry: &Entry) -> bool {
         self.request.id < entry.id && self.response.is_none_or(|response| entry.id < response.id)
@@ -36,7 +45,7 @@ impl<'a> Call<'a> {
 /// Returns the calls in the order of their requests.
 ///
 /// Many libraries give each message a `msg_id`. So a message to a node is no call if its type never gets a response, and if
-/// a node has responded to a client after it had sent one.
+/// the nodes went on after such a message: its sender responded to a client, or its receiver sent a message back.
 pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // Any node can respond to a client.
     let key =
@@ -45,6 +54,7 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // A retry can have the same `msg_id`.
     let mut open = BTreeMap::<_, Vec<usize>>::new();
     let mut last_to_client = BTreeMap::new();
+    let mut last_on_link = BTreeMap::new();
 
     for entry in entries {
         match header(entry) {
@@ -66,10 +76,15 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
         if entry.dest.is_client() {
             last_to_client.insert(entry.src, entry.id);
         }
+        last_on_link.insert((entry.src, entry.dest), entry.sent);
     }
 
     let is_between_nodes = |call: &Call<'_>| call.request.src.node().and(call.request.dest.node()).is_some();
-    let is_passed = |call: &Call<'_>| last_to_client.get(&call.request.src) > Some(&call.request.id);
+    let is_passed = |&Call { request, .. }: &Call<'_>| {
+        let last_back = last_on_link.get(&(request.dest, request.src));
+        last_to_client.get(&request.src) > Some(&request.id)
+            || last_back.is_some_and(|&sent| has_arrived(request, sent))
+    };
     let kinds = |has_property: &dyn Fn(&Call<'_>) -> bool| -> BTreeSet<&str> {
         let matching = calls.iter().filter(|call| is_between_nodes(call) && has_property(call));
         matching.map(|call| call.kind.as_str()).collect()

@@ -5,15 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::calls::{Call, arrival, is_error, result};
+use super::calls::{Call, REACTION_MAX, arrival, is_error, result};
 use super::evidence::Evidence;
 use super::reason::Why;
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
-
-/// Maximum time from an input of a node to a call that it causes. A later call can come from a timer.
-const REACTION_MAX: Duration = Duration::from_millis(1);
 
 /// Maximum calls of a chain.
 const LINKS_MAX: usize = 256;
@@ -46,11 +43,13 @@ struct Step<'a> {
     receivers: Vec<Address>,
 }
 
-/// Describes the calls of the first of these operations, if it has any.
+/// Describes the calls of the first of these operations, if they show something that can be wrong.
 pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> {
     let (call, arrived) = evidence.request(*operations.first()?)?;
     let chain = Chain::of(evidence, call);
-    if chain.links.is_empty() {
+    let is_irregular =
+        call.response.is_none() || chain.has_open_call() || chain.has_duplicate() || chain.ignores_refusal();
+    if chain.links.is_empty() || !is_irregular {
         return None;
     }
 
@@ -59,7 +58,7 @@ pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> 
         "{} received {kind} of {client} at {}; {}; {client} got {}",
         request.dest,
         evidence.time(arrived),
-        chain.describe(),
+        chain.describe()?,
         response.map_or_else(|| "no response".to_owned(), result),
         client = request.src,
     );
@@ -82,6 +81,10 @@ impl<'a> Chain<'a> {
     /// Adds the calls that the receiver of a request made for it.
     fn follow(&mut self, served: &Call<'a>) {
         let (node, Some(arrived)) = (served.request.dest, arrival(served.request)) else { return };
+        // If another node responds, the messages in between need no responses.
+        if served.response.is_some_and(|response| response.src != node) {
+            return;
+        }
         let mut own_inputs = vec![served.request.id];
 
         let calls = self.evidence.calls(arrived, served.responded()).iter();
@@ -89,7 +92,7 @@ impl<'a> Chain<'a> {
             // With other open requests, a response can also release a lock or a queue for one of them.
             let is_own = self.reacts_to(call.request, &own_inputs)
                 && (call.request.sent == arrived || !self.has_other_request(served, call.request));
-            if is_own && self.links.len() < LINKS_MAX {
+            if is_own && served.awaits(call) && self.links.len() < LINKS_MAX {
                 own_inputs.extend(call.response.map(|response| response.id));
                 self.links.push(Link { call, response: call.response_by(served.responded()) });
             }
@@ -125,14 +128,29 @@ impl<'a> Chain<'a> {
         pairs.flatten().flatten().collect()
     }
 
-    /// Whether the last call has no response or an error, and no other message can have made up for it.
-    pub(super) fn ends_in_failure(&self) -> bool {
-        let last = self.links.iter().rfind(|link| !self.is_outside_quorum(link));
-        last.is_some_and(|link| link.response.is_none_or(is_error)) && self.other_messages().is_empty()
+    /// Whether the client got a success, although a service refused the last change and no other message made up for it.
+    pub(super) fn ignores_refusal(&self) -> bool {
+        let is_refused = |Link { call, response }: &Link<'_>| {
+            matches!(call.request.dest, Address::Service(_))
+                && call.kind != "read"
+                && response.is_some_and(is_error)
+        };
+        self.root.response.is_some_and(|response| !is_error(response))
+            && self.links.last().is_some_and(is_refused)
+            && self.other_messages().is_empty()
     }
 
-    /// Lists the calls, and counts the other messages that their nodes sent.
-    pub(super) fn describe(&self) -> String {
+    /// Whether a node responded without the response to one of its calls.
+    pub(super) fn has_open_call(&self) -> bool {
+        self.links.iter().any(|link| link.response.is_none() && !self.is_outside_quorum(link))
+    }
+
+    fn has_duplicate(&self) -> bool {
+        self.links.iter().any(|link| link.call.request.received.len() > 1)
+    }
+
+    /// Lists the calls, and counts the other messages that their nodes sent. Returns `None` if there is only this count.
+    pub(super) fn describe(&self) -> Option<String> {
         let mut clauses: Vec<_> = self.steps().iter().map(Step::describe).collect();
         if clauses.len() > STEPS_MAX {
             clauses.splice(1..clauses.len() - 1, ["…".to_owned()]);
@@ -143,14 +161,18 @@ impl<'a> Chain<'a> {
         let others = self.other_messages();
         let (senders, receivers): (Vec<_>, Vec<_>) =
             others.values().map(|entry| (entry.src, entry.dest)).unzip();
-        if !others.is_empty() {
-            let count =
-                counted(others.len(), if self.links.is_empty() { "message" } else { "other message" });
-            clauses.push(format!("{} sent {count} to {} {when}", names(&senders), names(&receivers)));
-        } else if self.links.is_empty() {
-            clauses.push(format!("{} sent no message to a node or a service {when}", request.dest));
+        match (self.links.is_empty(), others.len()) {
+            (true, 0) => {
+                clauses.push(format!("{} sent no message to a node or a service {when}", request.dest));
+            }
+            (true, _) => return None,
+            (false, 0) => {}
+            (false, count) => {
+                let count = counted(count, "other message");
+                clauses.push(format!("{} sent {count} to {} {when}", names(&senders), names(&receivers)));
+            }
         }
-        clauses.join("; ")
+        Some(clauses.join("; "))
     }
 
     /// The messages outside the chain that a node sent while it had a request of the chain, by their ids.

@@ -64,15 +64,15 @@ fn refused_too_early(
     let call = first.or_else(|| {
         Chain::of(evidence, request).links.iter().map(|link| link.call).filter(is_of_node).rfind(is_success)
     })?;
-    // A node that got the response has another bug.
-    if call.response_by(refusal.sent).is_some() {
+    // A node that got the response, or did not wait for it, has another bug.
+    if call.response_by(refusal.sent).is_some() || !request.awaits(call) {
         return None;
     }
 
     let [refused, sent] = evidence.times([refusal.sent, call.request.sent]);
     let sentence = format!(
-        "{} responded to {} with the definite {} at {refused}, while its {} to {} at {sent} had no response: {}. Such a \
-         result is indeterminate: use code 0",
+        "{} responded to {} with the definite {} at {refused}, while its {} to {} at {sent} had no response: {}. A \
+         timeout is indeterminate: use code 0",
         refusal.src,
         request.kind,
         result(refusal),

@@ -7,12 +7,15 @@ use super::reason::Why;
 use super::sockets;
 use super::unique::Unique;
 use crate::time::Instant;
-use crate::workbench::checker::question::Missed;
+use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
 use crate::workbench::relay::body::is_socket_body;
 use crate::workbench::text::format::counted;
+
+/// Maximum other elements that are searched in messages. Each one takes a pass over the journal.
+const OTHERS_MAX: usize = 16;
 
 /// An element, and a read without it to which the node responded from its own state.
 struct Search<'a> {
@@ -38,7 +41,8 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed, add: &Call<'_>, read
         .arrived(&incoming)
         .or_else(|| search.undelivered(&incoming, &elsewhere))
         .or_else(|| search.stopped())
-        .or_else(|| search.unreachable())?;
+        .or_else(|| search.unreachable())
+        .or_else(|| search.unsent())?;
     Some(Why::new(sentence, message.as_slice(), &[missed.write, missed.read]))
 }
 
@@ -75,6 +79,10 @@ impl<'a> Search<'a> {
             shown.map(|_| format!("its read at {shown_at} shows it")),
             kill.map(|_| format!("{node} was killed at {killed_at}")),
             Some(format!("its next read, at {lacking}, lacks it")),
+            // A node can be right to ignore a message that comes too early.
+            message
+                .filter(|entry| incoming.last().is_some_and(|last| last.id == entry.id) && kill.is_none())
+                .map(|_| format!("no later message to {node} has this number")),
         ];
         Some((clauses.into_iter().flatten().collect::<Vec<_>>().join("; "), message))
     }
@@ -172,5 +180,36 @@ impl<'a> Search<'a> {
                 .unwrap_or_default()
         );
         Some((sentence, last))
+    }
+
+    /// States that no message has the number, if the read's other elements from the same node were sent as numbers.
+    fn unsent(&self) -> Option<Observation<'a>> {
+        let Self { evidence, missed, .. } = *self;
+        let is_sent = |number: Unique<'_>| {
+            let mut sent = evidence.between_servers(Instant::START, Instant::END);
+            sent.any(|entry| number.field(&entry.body).is_some())
+        };
+        let writer = evidence.operation(missed.write)?.node;
+        if is_sent(self.number?) || Address::Node(writer) == self.node {
+            return None;
+        }
+
+        let set = evidence.operation(missed.read)?.answer()?.as_ints()?;
+        let adds = evidence.world.history().iter().enumerate().filter(|(_, add)| add.node == writer);
+        let elements = adds.filter_map(|(index, add)| Some((index, add.operation.value.as_int()?)));
+        let others: Vec<_> = elements.filter(|(_, element)| set.contains(element)).take(OTHERS_MAX).collect();
+        let &(_, example) = others.first()?;
+        for (index, element) in others {
+            Unique::new(evidence, &Mark::value(&element), evidence.request(index)?.0.request)
+                .filter(|&it| is_sent(it))?;
+        }
+
+        let sentence = format!(
+            "n{writer} received {} at {}, but no message between nodes has this number; messages have its other values, \
+             such as {example}",
+            missed.name,
+            evidence.time(arrival(self.add.request)?),
+        );
+        Some((sentence, None))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::calls::has_arrived;
+use super::calls::{field, has_arrived};
 use super::evidence::Evidence;
 use super::reason::Why;
 use super::service::{Effect, Exchange};
@@ -29,6 +29,12 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     let mut why = find(evidence, missed.write, &missed.mark.value).filter(|_| missed.is_unique)?;
     why.operations.push(missed.read);
     Some(why)
+}
+
+/// Finds the loss of the message of a `send`. The checker reports such a loss as two messages at one offset.
+pub(super) fn of_send(evidence: &Evidence<'_>, send: usize) -> Option<Why> {
+    let message = field(evidence.request(send)?.0.request, "msg")?;
+    find(evidence, send, &message.to_string())
 }
 
 /// Finds a lost append to a key of a `wrong` transaction. The checker reports such a loss as a cycle or an order.

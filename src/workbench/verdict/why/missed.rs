@@ -10,6 +10,7 @@ use crate::workbench::checker::question::{Mark, Missed};
 use crate::workbench::environment::journal::Entry;
 use crate::workbench::history::Invocation;
 use crate::workbench::history::data::Data;
+use crate::workbench::text::format::span;
 
 pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     let (write, written) = evidence.request(missed.write)?;
@@ -34,27 +35,33 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     }
 
     let is_acknowledged = evidence.operation(missed.write)?.answer().is_some();
-    let (verb, at) =
-        if is_acknowledged { ("acknowledged", write.responded()) } else { ("received", written) };
-    let observation = unconfirmed(evidence, write).or_else(|| unreachable(evidence, write, response));
-    let (observation, messages) = observation.unwrap_or_else(|| {
-        let chain = Chain::of(evidence, read);
-        (restart(evidence, write, read).unwrap_or_else(|| chain.describe()), chain.messages())
-    });
+    let (writer, verb, at) = match write.response.filter(|_| is_acknowledged) {
+        Some(acknowledgement) => (acknowledgement.src, "acknowledged", acknowledgement.sent),
+        None => (write.request.dest, "received", written),
+    };
+    let (observation, messages) = refused(evidence, write)
+        .or_else(|| unreachable(evidence, write, response))
+        .or_else(|| Some((restart(evidence, write, read)?, Vec::new())))
+        .or_else(|| unconfirmed(evidence, read))?;
     let [responded, at] = evidence.times([response.sent, at]);
     let sentence = format!(
-        "{} of {} at {responded} misses {}, which {} {verb} at {at}: {observation}",
-        read.kind, read.request.dest, missed.name, write.request.dest
+        "{} of {} at {responded} misses {}, which {writer} {verb} at {at}: {observation}",
+        read.kind, read.request.dest, missed.name
     );
     Some(Why::new(sentence, &messages, &operations))
 }
 
-/// Lists the calls of a write, if they ended without a success.
-fn unconfirmed<'a>(evidence: &'a Evidence<'a>, write: &'a Call<'a>) -> Option<(String, Vec<&'a Entry>)> {
-    let chain = Chain::of(evidence, write);
-    chain
-        .ends_in_failure()
-        .then(|| (format!("for that {}, {}", write.kind, chain.describe()), chain.messages()))
+/// Lists the calls of an acknowledged write, if a service refused the last one.
+fn refused<'a>(evidence: &'a Evidence<'a>, write: &'a Call<'a>) -> Option<(String, Vec<&'a Entry>)> {
+    let chain = Some(Chain::of(evidence, write)).filter(Chain::ignores_refusal)?;
+    Some((format!("for that {}, {}", write.kind, chain.describe()?), chain.messages()))
+}
+
+/// States that a node responded to a read without a call, or without the response to one.
+fn unconfirmed<'a>(evidence: &'a Evidence<'a>, read: &'a Call<'a>) -> Option<(String, Vec<&'a Entry>)> {
+    let chain =
+        Some(Chain::of(evidence, read)).filter(|chain| chain.links.is_empty() || chain.has_open_call())?;
+    Some((chain.describe()?, chain.messages()))
 }
 
 /// States that no message can have brought a write to the sender of a response.
@@ -110,7 +117,7 @@ pub(super) fn crossed(evidence: &Evidence<'_>, operations: [usize; 2], names: &[
 
     let times = evidence.times([one.invoked, one.completed, other.invoked, other.completed]);
     let describe =
-        |name: &str, node: usize, span: &[String]| format!("{name} (n{node}, {})", span.join(" to "));
+        |name: &str, node: usize, ends: &[String]| format!("{name} (n{node}, {})", span(&ends[0], &ends[1]));
     let sentence = format!(
         "{} and {} overlapped and were both acknowledged, though neither read what the other wrote",
         describe(&names[0], first.node, &times[..2]),

@@ -62,7 +62,7 @@ pub(super) fn failed(world: &World, failure: &Failure, names: &Names) -> Option<
 }
 
 /// Like [`answer`], with the names that the checker's sentences use. Without an answer, returns the calls of a wrong
-/// operation.
+/// operation, if they are irregular.
 pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) -> Vec<Why> {
     let Symptoms { unresponsive, questions, offending } = symptoms;
     let Some(evidence) = &Evidence::new(world, names) else { return Vec::new() };
@@ -73,6 +73,13 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
     }
     for question in questions {
         causes.extend(find_cause(evidence, question));
+    }
+
+    // A summary prints the first cause below the first finding.
+    if let Some(first) = causes.get_mut(0).filter(|why| !why.operations.is_empty() && !offending.is_empty())
+        && !first.operations.iter().any(|operation| offending.contains(operation))
+    {
+        first.sentence.insert_str(0, "in another case: ");
     }
 
     if causes.is_empty() {
@@ -94,7 +101,8 @@ fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
         Question::Doubled { write, read, .. } => chain::why(evidence, &[*write, *read]),
-        Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what),
+        Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
+            .or_else(|| [first, again].into_iter().find_map(|&send| erased::of_send(evidence, send))),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
         Question::Crossed { one, other, names } => missed::crossed(evidence, [*one, *other], names),
         Question::Denied { write, mark, read } => {

@@ -1,20 +1,23 @@
-//! Explains a wrong sum: a service returned an old value, failed adds took effect, an update was lost, adds arrived twice,
-//! or adds cannot have reached the node.
+//! Explains a wrong sum: a service returned an old value, failed adds took effect, an update was lost, a service refused an
+//! acknowledged add, or adds cannot have reached the node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
-use super::calls::{arrival, has_arrived};
+use super::calls::{arrival, has_arrived, is_error};
+use super::chain::Chain;
 use super::evidence::Evidence;
 use super::reason::Why;
 use super::stale::StaleRead;
-use super::{denied, overwritten};
+use super::{chain, denied, overwritten};
 use crate::time::Instant;
 use crate::workbench::environment::journal::{Address, Entry};
 use crate::workbench::text::format::{counted, list};
 
 /// Maximum number of missed adds that are marked as evidence.
 const ADDS_MAX: usize = 3;
+
+/// Maximum adds whose calls are followed. Each one can take a pass over the journal.
+const FOLLOWED_MAX: usize = 200;
 
 /// An acknowledged add that cannot have reached the node of the read.
 struct MissedAdd {
@@ -30,7 +33,7 @@ pub(super) fn why(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(u
     stale_reads(evidence, read, missing)
         .or_else(|| denied::in_sum(evidence, read, missing.checked_neg()?))
         .or_else(|| overwritten::why(evidence, read, missing, adds))
-        .or_else(|| duplicated_adds(evidence, read, missing, adds))
+        .or_else(|| refused_add(evidence, read, missing, adds))
         .or_else(|| unreachable_adds(evidence, read, missing, adds))
 }
 
@@ -54,44 +57,18 @@ fn stale_reads(evidence: &Evidence<'_>, read: usize, missing: i64) -> Option<Why
     Some(Why::new(clauses.join("; "), &first.messages(), &[read]))
 }
 
-/// Explains a sum with the adds during which a message to one node was duplicated, if their sum is exactly the excess.
-fn duplicated_adds(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
-    let invocation = evidence.operation(read)?;
-    let responded = invocation.interval.completed;
-    let excess = missing.checked_neg()?;
-
-    // For each receiver, a duplicated message of each add.
-    let mut by_receiver = BTreeMap::<Address, BTreeMap<usize, (&Entry, i64)>>::new();
-    for &(index, delta) in adds {
+/// Lists the calls of an add that was acknowledged although a service had refused it.
+fn refused_add(evidence: &Evidence<'_>, read: usize, missing: i64, adds: &[(usize, i64)]) -> Option<Why> {
+    let after_an_error = |&(index, _): &(usize, i64)| {
         let (add, arrived) = evidence.request(index)?;
-        for entry in evidence.between_servers(arrived, add.responded()) {
-            let is_duplicated = entry.received.get(1).is_some_and(|&again| again <= responded);
-            if entry.src == add.request.dest && is_duplicated {
-                by_receiver.entry(entry.dest).or_default().insert(index, (entry, delta));
-            }
-        }
-    }
-
-    // The node of the read has the sum itself, or requests it from the receiver.
-    let node = Address::Node(invocation.node);
-    let during_read = evidence.between_servers(invocation.interval.invoked, responded);
-    let senders =
-        during_read.filter(|entry| entry.dest == node && entry.src.node().is_some()).map(|entry| entry.src);
-    let duplicates = iter::once(node).chain(senders).filter_map(|receiver| by_receiver.get(&receiver)).find(
-        |duplicates| {
-            duplicates.values().try_fold(0_i64, |sum, (_, delta)| sum.checked_add(*delta)) == Some(excess)
-        },
-    )?;
-
-    let &(first, _) = duplicates.values().next()?;
-    let sentence = format!(
-        "the network duplicated a message to {} during {}, first one that {} sent at {}; their sum, {excess}, is the excess",
-        first.dest,
-        counted(duplicates.len(), "add"),
-        first.src,
-        evidence.time(first.sent)
-    );
-    Some(Why::new(sentence, &[first], &[read]))
+        let mut inputs = evidence.inputs(add.request.dest, arrived, add.responded()).iter();
+        let (_, last) = inputs.rfind(|(_, input)| !input.src.is_client() && add.encloses(input))?;
+        is_error(last).then_some((index, add))
+    };
+    let fitting = adds.iter().filter(|(_, delta)| delta.signum() == missing.signum());
+    let mut candidates = fitting.filter_map(after_an_error).take(FOLLOWED_MAX);
+    let (index, _) = candidates.find(|(_, add)| Chain::of(evidence, add).ignores_refusal())?;
+    chain::why(evidence, &[index, read])
 }
 
 /// Explains a sum with the adds that cannot have reached the node.

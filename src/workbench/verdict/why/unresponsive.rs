@@ -1,4 +1,4 @@
-//! Explains why a node stopped responding: follows its first request without a response.
+//! Explains why a node stopped responding: follows the request with which that began.
 
 use super::calls::{Call, arrival};
 use super::chain::{Chain, describe_open};
@@ -20,7 +20,7 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
 
     let Some(arrived) = arrival(request) else {
         let delivery = evidence.describe_delivery(request);
-        let sentence = format!("the first request without a response is {what}; {delivery}");
+        let sentence = format!("{what} did not reach {node}: {delivery}");
         return Some(Why::new(sentence, &[request], &[]));
     };
 
@@ -38,16 +38,12 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
         _ if is_silent => (format!("{node} sent no message after that"), Vec::new()),
         _ => {
             let chain = Chain::of(evidence, call);
-            (chain.describe(), chain.messages())
+            (chain.describe()?, chain.messages())
         }
     };
     messages.push(request);
     let late = if call.response.is_some() { " in time" } else { "" };
-    Some(Why::new(
-        format!("{node} received {what}, its first request without a response{late}; {activity}"),
-        &messages,
-        &[],
-    ))
+    Some(Why::new(format!("{node} received {what}, which got no response{late}; {activity}"), &messages, &[]))
 }
 
 /// The last call of a node up to the time `by`, if it has no response, and the node has responded to no later request.
