@@ -46,7 +46,7 @@ def generate(body):
 
 def broadcast(body):
     values.append(body["mesage" if MISTAKE == "exception" else "message"])
-    for peer in peers:
+    for peer in peers[1:] if MISTAKE == "skip-peer" else peers:
         (call if MISTAKE == "hang" else send)(peer, type="gossip", message=body["message"])
     return {}
 
@@ -58,14 +58,17 @@ def gossip(body):
 
 def add(body):
     total = call("lin-kv", type="read", key="total").get("value", 0)
-    call("lin-kv", type="write", key="total", value=total + body["delta"])
+    if MISTAKE == "no-retry":
+        call("lin-kv", **{"type": "cas", "key": "total", "from": total, "to": total + body["delta"], "create_if_not_exists": True})
+    else:
+        call("lin-kv", type="write", key="total", value=total + body["delta"])
     return {}
 
 
 def read(body):
-    if MISTAKE == "no-cas":
+    if MISTAKE in ("no-cas", "no-retry"):
         return {"value": call("lin-kv", type="read", key="total").get("value", 0)}
-    if MISTAKE != "local-read":
+    if MISTAKE not in ("local-read", "no-cas-handler"):
         return {"messages": values}
     if body["key"] not in registers:
         registers[body["key"]] = call("lin-kv", type="read", key=body["key"])
@@ -93,6 +96,11 @@ def poll(body):
 def init(body):
     global name, peers
     name = body["node_id"]
+    if MISTAKE == "handled":
+        try:
+            open("no-snapshot")
+        except OSError:
+            traceback.print_exc()
     peers = [node for node in body["node_ids"] if node != name]
     return {}
 
@@ -115,6 +123,8 @@ HANDLERS = {
 }
 if MISTAKE == "no-handler":
     del HANDLERS["read"]
+if MISTAKE == "no-cas-handler":
+    del HANDLERS["cas"]
 
 while True:
     message = inbox.pop(0) if inbox else json.loads(sys.stdin.readline() or sys.exit())

@@ -118,6 +118,49 @@ fn a_counter_without_compare_and_set() {
 }
 
 #[test]
+fn a_failed_compare_and_set_that_is_not_retried() {
+    let parts = ["note: error 22 (precondition-failed) from lin-kv for cas", "retry if it fails"];
+    assert_failure("cas-without-retry", "g-counter", "--rate 50 --latency 10 -- no-retry", &parts);
+}
+
+#[test]
+fn an_exception_that_a_starting_node_handles_is_no_cause() {
+    let parts = ["note: on stderr of n0", "FileNotFoundError", "why: n1 sent", "help: send each value again"];
+    assert_failure(
+        "handled-exception",
+        "broadcast",
+        "--nemesis partition --nemesis-interval 1 -- handled",
+        &parts,
+    );
+}
+
+#[test]
+fn a_value_that_is_lost_without_a_fault_needs_no_retry() {
+    let Some(folder) = with_node() else { return };
+    let words = format!("test -w broadcast {} -- skip-peer", SHORT.replace("count 2", "count 3"));
+    assert_screen(&folder, "lost-without-fault", &words, 1, &["are lost", "help: follow the value"]);
+}
+
+#[test]
+fn a_missing_handler_hides_no_anomaly() {
+    let parts =
+        ["cas operations failed", "note: also, the only key is not linearizable", "help: add a handler"];
+    assert_failure("two-findings", "lin-kv", "--rate 20 --concurrency 2n -- no-cas-handler", &parts);
+}
+
+#[test]
+fn the_events_of_a_moment_end_on_the_screen_of_the_damage() {
+    let Some(folder) = with_node() else { return };
+    let words = format!("test -w broadcast {SHORT} --rate 20 --nemesis partition --nemesis-interval 1");
+    assert_eq!(in_terminal(&folder, &words, COLUMNS, &[]).0, 1);
+
+    let events = |words| rows(&in_terminal(&folder, words, COLUMNS, &[("NO_COLOR", "1")]).1);
+    let (short, full) = (events("logs --moment"), events("logs --moment --full"));
+    assert!(short.iter().rev().take(ROWS / 2).any(|row| row.contains(" drop ")), "{short:#?}");
+    assert!(short.len() < full.len() && full.last().is_some_and(|row| !short.contains(row)), "{full:#?}");
+}
+
+#[test]
 fn a_missing_handler() {
     let parts = ["read operations failed", "error 10", "help: add a handler"];
     assert_failure("missing-handler", "broadcast", "-- no-handler", &parts);
@@ -188,6 +231,15 @@ fn a_search_prints_the_steps_of_its_reduced_test() {
 }
 
 #[test]
+#[ignore = "reduces a test of a program"]
+fn the_steps_have_both_operations_of_a_duplicate() {
+    let Some(folder) = with_node() else { return };
+    let words = "explore -w unique-ids --sim --seed 0 --jobs 1 --node-count 2 --time-limit 1 --bin ./node.py";
+    let (_, output) = in_terminal(&folder, words, COLUMNS, &[("NO_COLOR", "1")]);
+    assert!(output.contains("=> ok 1  <- evidence") && output.contains("=> ok 1  <- wrong"), "{output}");
+}
+
+#[test]
 fn a_grade_ends_with_its_table() {
     let Some(folder) = with_node() else { return };
     let suite = "about = 'A lab'\n\
@@ -205,6 +257,14 @@ fn a_grade_ends_with_its_table() {
         "1 of 2 passed",
     ];
     assert_screen(&folder, "grade", "grade lab.toml --sim --seeds 1 --bin ./node.py", 1, &parts);
+}
+
+#[test]
+fn a_built_in_task_has_no_hint_beside_its_help() {
+    let Some(folder) = with_node() else { return };
+    let words = "grade gossip-glomers --task 3c --sim --seeds 1 --bin ./node.py";
+    let (_, output) = in_terminal(&folder, words, COLUMNS, &[("NO_COLOR", "1")]);
+    assert!(output.contains("help: send each value again") && !output.contains("hint: "), "{output}");
 }
 
 #[test]
