@@ -125,7 +125,7 @@ fn the_results_of_an_interrupted_test_have_true_figures_or_none() {
     assert!(kafka["sent"].as_u64() > Some(1), "{kafka}");
     // No poll returns a message, so each one is also unseen.
     let anomalies: Vec<_> = kafka["anomalies"].as_object().unwrap().keys().collect();
-    assert_eq!(anomalies, ["inconsistent-offsets"]);
+    assert_eq!(anomalies, ["inconsistent-offsets", "nonmonotonic-send"]);
     assert_eq!(details("broadcast"), Some(serde_json::json!({})));
 }
 
