@@ -187,8 +187,9 @@ fn an_add_that_is_acknowledged_after_a_refused_swap_is_shown() {
 #[test]
 fn a_lost_element_of_a_queue_is_marked_with_its_enqueue() {
     let node = |_| {
-        handler_fn(|request, cx| {
-            cx.reply(request, &format!("{}_ok", request.kind())).field("element", Value::Null).send()
+        handler_fn(|request, cx| match request.kind() {
+            "enqueue" => cx.reply(request, "enqueue_ok").send(),
+            _ => cx.reply(request, "dequeue_ok").field("element", Value::Null).send(),
         })
     };
     let plan = json!({"workload": "queue", "nodes": 1, "workers": 1, "time_limit": "1s", "operations": [
@@ -205,7 +206,11 @@ fn the_cause_of_two_messages_at_one_offset_is_about_these_sends() {
         handler_fn(|request, cx| {
             let (Ok(key), Ok(message)) = (request.string("key"), request.integer("msg")) else {
                 let reply = cx.reply(request, &format!("{}_ok", request.kind()));
-                return reply.field("msgs", json!({})).field("offsets", json!({})).send();
+                return match request.kind() {
+                    "poll" => reply.field("msgs", json!({})).send(),
+                    "list_committed_offsets" => reply.field("offsets", json!({})).send(),
+                    _ => reply.send(),
+                };
             };
             let key = key.to_string();
             cx.wait(request, async move |node| {

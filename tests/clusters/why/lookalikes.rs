@@ -553,7 +553,7 @@ fn ids_of_nodes_without_messages_differ_from_ids_that_ignore_messages() {
 #[test]
 fn a_call_without_a_response_differs_from_a_deadlock_after_one() {
     let partition = ["partition n1|n2 at 3s for 2s"];
-    assert_why(&test(&Echo, &partition, |place| Blocking { place, waits: false }), &["got no response"]);
+    assert_why(&test(&Echo, &partition, |place| Blocking { place, waits: false }), &["its last call, sync"]);
 
     // n1 survives the calls that the partition drops, and stops much later.
     let stopping = |place| {
@@ -569,7 +569,7 @@ fn a_call_without_a_response_differs_from_a_deadlock_after_one() {
             cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
         })
     };
-    assert_no_why(&test(&Echo, &partition, stopping), "got no response");
+    assert_no_why(&test(&Echo, &partition, stopping), "sync");
 }
 
 #[test]
