@@ -112,7 +112,10 @@ impl Handler for LocalIds {
 fn a_duplicate_id_is_invalid() {
     assert_caught(
         test(&UniqueIds, |place| LocalIds { next: 200 * place as u64 }),
-        &["duplicate id: 401 was returned 3 times, first by n2 at ", "no message from n2 since then had reached n"],
+        &[
+            "duplicate id: 401 was returned 3 times, first by n2 at ",
+            "no message from n2 since then had reached n",
+        ],
     );
 }
 

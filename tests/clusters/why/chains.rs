@@ -163,6 +163,45 @@ fn a_message_that_gets_a_response_without_its_id_is_no_open_call() {
 }
 
 #[test]
+fn a_request_between_nodes_without_a_handler_is_an_open_call() {
+    let node = |place| {
+        handler_fn(move |request, cx| {
+            if request.kind() == "echo" {
+                cx.call(if place == 0 { "n1" } else { "n0" }, "forward").then(|_, _, _| {})?;
+            }
+            Ok(())
+        })
+    };
+    let results = Results::of(&world_with(&Echo, slow(2, 2), node));
+    assert_why(&results, &["sent forward to n", " received it and sent none"]);
+}
+
+#[test]
+fn a_write_that_is_acknowledged_before_it_reaches_a_service_shows_this_call() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let key = request.integer("key")?;
+            if request.kind() == "write" {
+                let call = cx.call("lin-kv", "write").field("key", key);
+                call.field("value", request.integer("value")?).then(|_, _, _| {})?;
+                return cx.reply(request, "write_ok").send();
+            }
+            if request.kind() == "cas" {
+                return Err(RpcError::temporarily_unavailable(""));
+            }
+            cx.wait(request, async move |node| {
+                let stored: i64 = Kv::<Lin, _>::new(&node).read(key).await?;
+                Ok(Answer::new("read_ok").field("value", stored))
+            })
+        })
+    };
+    let plan = r#"{"workload": "lin-kv", "nodes": 2, "workers": 4, "time_limit": "4s", "seed": 1, "rate": 50,
+        "latency": "50ms", "latency_dist": "exponential"}"#;
+    let results = test_plan(&plan.parse().unwrap(), node);
+    assert_why(&results, &[": for that write, n", " sent write to lin-kv and got no response in time"]);
+}
+
+#[test]
 fn an_add_that_is_acknowledged_after_a_refused_swap_is_shown() {
     let node = |_| {
         handler_fn(|request, cx| {

@@ -30,6 +30,15 @@ impl<'a> Call<'a> {
         self.response.filter(|response| has_arrived(response, by))
     }
 
+    pub(super) const fn is_to_service(&self) -> bool {
+        matches!(self.request.dest, Address::Service(_))
+    }
+
+    /// Whether this is a write or a compare-and-set of a service.
+    pub(super) fn changes_service(&self) -> bool {
+        self.is_to_service() && self.kind != "read"
+    }
+
     /// Whether the receiver can have waited for a call before it responded.
     pub(super) fn awaits(&self, call: &Self) -> bool {
         let responded = self.responded();
@@ -45,7 +54,8 @@ impl<'a> Call<'a> {
 /// Returns the calls in the order of their requests.
 ///
 /// Many libraries give each message a `msg_id`. So a message to a node is no call if its type never gets a response, and if
-/// the nodes went on after such a message: its sender responded to a client, or its receiver sent a message back.
+/// the nodes went on after such a message: its sender responded to a client, or its receiver at once sent back a
+/// message of another type.
 pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // Any node can respond to a client.
     let key =
@@ -54,7 +64,7 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // A retry can have the same `msg_id`.
     let mut open = BTreeMap::<_, Vec<usize>>::new();
     let mut last_to_client = BTreeMap::new();
-    let mut last_on_link = BTreeMap::new();
+    let mut on_link = BTreeMap::<_, Vec<&Entry>>::new();
 
     for entry in entries {
         match header(entry) {
@@ -76,23 +86,33 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
         if entry.dest.is_client() {
             last_to_client.insert(entry.src, entry.id);
         }
-        last_on_link.insert((entry.src, entry.dest), entry.sent);
+        on_link.entry((entry.src, entry.dest)).or_default().push(entry);
     }
 
     let is_between_nodes = |call: &Call<'_>| call.request.src.node().and(call.request.dest.node()).is_some();
-    let is_passed = |&Call { request, .. }: &Call<'_>| {
-        let last_back = last_on_link.get(&(request.dest, request.src));
+    let is_passed = |call: &Call<'_>| {
+        let Call { request, .. } = call;
         last_to_client.get(&request.src) > Some(&request.id)
-            || last_back.is_some_and(|&sent| has_arrived(request, sent))
+            || on_link.get(&(request.dest, request.src)).is_some_and(|back| has_reaction(call, back))
     };
-    let kinds = |has_property: &dyn Fn(&Call<'_>) -> bool| -> BTreeSet<&str> {
-        let matching = calls.iter().filter(|call| is_between_nodes(call) && has_property(call));
-        matching.map(|call| call.kind.as_str()).collect()
-    };
-    let (passed, with_response) = (kinds(&is_passed), kinds(&|call| call.response.is_some()));
-    let one_way: BTreeSet<_> = passed.difference(&with_response).map(|&kind| kind.to_owned()).collect();
+    let between_nodes = || calls.iter().filter(|call| is_between_nodes(call));
+    let with_response: BTreeSet<_> =
+        between_nodes().filter(|call| call.response.is_some()).map(|call| &call.kind).collect();
+    let one_way: BTreeSet<_> = between_nodes()
+        .filter(|call| !with_response.contains(&call.kind) && is_passed(call))
+        .map(|call| call.kind.clone())
+        .collect();
     calls.retain(|call| !is_between_nodes(call) || !one_way.contains(&call.kind));
     calls
+}
+
+/// Whether one of the messages `back` has another type than a request, and was sent at once after its arrival.
+fn has_reaction(call: &Call<'_>, back: &[&Entry]) -> bool {
+    let Some(arrived) = arrival(call.request) else { return false };
+    let later = back[back.partition_point(|entry| entry.sent < arrived)..].iter();
+    later
+        .take_while(|entry| entry.sent <= arrived + REACTION_MAX)
+        .any(|entry| header(entry).kind != call.kind)
 }
 
 /// Returns the time at which a message first arrived.

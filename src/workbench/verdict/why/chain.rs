@@ -92,7 +92,9 @@ impl<'a> Chain<'a> {
             // With other open requests, a response can also release a lock or a queue for one of them.
             let is_own = self.reacts_to(call.request, &own_inputs)
                 && (call.request.sent == arrived || !self.has_other_request(served, call.request));
-            if is_own && served.awaits(call) && self.links.len() < LINKS_MAX {
+            // Nodes often copy a change to others in the background, but the result depends on a service.
+            let is_needed = call.is_to_service() || served.awaits(call);
+            if is_own && is_needed && self.links.len() < LINKS_MAX {
                 own_inputs.extend(call.response.map(|response| response.id));
                 self.links.push(Link { call, response: call.response_by(served.responded()) });
             }
@@ -130,11 +132,8 @@ impl<'a> Chain<'a> {
 
     /// Whether the client got a success, although a service refused the last change and no other message made up for it.
     pub(super) fn ignores_refusal(&self) -> bool {
-        let is_refused = |Link { call, response }: &Link<'_>| {
-            matches!(call.request.dest, Address::Service(_))
-                && call.kind != "read"
-                && response.is_some_and(is_error)
-        };
+        let is_refused =
+            |Link { call, response }: &Link<'_>| call.changes_service() && response.is_some_and(is_error);
         self.root.response.is_some_and(|response| !is_error(response))
             && self.links.last().is_some_and(is_refused)
             && self.other_messages().is_empty()

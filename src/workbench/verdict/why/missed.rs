@@ -1,7 +1,7 @@
 //! Explains why an operation did not see an earlier write.
 
 use super::calls::{Call, has_arrived};
-use super::chain::Chain;
+use super::chain::{Chain, Link};
 use super::element;
 use super::evidence::Evidence;
 use super::reason::Why;
@@ -39,7 +39,7 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
         Some(acknowledgement) => (acknowledgement.src, "acknowledged", acknowledgement.sent),
         None => (write.request.dest, "received", written),
     };
-    let (observation, messages) = refused(evidence, write)
+    let (observation, messages) = not_stored(evidence, write, read)
         .or_else(|| unreachable(evidence, write, response))
         .or_else(|| Some((restart(evidence, write, read)?, Vec::new())))
         .or_else(|| unconfirmed(evidence, read))?;
@@ -51,9 +51,21 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
     Some(Why::new(sentence, &messages, &operations))
 }
 
-/// Lists the calls of an acknowledged write, if a service refused the last one.
-fn refused<'a>(evidence: &'a Evidence<'a>, write: &'a Call<'a>) -> Option<(String, Vec<&'a Entry>)> {
-    let chain = Some(Chain::of(evidence, write)).filter(Chain::ignores_refusal)?;
+/// Lists the calls of an acknowledged write, if a service refused the last one, or if one had not reached its service when a
+/// read began that needs other messages.
+fn not_stored<'a>(
+    evidence: &'a Evidence<'a>,
+    write: &'a Call<'a>,
+    read: &Call<'_>,
+) -> Option<(String, Vec<&'a Entry>)> {
+    let chain = Chain::of(evidence, write);
+    let is_late =
+        |link: &Link<'_>| link.call.changes_service() && !has_arrived(link.call.request, read.request.sent);
+    let is_early =
+        write.responded() <= read.request.sent && !evidence.is_local(read) && chain.links.iter().any(is_late);
+    if !is_early && !chain.ignores_refusal() {
+        return None;
+    }
     Some((format!("for that {}, {}", write.kind, chain.describe()?), chain.messages()))
 }
 
