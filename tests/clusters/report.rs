@@ -226,7 +226,7 @@ fn a_test_without_operations_has_a_report() {
     let mut world = World::new(&Echo, settings()).unwrap();
     world.fail(2, "it ended while the test was running", None);
     let report = Written::of("never", &world, &[]);
-    assert!(report.texts().contains(&"n2 ended the test after 0.000 s: crash".to_owned()));
+    assert!(report.texts().contains(&"n2 ended the test after 0.000 s: crash or exit".to_owned()));
     assert!(CHARTS.iter().all(|file| !report.0.join(file).exists()));
     // Requests without a response.
     assert!(report.text("messages.svg").contains("init #1"));

@@ -267,7 +267,7 @@ const fn failure_noun(kind: &FailureKind) -> &'static str {
         FailureKind::Assertion(_) => "failed assertion",
         FailureKind::Disagreement(_) => "disagreement",
         FailureKind::Panic(_) => "panic",
-        FailureKind::Crash => "crash",
+        FailureKind::Crash => "crash or exit",
         FailureKind::Timeout(_) => "no response",
         FailureKind::UnreadInbox => "unread stdin",
         FailureKind::Limit(_) => "limit reached",
