@@ -122,7 +122,8 @@ fn fill<'a>(table: &mut Table<'a>, grader: &Grader<'_>, submissions: &[Submissio
         }
 
         let row = Row { name: submissions[table.rows.len()].name.clone(), tasks: std::mem::take(&mut cells) };
-        if args.submissions.is_some() {
+        // After a signal, the last task can be unfinished.
+        if args.submissions.is_some() && check_signal().is_ok() {
             show(args, &output::submission_line(table, &row, width));
         }
         table.rows.push(row);
