@@ -130,10 +130,8 @@ fn sentences_have_the_names_of_the_history() {
 
     assert_eq!(
         check_with_names(&operations, STEPS, &Arc::new(names)).explain(),
-        [
-            "not linearizable: c17 read new (line 4 to line 4) on key key, which could only hold no value; the write of \
-          this value failed: c19 changed old to new (line 4, failed)"
-        ]
+        ["not linearizable: c17 read new (line 4) on key key, which could only hold no value; the write of \
+          this value failed: c19 changed old to new (line 4, failed)"]
     );
 }
 
