@@ -26,6 +26,8 @@ pub(super) struct DiskLog {
     snapshot_bytes: usize,
     /// The length of the records after the last snapshot.
     record_bytes: usize,
+    /// The text of the latest record. Its memory is used again.
+    text: Vec<u8>,
 }
 
 impl DiskLog {
@@ -35,9 +37,10 @@ impl DiskLog {
     }
 
     pub(super) fn persist<H>(&mut self, record: &impl ToJson, cx: &mut Context<'_, H>) {
-        let record = to_json(record);
-        self.note(&record);
-        cx.persist(&record);
+        self.text.clear();
+        write_json(record, &mut self.text);
+        self.record_bytes += self.text.len();
+        cx.persist(&self.text);
     }
 
     /// Whether a snapshot is due, because the records since the last snapshot are longer than that snapshot. So all
@@ -66,8 +69,12 @@ impl DiskLog {
 /// Returns the text of a record.
 pub(super) fn to_json(value: &(impl ToJson + ?Sized)) -> Vec<u8> {
     let mut text = Vec::with_capacity(RECORD_USUAL);
-    assert!(value.write_field(&mut text), "nodes write only JSON");
+    write_json(value, &mut text);
     text
+}
+
+fn write_json(value: &(impl ToJson + ?Sized), text: &mut Vec<u8>) {
+    assert!(value.write_field(text), "nodes write only JSON");
 }
 
 /// Returns a value as JSON.
