@@ -131,6 +131,7 @@ impl Watch {
     }
 
     /// Returns the text and the state of the first failed `always!` since the last call.
+    #[inline]
     pub fn take_broken(&self) -> Option<String> {
         SEEN.with_borrow_mut(|seen| seen.broken.take())
     }
@@ -138,6 +139,7 @@ impl Watch {
     /// Returns the key and the value of each `agree!` since the last call.
     #[cfg(feature = "workbench")]
     #[allow(clippy::unused_self, reason = "only a thread with a watch has values")]
+    #[inline]
     pub(crate) fn take_values(&self) -> Vec<(String, String)> {
         SEEN.with_borrow_mut(|seen| std::mem::take(&mut seen.values))
     }

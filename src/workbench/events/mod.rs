@@ -87,7 +87,9 @@ struct List<'a> {
 impl<'a> List<'a> {
     fn advance(&mut self, at: Instant) {
         if at > self.now {
-            self.push_all_unread();
+            if !self.receivers.is_empty() {
+                self.push_all_unread();
+            }
             self.now = at;
         }
     }

@@ -59,13 +59,17 @@ impl Charts<'_> {
         let scale = decades(positive_millis(shortest), positive_millis(longest));
         let mut chart = self.empty_chart("latency of operations", " ms", scale);
 
-        let mut dots = BTreeSet::new();
+        let mut dots = BTreeMap::<_, Vec<_>>::new();
         for invocation in &self.completed {
             let cell = chart.cell(invocation.interval.invoked, positive_millis(latency(invocation)));
-            dots.insert((self.colour(invocation), cell));
+            dots.entry(self.colour(invocation)).or_default().push(cell);
         }
-        for (colour, cell) in dots {
-            chart.dot(cell, colour);
+        for (colour, mut cells) in dots {
+            cells.sort_unstable();
+            cells.dedup();
+            for cell in cells {
+                chart.dot(cell, colour);
+            }
         }
 
         Some(Picture {
