@@ -202,6 +202,47 @@ fn a_write_that_is_acknowledged_before_it_reaches_a_service_shows_this_call() {
 }
 
 #[test]
+fn a_late_write_of_another_key_is_not_blamed() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            if request.kind() == "write" {
+                cx.call("lww-kv", "write").field("key", "audit").field("value", 1).then(|_, _, _| {})?;
+                return cx.reply(request, "write_ok").send();
+            }
+            cx.wait(request, async move |node| {
+                let stored: i64 = Kv::<Lin, _>::new(&node).read(7).await?;
+                Ok(Answer::new("read_ok").field("value", stored))
+            })
+        })
+    };
+    let operations = [("0s", 0, "write", json!([7, 1])), ("2ms", 1, "read", json!([7, null]))];
+    let results = test_registers(&[], &operations, node);
+    assert_why(&results, &["no message from n0 since then had reached n1"]);
+}
+
+#[test]
+fn the_request_of_a_client_is_a_message_with_its_element() {
+    // n1 passes an element on, and neither stores nor acknowledges it.
+    let node = |_| {
+        let mut elements = Vec::new();
+        handler_fn(move |request, cx| match request.kind() {
+            "add" => cx.message("n0", "tell").field("element", request.integer("element")?).send(),
+            "tell" => {
+                elements.push(request.integer("element")?);
+                Ok(())
+            }
+            _ => cx.reply(request, "read_ok").field("value", &elements).send(),
+        })
+    };
+    let plan = json!({"workload": "g-set", "nodes": 2, "workers": 2, "time_limit": "1s", "operations": [
+        {"at": "0s", "worker": 1, "f": "add", "value": 701},
+        {"at": "100ms", "worker": 0, "f": "read", "value": null}]});
+    let results = test_plan(&plan, node);
+    assert!(results.explain()[0].starts_with("lost value 701"), "{:?}", results.explain());
+    assert_no_why(&results, "no message to n1");
+}
+
+#[test]
 fn an_add_that_is_acknowledged_after_a_refused_swap_is_shown() {
     let node = |_| {
         handler_fn(|request, cx| {

@@ -116,7 +116,8 @@ impl<'a> Search<'a> {
         }
 
         let Some(&last) = incoming.iter().find(|entry| arrival(entry).is_some()).or(incoming.last()) else {
-            let first = *elsewhere.first()?;
+            // The request of the client is also a message with the number.
+            let first = *elsewhere.first().filter(|_| self.add.request.dest != node)?;
             let others = names(&elsewhere.iter().map(|entry| entry.dest).collect::<Vec<_>>());
             let sentence = format!("no message to {node} has the number {name}, only messages to {others}");
             return Some((sentence, Some(first)));

@@ -1,6 +1,6 @@
 //! Explains why an operation did not see an earlier write.
 
-use super::calls::{Call, has_arrived};
+use super::calls::{Call, field, has_arrived};
 use super::chain::{Chain, Link};
 use super::element;
 use super::evidence::Evidence;
@@ -52,17 +52,20 @@ pub(super) fn why(evidence: &Evidence<'_>, missed: &Missed) -> Option<Why> {
 }
 
 /// Lists the calls of an acknowledged write, if a service refused the last one, or if one had not reached its service when a
-/// read began that needs other messages.
+/// read began that asks this service for the same key.
 fn not_stored<'a>(
     evidence: &'a Evidence<'a>,
     write: &'a Call<'a>,
-    read: &Call<'_>,
+    read: &'a Call<'a>,
 ) -> Option<(String, Vec<&'a Entry>)> {
-    let chain = Chain::of(evidence, write);
-    let is_late =
-        |link: &Link<'_>| link.call.changes_service() && !has_arrived(link.call.request, read.request.sent);
-    let is_early =
-        write.responded() <= read.request.sent && !evidence.is_local(read) && chain.links.iter().any(is_late);
+    let (chain, of_read) = (Chain::of(evidence, write), Chain::of(evidence, read));
+    let target = |link: &Link<'_>| (link.call.request.dest, field(link.call.request, "key"));
+    let is_late = |link: &Link<'_>| {
+        link.call.changes_service()
+            && !has_arrived(link.call.request, read.request.sent)
+            && of_read.links.iter().any(|other| target(other) == target(link))
+    };
+    let is_early = write.responded() <= read.request.sent && chain.links.iter().any(is_late);
     if !is_early && !chain.ignores_refusal() {
         return None;
     }
