@@ -206,7 +206,7 @@ fn a_late_write_of_another_key_is_not_blamed() {
     let node = |_| {
         handler_fn(|request, cx| {
             if request.kind() == "write" {
-                cx.call("lww-kv", "write").field("key", "audit").field("value", 1).then(|_, _, _| {})?;
+                cx.call("lin-kv", "write").field("key", "audit").field("value", 1).then(|_, _, _| {})?;
                 return cx.reply(request, "write_ok").send();
             }
             cx.wait(request, async move |node| {
@@ -216,8 +216,65 @@ fn a_late_write_of_another_key_is_not_blamed() {
         })
     };
     let operations = [("0s", 0, "write", json!([7, 1])), ("2ms", 1, "read", json!([7, null]))];
-    let results = test_registers(&[], &operations, node);
-    assert_why(&results, &["no message from n0 since then had reached n1"]);
+    assert_no_why(&test_registers(&[], &operations, node), "for that write");
+}
+
+#[test]
+fn a_write_to_a_service_in_the_background_is_not_blamed() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            cx.call("lin-kv", "write").field("key", "audit").field("value", 1).then(|_, _, _| {})?;
+            match request.kind() {
+                "write" => cx.reply(request, "write_ok").send(),
+                _ => cx.reply(request, "read_ok").field("value", 9).send(),
+            }
+        })
+    };
+    let operations = [("0s", 0, "write", json!([7, 1])), ("200ms", 0, "read", json!([7, null]))];
+    assert_no_why(&test_registers(&[], &operations, node), "lin-kv");
+}
+
+#[test]
+fn a_call_to_one_service_does_not_replace_that_to_another() {
+    let node = |_| {
+        handler_fn(|request, cx| {
+            let (key, value) = (request.integer("key")?, request.integer("value").ok());
+            cx.wait(request, async move |node| {
+                let Some(value) = value else {
+                    let stored: i64 = Kv::<Lin, _>::new(&node).read(key).await?;
+                    return Ok(Answer::new("read_ok").field("value", stored));
+                };
+                let write = |service| node.call(service, "write").field("key", key).field("value", value);
+                write("lww-kv").await?;
+                write("lin-kv").policy(Policy::once(Duration::from_micros(100))).await.ok();
+                Ok(Answer::new("write_ok"))
+            })
+        })
+    };
+    let plan = r#"{"workload": "lin-kv", "nodes": 2, "workers": 2, "time_limit": "20s", "seed": 1, "rate": 50,
+        "latency": "50ms", "latency_dist": "exponential", "key_count": 1}"#;
+    let results = test_plan(&plan.parse().unwrap(), node);
+    assert_why(&results, &[" sent write to lin-kv and got no response in time"]);
+}
+
+#[test]
+fn a_hang_is_explained_by_a_request_without_a_dropped_message() {
+    let node = |_| {
+        handler_fn(|request, cx| match request.kind() {
+            "echo" => Ok(cx
+                .call("n1", "forward")
+                .policy(Policy::once(Duration::from_secs(1)))
+                .then(|_, _, _| {})
+                .map(drop)?),
+            _ => Ok(()),
+        })
+    };
+    let echo = |at| json!({"at": at, "worker": 0, "f": "echo", "value": "a"});
+    let plan = json!({"workload": "echo", "nodes": 2, "workers": 1, "time_limit": "30s", "latency": "10ms",
+        "faults": ["partition n0->n1 at 0s for 1s"], "operations": (["100ms", "6s", "12s", "18s", "24s"].map(echo))});
+    let results = test_plan(&plan, node);
+    assert_why(&results, &["n0 sent forward to n1 and got no response: n1 received it and sent none"]);
+    assert_no_why(&results, "dropped");
 }
 
 #[test]

@@ -214,7 +214,7 @@ def handle(message, body):
 }
 
 #[test]
-fn a_duplicate_is_named_only_as_a_call_of_the_wrong_operation() {
+fn a_duplicate_of_a_read_is_no_cause() {
     let handle = r#"
 total = [0]
 def handle(message, body):
@@ -227,9 +227,7 @@ def handle(message, body):
     let flags = "-w counter --node-count 2 --rate 20 --time-limit 3 --fault duplicate,1,n0->n1,at,0s,for,2s";
     for pause in ["pause,n0,at,2.5s,for,0.1s", "pause,n0,at,0s,for,0.1s"] {
         let output = project.test_node(&format!("{flags} --fault {pause}"), 1);
-        assert!(output.contains("n0 sent read to n1, which arrived twice"), "{output}");
-        assert_eq!(output.matches("why: ").count(), 1, "{output}");
-        project.assert_true_reasons();
+        assert!(output.contains("counter: INVALID") && !output.contains("why: "), "{output}");
     }
 }
 

@@ -64,10 +64,16 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
     // A retry can have the same `msg_id`.
     let mut open = BTreeMap::<_, Vec<usize>>::new();
     let mut last_to_client = BTreeMap::new();
-    let mut on_link = BTreeMap::<_, Vec<&Entry>>::new();
+    // When a node sent each type to another node.
+    let mut on_link = BTreeMap::<_, BTreeMap<String, Vec<Instant>>>::new();
 
     for entry in entries {
-        match header(entry) {
+        let header = header(entry);
+        if entry.src.node().and(entry.dest.node()).is_some() {
+            let kinds = on_link.entry((entry.src, entry.dest)).or_default();
+            kinds.entry(header.kind.clone()).or_default().push(entry.sent);
+        }
+        match header {
             BodyHeader { in_reply_to: Some(msg_id), .. } => {
                 let key = key(entry.dest, entry.src, msg_id);
                 for &index in open.get(&key).into_iter().flatten() {
@@ -86,7 +92,6 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
         if entry.dest.is_client() {
             last_to_client.insert(entry.src, entry.id);
         }
-        on_link.entry((entry.src, entry.dest)).or_default().push(entry);
     }
 
     let is_between_nodes = |call: &Call<'_>| call.request.src.node().and(call.request.dest.node()).is_some();
@@ -107,12 +112,12 @@ pub(super) fn pair(entries: &[Entry]) -> Vec<Call<'_>> {
 }
 
 /// Whether one of the messages `back` has another type than a request, and was sent at once after its arrival.
-fn has_reaction(call: &Call<'_>, back: &[&Entry]) -> bool {
+fn has_reaction(call: &Call<'_>, back: &BTreeMap<String, Vec<Instant>>) -> bool {
     let Some(arrived) = arrival(call.request) else { return false };
-    let later = back[back.partition_point(|entry| entry.sent < arrived)..].iter();
-    later
-        .take_while(|entry| entry.sent <= arrived + REACTION_MAX)
-        .any(|entry| header(entry).kind != call.kind)
+    back.iter().filter(|(kind, _)| **kind != call.kind).any(|(_, times)| {
+        let next = times.get(times.partition_point(|&sent| sent < arrived));
+        next.is_some_and(|&sent| sent <= arrived + REACTION_MAX)
+    })
 }
 
 /// Returns the time at which a message first arrived.

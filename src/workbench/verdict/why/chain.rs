@@ -34,6 +34,8 @@ pub(super) struct Link<'a> {
     pub(super) call: &'a Call<'a>,
     /// The response, if it arrived before the caller sent its own response.
     pub(super) response: Option<&'a Entry>,
+    /// Whether the caller can have waited for the response.
+    is_awaited: bool,
 }
 
 /// Calls with the same sender, type and result.
@@ -45,11 +47,28 @@ struct Step<'a> {
 
 /// Describes the calls of the first of these operations, if they show something that can be wrong.
 pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> {
+    describe_if(evidence, operations, |chain| {
+        // With other messages, a node can have made up for the missing response.
+        let ends_open = chain.has_open_call() && chain.other_messages().is_empty();
+        chain.root.response.is_none() || ends_open || chain.ignores_refusal()
+    })
+}
+
+/// Describes the calls of a write that took effect twice, if one arrived twice or can have been sent again.
+pub(super) fn doubled(evidence: &Evidence<'_>, write: usize, read: usize) -> Option<Why> {
+    describe_if(evidence, &[write, read], |chain| {
+        chain.root.response.is_none() || chain.has_open_call() || chain.has_duplicate()
+    })
+}
+
+fn describe_if(
+    evidence: &Evidence<'_>,
+    operations: &[usize],
+    is_irregular: fn(&Chain<'_>) -> bool,
+) -> Option<Why> {
     let (call, arrived) = evidence.request(*operations.first()?)?;
     let chain = Chain::of(evidence, call);
-    let is_irregular =
-        call.response.is_none() || chain.has_open_call() || chain.has_duplicate() || chain.ignores_refusal();
-    if chain.links.is_empty() || !is_irregular {
+    if chain.links.is_empty() || !is_irregular(&chain) {
         return None;
     }
 
@@ -93,10 +112,10 @@ impl<'a> Chain<'a> {
             let is_own = self.reacts_to(call.request, &own_inputs)
                 && (call.request.sent == arrived || !self.has_other_request(served, call.request));
             // Nodes often copy a change to others in the background, but the result depends on a service.
-            let is_needed = call.is_to_service() || served.awaits(call);
-            if is_own && is_needed && self.links.len() < LINKS_MAX {
+            let is_awaited = served.awaits(call);
+            if is_own && (is_awaited || call.is_to_service()) && self.links.len() < LINKS_MAX {
                 own_inputs.extend(call.response.map(|response| response.id));
-                self.links.push(Link { call, response: call.response_by(served.responded()) });
+                self.links.push(Link { call, response: call.response_by(served.responded()), is_awaited });
             }
         }
     }
@@ -133,15 +152,22 @@ impl<'a> Chain<'a> {
     /// Whether the client got a success, although a service refused the last change and no other message made up for it.
     pub(super) fn ignores_refusal(&self) -> bool {
         let is_refused =
-            |Link { call, response }: &Link<'_>| call.changes_service() && response.is_some_and(is_error);
+            |Link { call, response, .. }: &Link<'_>| call.changes_service() && response.is_some_and(is_error);
         self.root.response.is_some_and(|response| !is_error(response))
             && self.links.last().is_some_and(is_refused)
             && self.other_messages().is_empty()
     }
 
-    /// Whether a node responded without the response to one of its calls.
+    /// Whether a node waited in vain for the response to one of its calls.
     pub(super) fn has_open_call(&self) -> bool {
-        self.links.iter().any(|link| link.response.is_none() && !self.is_outside_quorum(link))
+        self.links
+            .iter()
+            .any(|link| link.is_awaited && link.response.is_none() && !self.is_outside_quorum(link))
+    }
+
+    /// Whether a request or a response of the calls never arrived.
+    pub(super) fn has_dropped_message(&self) -> bool {
+        self.messages().into_iter().any(|message| arrival(message).is_none())
     }
 
     fn has_duplicate(&self) -> bool {
@@ -204,15 +230,18 @@ impl<'a> Chain<'a> {
         steps
     }
 
-    /// Whether a call has no response, but the client got one, and so did such a call to another node. That is normal
-    /// with quorums.
+    /// Whether a call to a node has no response, but the client got one, and so did such a call to another node. That
+    /// is normal with quorums.
     fn is_outside_quorum(&self, link: &Link<'_>) -> bool {
         let replaces = |other: &Link<'_>| {
             is_alike(other.call, link.call)
                 && other.call.request.dest != link.call.request.dest
                 && other.response.is_some()
         };
-        link.response.is_none() && self.root.response.is_some() && self.links.iter().any(replaces)
+        link.response.is_none()
+            && !link.call.is_to_service()
+            && self.root.response.is_some()
+            && self.links.iter().any(replaces)
     }
 
     fn describe_result(&self, link: &Link<'_>) -> String {

@@ -58,12 +58,13 @@ fn not_stored<'a>(
     write: &'a Call<'a>,
     read: &'a Call<'a>,
 ) -> Option<(String, Vec<&'a Entry>)> {
-    let (chain, of_read) = (Chain::of(evidence, write), Chain::of(evidence, read));
+    let chain = Chain::of(evidence, write);
     let target = |link: &Link<'_>| (link.call.request.dest, field(link.call.request, "key"));
+    let read_targets: Vec<_> = Chain::of(evidence, read).links.iter().map(target).collect();
     let is_late = |link: &Link<'_>| {
         link.call.changes_service()
             && !has_arrived(link.call.request, read.request.sent)
-            && of_read.links.iter().any(|other| target(other) == target(link))
+            && read_targets.contains(&target(link))
     };
     let is_early = write.responded() <= read.request.sent && chain.links.iter().any(is_late);
     if !is_early && !chain.ignores_refusal() {

@@ -100,7 +100,7 @@ pub(super) fn find_causes(world: &World, symptoms: Symptoms<'_>, names: &Names) 
 fn find_cause(evidence: &Evidence<'_>, question: &Question) -> Option<Why> {
     match question {
         Question::Missed(missed) => erased::why(evidence, missed).or_else(|| missed::why(evidence, missed)),
-        Question::Doubled { write, read, .. } => chain::why(evidence, &[*write, *read]),
+        Question::Doubled { write, read, .. } => chain::doubled(evidence, *write, *read),
         Question::GivenTwice { first, again, what } => doubled::given_twice(evidence, *first, *again, what)
             .or_else(|| [first, again].into_iter().find_map(|&send| erased::of_send(evidence, send))),
         Question::Sum { read, missing, adds } => sum::why(evidence, *read, *missing, adds),
