@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::cli::progress::with_progress_lines;
 use crate::workbench::text::format::printable;
 
 pub(super) struct Progress {
@@ -21,10 +20,10 @@ impl Progress {
         Self { bar: ProgressBar::new_spinner().with_style(style), steps: Mutex::default() }
     }
 
-    /// Runs a grade. Prints the progress as lines if stderr is not a terminal.
+    /// Shows the progress while `grade` runs, if stderr is a terminal.
     pub(super) fn show_during(&self, grade: impl FnOnce()) {
         self.bar.enable_steady_tick(Duration::from_millis(250));
-        with_progress_lines(&self.bar, grade);
+        grade();
         self.bar.finish_and_clear();
     }
 
