@@ -1,5 +1,7 @@
 //! The findings of a test that was abandoned: only those that the rest of the test could not have disproved.
 
+use serde_json::Value as Json;
+
 use super::logged::Logged;
 use super::{Reason, Results};
 use crate::workbench::checker::Verdict;
@@ -23,7 +25,7 @@ impl Results {
         let is_provisional =
             world.workload().final_phase().is_some() && self.finding.verdict() != Verdict::Valid;
         if is_provisional && !self.finding.keep_certain_anomalies() {
-            self.finding = Box::new(Discarded);
+            self.finding = Box::new(Discarded::new(&*self.finding));
         }
 
         let has_anomaly = self.finding.verdict() == Verdict::Invalid;
@@ -40,9 +42,25 @@ impl Results {
     }
 }
 
-/// Replaces a finding that the final phase could have disproved. It has no anomalies and no figures.
+/// Replaces a finding that the final phase could have disproved. It has no anomalies.
 #[derive(Debug)]
-struct Discarded;
+struct Discarded {
+    /// The figures of the checker, for `results.json` only.
+    details: Json,
+}
+
+impl Discarded {
+    fn new(finding: &dyn Finding) -> Self {
+        let mut details = finding.json();
+        // Without the final reads, a checker counts values in transit as lost.
+        for field in ["lost", "lost_elements"] {
+            if let Some(figure) = details.get_mut(field) {
+                *figure = Json::Null;
+            }
+        }
+        Self { details }
+    }
+}
 
 impl Finding for Discarded {
     fn verdict(&self) -> Verdict {
@@ -51,5 +69,9 @@ impl Finding for Discarded {
 
     fn explain(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    fn json(&self) -> Json {
+        self.details.clone()
     }
 }

@@ -126,7 +126,12 @@ fn the_results_of_an_interrupted_test_have_true_figures_or_none() {
     // No poll returns a message, so each one is also unseen.
     let anomalies: Vec<_> = kafka["anomalies"].as_object().unwrap().keys().collect();
     assert_eq!(anomalies, ["inconsistent-offsets", "nonmonotonic-send"]);
-    assert_eq!(details("broadcast"), Some(serde_json::json!({})));
+
+    let broadcast = details("broadcast").unwrap();
+    assert!(broadcast["acknowledged"].as_u64() > Some(0), "{broadcast}");
+    for field in ["lost", "lost_elements"] {
+        assert_eq!(broadcast.get(field), Some(&Value::Null), "{broadcast}");
+    }
 }
 
 #[test]
