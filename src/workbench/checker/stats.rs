@@ -185,31 +185,36 @@ impl Stats {
 
     /// Explains why the verdict is not valid. `remark` ends each sentence about failures that a correct node can cause.
     pub(crate) fn explain_with_remark(&self, remark: &str) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for (kind, verdict) in &self.without_success {
-            let Counts { fail, info, .. } = &self.kinds[kind];
-            let meaning = match verdict {
-                Verdict::Unknown => &format!("a correct node can fail these requests{remark}"),
-                _ => "at least one has to succeed",
-            };
-            let are = if *info == 1 { "is" } else { "are" };
-            sentences
-                .push(format!("no {kind} succeeded: {fail} failed, {info} {are} indeterminate; {meaning}"));
-        }
+        let kinds = self.without_success.keys().filter_map(|kind| self.explain_no_success(kind, remark));
+        kinds.chain(self.explain_availability()).collect()
+    }
 
-        if !self.is_available {
-            let expected = match self.availability {
-                Availability::AtLeast(fraction) => format!("at least {:.2} %", 100.0 * fraction),
-                _ => "all".to_owned(),
-            };
-            sentences.push(format!(
-                "{} of {} succeeded ({:.2} %), expected {expected}",
-                thousands(self.all.ok),
-                counted(self.all.total(), "operation"),
-                100.0 * self.all.ok_fraction()
-            ));
+    /// Returns the sentence about a kind of operation, if it is among those without a success.
+    pub(crate) fn explain_no_success(&self, kind: &str, remark: &str) -> Option<String> {
+        let meaning = match self.without_success.get(kind)? {
+            Verdict::Unknown => &format!("a correct node can fail these requests{remark}"),
+            _ => "at least one has to succeed",
+        };
+        let Counts { fail, info, .. } = &self.kinds[kind];
+        let are = if *info == 1 { "is" } else { "are" };
+        Some(format!("no {kind} succeeded: {fail} failed, {info} {are} indeterminate; {meaning}"))
+    }
+
+    /// Returns the sentence about the availability, if it was not reached.
+    pub(crate) fn explain_availability(&self) -> Option<String> {
+        if self.is_available {
+            return None;
         }
-        sentences
+        let expected = match self.availability {
+            Availability::AtLeast(fraction) => format!("at least {:.2} %", 100.0 * fraction),
+            _ => "all".to_owned(),
+        };
+        Some(format!(
+            "{} of {} succeeded ({:.2} %), expected {expected}",
+            thousands(self.all.ok),
+            counted(self.all.total(), "operation"),
+            100.0 * self.all.ok_fraction()
+        ))
     }
 }
 

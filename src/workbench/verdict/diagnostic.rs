@@ -187,6 +187,10 @@ impl Results {
     /// Describes a reason that is neither a wrong line nor a wrong result.
     fn diagnose(&self, reason: &Reason, world: &World) -> Diagnostic {
         let first_sentence = || self.sentences_of(reason).into_iter().take(1).collect();
+        let with_first_error = |finding: Option<String>| Diagnostic {
+            example: self.error_sentences().take(1).collect(),
+            ..Diagnostic::from_sentences(finding)
+        };
         match reason {
             Reason::Unresponsive => {
                 let finding = format!(
@@ -206,16 +210,8 @@ impl Results {
                 Diagnostic { causes: first_sentence(), ..Diagnostic::new(finding) }
             }
             Reason::NoRecovery | Reason::Unmet(..) => Diagnostic::from_sentences(first_sentence()),
-            Reason::NoSuccess(_) | Reason::Unavailable => {
-                // The counts have a sentence for each kind without a success, and then one for the availability.
-                let is_other = |kind: &&String| !matches!(reason, Reason::NoSuccess(own) if own == *kind);
-                let index = self.stats.without_success.keys().take_while(is_other).count();
-                let finding = self.stats.explain_with_remark("").into_iter().nth(index);
-                Diagnostic {
-                    example: self.error_sentences().take(1).collect(),
-                    ..Diagnostic::from_sentences(finding)
-                }
-            }
+            Reason::NoSuccess(kind) => with_first_error(self.stats.explain_no_success(kind, "")),
+            Reason::Unavailable => with_first_error(self.stats.explain_availability()),
             _ => {
                 let logged = self.logged.cause.as_ref().map(|cause| &cause.sentence);
                 let sentences = self.explain_with(&[]).into_iter();
