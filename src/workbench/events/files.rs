@@ -72,7 +72,7 @@ pub(crate) fn read_results(folder: &Path) -> io::Result<Results> {
         return Ok(Results::default());
     }
 
-    let read = || Ok(serde_json::from_reader(io::BufReader::new(open(&path)?))?);
+    let read = || serde_json::from_reader(io::BufReader::new(open(&path)?)).map_err(damaged_results);
     read().map_err(with_path(&path))
 }
 
@@ -129,6 +129,15 @@ fn open(path: &Path) -> io::Result<io::Take<File>> {
         return Err(io::Error::new(ErrorKind::InvalidData, text));
     }
     Ok(File::open(path)?.take(BYTES_MAX))
+}
+
+fn damaged_results(error: serde_json::Error) -> io::Error {
+    if error.is_io() {
+        return error.into();
+    }
+    let cause = "the file is damaged: run the test again, or delete this file to list the events \
+                 without `--moment` and `wrong`";
+    bad_line(error.line() as u64, cause)
 }
 
 fn bad_json(number: u64, error: &serde_json::Error) -> io::Error {

@@ -263,6 +263,13 @@ fn a_damaged_file_is_named_with_its_line() {
     let tested = Tested(folder("damaged"));
     tested.run(messenger(&["test", "-w", "echo", "--sim", "--time-limit", "1"]));
 
+    for text in ["{\n\"moment\": 5}", "{\n\"mom"] {
+        fs::write(tested.file("results.json"), text).unwrap();
+        tested.assert_error("--moment", 255, "results.json: line 2: the file is damaged: run the test again");
+    }
+    fs::remove_file(tested.file("results.json")).unwrap();
+    tested.logs("");
+
     let note = r#"{"time_us":0,"event":"note"}"#;
     for (text, error) in [
         (format!("{note}\n{{\"time_us\":"), "events.jsonl: line 2: EOF while parsing a value\n"),
