@@ -60,6 +60,16 @@ pub fn run_text(command: Command, input: &[u8]) -> (Option<i32>, String, String)
     (status.code(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
 }
 
+/// Runs `messenger` in a folder, and checks its exit status. Returns stdout followed by stderr.
+#[track_caller]
+pub fn run_in(folder: &Path, words: &str, status: i32) -> String {
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
+    command.current_dir(folder);
+    let (found, stdout, stderr) = run_text(command, b"");
+    assert_eq!(found, Some(status), "{words}: {stdout}{stderr}");
+    stdout + &stderr
+}
+
 /// Returns an empty folder. The names of different test files do not conflict.
 #[track_caller]
 pub fn folder(name: &str) -> PathBuf {

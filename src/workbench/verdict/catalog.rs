@@ -91,7 +91,7 @@ pub(super) fn next_step(name: &str, workload: &str) -> Option<String> {
 mod tests {
     use super::*;
     use crate::workbench::checker::kafka::Kind;
-    use crate::workbench::checker::models::{Anomaly, Class, Order};
+    use crate::workbench::checker::models::Anomaly;
 
     #[test]
     fn each_row_has_a_name_and_a_text_in_each_column() {
@@ -106,21 +106,7 @@ mod tests {
     #[test]
     fn each_anomaly_has_a_next_step() {
         let kafka = Kind::ALL.iter().map(|kind| (kind.name(), "kafka"));
-        let cycles =
-            Class::ALL.into_iter().flat_map(|class| Order::ALL.map(|order| Anomaly::Cycle(class, order)));
-        let others = [
-            Anomaly::GarbageRead,
-            Anomaly::DuplicateElements,
-            Anomaly::CyclicVersions,
-            Anomaly::G1a,
-            Anomaly::G1b,
-            Anomaly::DirtyUpdate,
-            Anomaly::IncompatibleOrder,
-            Anomaly::FutureRead,
-            Anomaly::Internal,
-            Anomaly::LostUpdate,
-        ];
-        let transactions = cycles.chain(others).map(|anomaly| (anomaly.name(), "txn-list-append"));
+        let transactions = Anomaly::all().map(|anomaly| (anomaly.name(), "txn-list-append"));
         for (name, workload) in kafka.chain(transactions) {
             assert!(next_step(name, workload).is_some(), "{name}");
         }

@@ -2,22 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{folder, installed, messenger, python, run_text};
-
-/// Returns stdout followed by stderr.
-#[track_caller]
-fn run(folder: &Path, words: &str, status: i32) -> String {
-    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
-    command.current_dir(folder);
-    let (found, stdout, stderr) = run_text(command, b"");
-    assert_eq!(found, Some(status), "{words}: {stdout}{stderr}");
-    stdout + &stderr
-}
+use crate::support::{folder, installed, messenger, python, run_in, run_text};
 
 #[test]
 fn a_program_that_cannot_start_has_a_reason_and_no_grade() {
@@ -45,22 +35,22 @@ fn a_program_that_cannot_start_has_a_reason_and_no_grade() {
         fs::write(folder.join(name), text).unwrap();
         fs::set_permissions(folder.join(name), fs::Permissions::from_mode(mode)).unwrap();
         for time in ["", " --sim"] {
-            let output = run(&folder, &format!("test -w echo --bin {name}{time}"), 255);
+            let output = run_in(&folder, &format!("test -w echo --bin {name}{time}"), 255);
             assert!(output.contains(reason), "{output}");
         }
-        let output = run(&folder, &format!("grade suite.toml --bin {name}"), 1);
+        let output = run_in(&folder, &format!("grade suite.toml --bin {name}"), 1);
         assert_eq!((output.matches("ERROR").count(), output.matches(reason).count()), (2, 2), "{output}");
     }
 
-    assert_eq!(run(&folder, "grade suite.toml --bin python3 -- absent.py", 1).matches("ERROR").count(), 2);
-    run(&folder, "test -w echo --bin b --junit a.xml", 255);
+    assert_eq!(run_in(&folder, "grade suite.toml --bin python3 -- absent.py", 1).matches("ERROR").count(), 2);
+    run_in(&folder, "test -w echo --bin b --junit a.xml", 255);
     assert!(fs::read_to_string(folder.join("a.xml")).unwrap().contains("errors=\"1\""));
 }
 
 /// Creates a starter and replaces a part of its code. Returns its folder, and the place of that part.
 fn starter(test: &str, language: &str, file: &str, [old, new]: [&str; 2]) -> Option<(PathBuf, String)> {
     let folder = folder(test);
-    run(&folder, &format!("new node --lang {language}"), 0);
+    run_in(&folder, &format!("new node --lang {language}"), 0);
     let folder = folder.join("node");
     let code = fs::read_to_string(folder.join(file)).unwrap();
     let place = format!("{file}:{}", code.split_once(old).unwrap().0.matches('\n').count() + 1);
@@ -107,18 +97,21 @@ fn an_exception_comes_first_with_its_line_and_the_state() {
     ] {
         let Some((folder, place)) = starter(language, language, file, change) else { continue };
         let options = format!("--sim --bin {program}");
-        let summary =
-            run(&folder, &format!("test -w broadcast --node-count 1 --time-limit 2 --seed 1 {options}"), 1);
+        let summary = run_in(
+            &folder,
+            &format!("test -w broadcast --node-count 1 --time-limit 2 --seed 1 {options}"),
+            1,
+        );
         let first = summary.lines().nth(2).unwrap();
         assert!(first.contains(error) && first.contains(&format!("({place}")), "{place}: {summary}");
         assert!(summary.contains("\n    n0 ids=[7]\n"), "{summary}");
-        assert_eq!(run(&folder, "logs --type state", 0).lines().count(), 1);
+        assert_eq!(run_in(&folder, "logs --type state", 0).lines().count(), 1);
 
         for page in ["store/index.html", "store/latest/index.html"] {
             let html = fs::read_to_string(folder.join(page)).unwrap();
             assert!(html.split("answered no final").next().unwrap().contains(&place), "{page}");
         }
-        let grade = run(&folder, &format!("grade gossip-glomers --task 3a {options}"), 1);
+        let grade = run_in(&folder, &format!("grade gossip-glomers --task 3a {options}"), 1);
         assert!(grade.contains(&place) && grade.contains("then: n0 answered no final read"), "{grade}");
     }
 }
@@ -131,7 +124,7 @@ fn an_error_that_a_fault_provokes_does_not_come_first() {
     ];
     let Some((folder, _)) = starter("provoked", "python", "node.py", change) else { return };
     let options = "--node-count 2 --time-limit 6 --nemesis partition --nemesis-interval 1";
-    let summary = run(&folder, &format!("test -w broadcast --sim --seed 1 --bin ./node.py {options}"), 1);
+    let summary = run_in(&folder, &format!("test -w broadcast --sim --seed 1 --bin ./node.py {options}"), 1);
     assert!(summary.lines().nth(2).unwrap().starts_with("  lost value"), "{summary}");
     assert_eq!(summary.matches("on stderr").count(), 1, "{summary}");
 }
@@ -144,7 +137,7 @@ fn an_exception_after_the_wrong_operation_does_not_come_first() {
     fs::write(folder.join("node.py"), code.replace("request[\"body\"][\"echo\"]", "7")).unwrap();
 
     let summary =
-        run(&folder, "test -w echo --sim --seed 1 --node-count 1 --time-limit 3 --bin ./node.py", 1);
+        run_in(&folder, "test -w echo --sim --seed 1 --node-count 1 --time-limit 3 --bin ./node.py", 1);
     assert!(
         summary.contains("KeyError") && !summary.lines().nth(2).unwrap().contains("KeyError"),
         "{summary}"
@@ -158,7 +151,7 @@ fn the_exception_that_ends_a_node_comes_first() {
     else {
         return;
     };
-    let summary = run(&folder, "test -w echo --sim --node-count 1 --bin ./node.py", 255);
+    let summary = run_in(&folder, "test -w echo --sim --node-count 1 --bin ./node.py", 255);
     let first = summary.lines().nth(2).unwrap();
     assert!(first.contains("NameError") && first.contains(&place), "{summary}");
 }
@@ -167,7 +160,7 @@ fn the_exception_that_ends_a_node_comes_first() {
 fn the_javascript_starter_names_a_missing_field() {
     let Some((folder, _)) = starter("missing", "js", "node.js", ["\"echo\")", "\"ecko\")"]) else { return };
     let summary =
-        run(&folder, "test -w echo --sim --node-count 1 --time-limit 1 --rate 20 --bin ./node.js", 1);
+        run_in(&folder, "test -w echo --sim --node-count 1 --time-limit 1 --rate 20 --bin ./node.js", 1);
     assert!(summary.lines().nth(2).unwrap().contains("error 12: ecko is missing"), "{summary}");
 }
 
@@ -203,8 +196,8 @@ fn each_printed_fault_is_the_fault_of_its_plan() {
 #[test]
 fn a_summary_names_the_help_for_its_anomaly() {
     let folder = folder("help");
-    let summary = run(&folder, "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 5", 1);
+    let summary = run_in(&folder, "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 5", 1);
     assert!(summary.contains(" help nonlinearizable\n"), "{summary}");
-    assert!(run(&folder, "help nonlinearizable", 0).contains("usual cause: A read from a replica"));
-    assert!(run(&folder, "help verdicts", 0).contains("`G1b`"));
+    assert!(run_in(&folder, "help nonlinearizable", 0).contains("usual cause: A read from a replica"));
+    assert!(run_in(&folder, "help verdicts", 0).contains("`G1b`"));
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::support::{folder, interpreter, messenger, python, run_text};
+use crate::support::{folder, interpreter, python, run_in};
 
 /// A node for `g-set` that sends its whole set to its peer. The receiver replaces its own set.
 ///
@@ -31,16 +31,6 @@ for line in sys.stdin:
     send(message["src"], type=body["type"] + "_ok", in_reply_to=body["msg_id"], **value)
 "#;
 
-/// Returns stdout followed by stderr.
-#[track_caller]
-fn run(folder: &Path, words: &str, status: i32) -> String {
-    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
-    command.current_dir(folder);
-    let (found, stdout, stderr) = run_text(command, b"");
-    assert_eq!(found, Some(status), "{words}: {stdout}{stderr}");
-    stdout + &stderr
-}
-
 fn results(folder: &Path) -> Value {
     serde_json::from_slice(&fs::read(folder.join("store/latest/results.json")).unwrap()).unwrap()
 }
@@ -65,11 +55,11 @@ fn project(name: &str, reads: u32) -> Option<PathBuf> {
 #[test]
 fn the_state_is_that_of_the_loss_and_not_of_the_final_read() {
     let Some(folder) = project("state", 100) else { return };
-    let summary = run(&folder, "test --sim --plan plan.json --bin ./node.py -- state", 1);
+    let summary = run_in(&folder, "test --sim --plan plan.json --bin ./node.py -- state", 1);
     assert!(summary.contains("`logs --moment`") && summary.contains("state at 2.22"), "{summary}");
     assert!(summary.contains("    n1 set=[4001]\n"), "{summary}");
 
-    let events = run(&folder, "logs --moment", 0);
+    let events = run_in(&folder, "logs --moment", 0);
     let is_loss = |line: &str| line.trim_start().starts_with("2.22") && line.ends_with("state! set=[4001]");
     assert!(events.lines().any(is_loss) && events.contains("chosen for the moment at 2.22"), "{events}");
 }
@@ -77,10 +67,10 @@ fn the_state_is_that_of_the_loss_and_not_of_the_final_read() {
 #[test]
 fn routine_lines_do_not_displace_a_rare_line_and_its_message() {
     let Some(folder) = project("rare", 100) else { return };
-    run(&folder, "test --sim --plan plan.json --bin ./node.py", 1);
-    assert!(run(&folder, "logs", 0).lines().count() > 500);
+    run_in(&folder, "test --sim --plan plan.json --bin ./node.py", 1);
+    assert!(run_in(&folder, "logs", 0).lines().count() > 500);
 
-    let events = run(&folder, "logs --moment", 0);
+    let events = run_in(&folder, "logs --moment", 0);
     assert!(events.lines().count() <= 51, "{events}");
     for part in ["fault   slow", "add 4002", r#"from n0 {"type": "sync", "set": [4001]}"#, "the set shrinks"]
     {
@@ -91,15 +81,15 @@ fn routine_lines_do_not_displace_a_rare_line_and_its_message() {
 #[test]
 fn a_valid_test_has_no_moment() {
     let folder = folder("valid");
-    run(&folder, "test -w echo --sim --node-count 1 --time-limit 1", 0);
-    assert!(run(&folder, "logs --moment", 254).contains("this report names no moment"));
+    run_in(&folder, "test -w echo --sim --node-count 1 --time-limit 1", 0);
+    assert!(run_in(&folder, "logs --moment", 254).contains("this report names no moment"));
 }
 
 #[test]
 fn the_experiment_finds_the_first_difference_in_the_state_of_a_program() {
     let Some(folder) = project("experiment", 0) else { return };
     let output =
-        run(&folder, "explore --sim --plan plan.json --shrink 0 --jobs 1 --bin ./node.py -- state", 1);
+        run_in(&folder, "explore --sim --plan plan.json --shrink 0 --jobs 1 --bin ./node.py -- state", 1);
     let lines: Vec<String> = serde_json::from_value(results(&folder)["experiment"].take()).unwrap();
 
     assert!(lines[0].starts_with("without `slow n0->n1 2s") && output.contains(&lines[0]), "{output}");
@@ -111,7 +101,7 @@ fn the_experiment_finds_the_first_difference_in_the_state_of_a_program() {
 #[test]
 fn the_experiment_of_simulated_nodes_does_not_repeat_the_wrong_response() {
     let folder = folder("simulated");
-    run(&folder, "explore -w broadcast --planted --jobs 1", 1);
+    run_in(&folder, "explore -w broadcast --planted --jobs 1", 1);
     let experiment = results(&folder)["experiment"].to_string();
     assert!(
         experiment.contains("the test is valid") && !experiment.contains("first difference"),
@@ -126,7 +116,7 @@ fn a_test_that_also_fails_without_its_fault_has_no_experiment() {
     let plan = fs::read_to_string(folder.join("plan.json")).unwrap();
     fs::write(folder.join("plan.json"), plan.replace(r#""worker":0"#, r#""worker":1"#)).unwrap();
 
-    let output = run(&folder, "explore --sim --plan plan.json --shrink 0 --jobs 1 --bin ./node.py", 1);
+    let output = run_in(&folder, "explore --sim --plan plan.json --shrink 0 --jobs 1 --bin ./node.py", 1);
     assert!(output.contains("slow n0->n1"), "{output}");
     assert_eq!(results(&folder)["experiment"], json!([]));
 }
@@ -151,7 +141,7 @@ for line in sys.stdin:
     });
     fs::write(folder.join("plan.json"), plan.to_string()).unwrap();
 
-    let summary = run(&folder, "test --sim --plan plan.json --bin ./node.py", 1);
+    let summary = run_in(&folder, "test --sim --plan plan.json --bin ./node.py", 1);
     assert!(summary.contains("power-loss at 0.5") && !summary.contains("power-loss at 3.0"), "{summary}");
     assert!(summary.contains("faults: 2"), "{summary}");
 
@@ -179,7 +169,7 @@ fn mistakes_in_the_python_starter_are_shown_with_the_line_of_the_user() {
         let command = format!(
             "test -w echo --sim --seed 1 --node-count 1 --time-limit 1 --bin {interpreter} -- node.py"
         );
-        let summary = run(&folder, &command, 1);
+        let summary = run_in(&folder, &command, 1);
         assert!(summary.contains(&format!("{error} {place}{line}`)")), "{summary}");
     }
 }

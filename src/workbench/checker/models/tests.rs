@@ -18,6 +18,14 @@ const OTHERS: [Anomaly; 10] = [
     Anomaly::LostUpdate,
 ];
 
+impl Anomaly {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        let cycles =
+            Class::ALL.into_iter().flat_map(|class| Order::ALL.map(|order| Self::Cycle(class, order)));
+        cycles.chain(OTHERS)
+    }
+}
+
 fn names(models: &[Model]) -> Vec<&'static str> {
     models.iter().map(|model| model.name()).collect()
 }
@@ -84,12 +92,8 @@ fn models_forbid_the_same_anomalies_as_in_elle() {
         (&[StrictSerializable], &strong(serializable, all)),
     ];
 
-    let cycles =
-        Class::ALL.into_iter().flat_map(|class| Order::ALL.map(|order| Anomaly::Cycle(class, order)));
-    let anomalies: Vec<Anomaly> = cycles.chain(OTHERS).collect();
     for model in Model::all() {
-        let forbidden =
-            anomalies.iter().filter(|&&anomaly| model.forbids(anomaly)).map(|anomaly| anomaly.name());
+        let forbidden = Anomaly::all().filter(|&anomaly| model.forbids(anomaly)).map(Anomaly::name);
         let (_, expected) = expected.iter().find(|(models, _)| models.contains(&model)).unwrap();
         assert_eq!(forbidden.collect::<BTreeSet<_>>(), expected.split(' ').collect(), "{model}");
     }
