@@ -14,6 +14,7 @@ mod page;
 mod pictures;
 mod recordings;
 pub mod runs;
+pub mod store;
 mod timeline;
 
 use std::path::Path;

@@ -1,14 +1,14 @@
 //! `store/index.html`: the list of all tests in a store.
 
-use std::cmp::Reverse;
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::{Value, json};
 
 use super::html::head;
+use super::store::finished_reports;
 use crate::json::text::beginning;
 use crate::workbench::text::format::{brief, counted, printable, thousands, with_path};
 
@@ -33,17 +33,12 @@ const SCRIPT: PreEscaped<&str> =
 
 const LINE_BREAK: PreEscaped<&str> = PreEscaped("<br/>");
 
-/// Writes the list of tests in a store. A store has a folder for each workload, which has a folder for each test. The name of a
-/// test's folder is its time. Other files are ignored.
+/// Writes the list of tests in a store.
 ///
 /// # Errors
 /// If the store cannot be read or the list cannot be written.
 pub fn write_index(store: &Path) -> io::Result<()> {
-    let workloads = folders(store)?;
-    let mut tests: Vec<_> =
-        workloads.iter().flat_map(|workload| folders(workload).unwrap_or_default()).collect();
-    tests.sort_by_cached_key(|folder| Reverse(sort_key(folder)));
-
+    let tests = finished_reports(store)?;
     let rows: Vec<Markup> = tests.iter().filter_map(|folder| row(store, folder)).take(RUNS_MAX).collect();
     let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
 
@@ -53,30 +48,10 @@ pub fn write_index(store: &Path) -> io::Result<()> {
     fs::rename(&unfinished, store.join("index.html"))
 }
 
-/// Returns the folders in a folder, without symbolic links such as `latest`: the tests behind the links are listed anyway.
-fn folders(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(folder)?.filter_map(Result::ok);
-    let folders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    Ok(folders.map(|folder| folder.path()).collect())
-}
-
-/// Returns the sort key of a test's folder: its time, its number and its path. The number distinguishes folders of the same
-/// millisecond: `20261122T142536.123-2`.
-fn sort_key(folder: &Path) -> (String, u64, PathBuf) {
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    let (time, number) = name.split_once('-').unwrap_or((&name, "1"));
-    (time.to_owned(), number.parse().unwrap_or_default(), folder.to_owned())
-}
-
 /// Returns the row of a test, if the folder has its report.
 fn row(store: &Path, folder: &Path) -> Option<Markup> {
     let name = folder.file_name()?.to_str()?;
     let page = folder.join("index.html");
-    let is_time = name.len() > 8 && name.bytes().take(8).all(|byte| byte.is_ascii_digit());
-    if !is_time || !page.is_file() {
-        return None;
-    }
-
     let link = page.strip_prefix(store).ok()?.to_str()?;
     let results = read_results(folder)?;
     let workload = results["workload"]["name"].as_str()?;
