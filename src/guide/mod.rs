@@ -3,6 +3,7 @@
 //! | page | content |
 //! | --- | --- |
 //! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
+//! | [project] | `messenger.toml`, exercises, saved failures, a small store |
 //! | [any_language] | the rules for a node without a starter |
 //! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
 //! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
@@ -33,6 +34,7 @@ macro_rules! pages {
 
 pages! {
     start: "start.md",
+    project: "project.md",
     any_language: "any-language.md",
     echo: "exercises/echo.md",
     unique_ids: "exercises/unique-ids.md",
