@@ -408,11 +408,22 @@ fn questions(cycle: &Cycle, history: &[Invocation], names: &Names) -> Vec<Questi
 /// Creates the question why `reader` saw a write of a transaction that failed.
 fn denied(reader: &Member, writer: &Member, history: &[Invocation]) -> Option<Question> {
     let write = index_of(writer, history)?;
-    let mark = history[write].operation.value.items().find_map(|micro_op| {
+    Some(Question::Denied { write, mark: first_write(&history[write])?, read: index_of(reader, history)? })
+}
+
+/// Creates the question why `reader` saw an append of a transaction twice.
+fn doubled(reader: &Member, writer: &Member, history: &[Invocation], names: &Names) -> Option<Question> {
+    let write = index_of(writer, history)?;
+    let what = (format!("the transaction of {}", client(writer, names)), first_write(&history[write])?);
+    Some(Question::Doubled { write, what, read: index_of(reader, history)? })
+}
+
+/// The key and value of the first write, which identify a transaction in a message.
+fn first_write(transaction: &Invocation) -> Option<Mark> {
+    transaction.operation.value.items().find_map(|micro_op| {
         let is_write = micro_op.item(0)?.as_text()? != "r";
         is_write.then_some(Mark::of(&micro_op.item(1)?.as_int()?, &micro_op.item(2)?.as_int()?))
-    })?;
-    Some(Question::Denied { write, mark, read: index_of(reader, history)? })
+    })
 }
 
 fn crossed(one: &Member, other: &Member, history: &[Invocation], names: &Names) -> Option<Question> {
@@ -479,6 +490,9 @@ impl Finding for IsolationResults {
             (Some(cycle), _) => questions(cycle, history, &self.names),
             (None, [reader, writer]) if finding.anomaly == Anomaly::G1a => {
                 denied(reader, writer, history).into_iter().collect()
+            }
+            (None, [reader, writer]) if finding.anomaly == Anomaly::DuplicateElements => {
+                doubled(reader, writer, history, &self.names).into_iter().collect()
             }
             (None, _) => Vec::new(),
         }

@@ -257,24 +257,43 @@ fn a_call_to_one_service_does_not_replace_that_to_another() {
     assert_why(&results, &[" sent write to lin-kv and got no response in time"]);
 }
 
-#[test]
-fn a_hang_is_explained_by_a_request_without_a_dropped_message() {
-    let node = |_| {
-        handler_fn(|request, cx| match request.kind() {
-            "echo" => Ok(cx
-                .call("n1", "forward")
-                .policy(Policy::once(Duration::from_secs(1)))
-                .then(|_, _, _| {})
-                .map(drop)?),
-            _ => Ok(()),
+/// Tests one append to key 7 and a read. n1 forwards each transaction to n0, with this policy.
+fn test_forwarded_append(fault: &str, policy: Policy) -> Results {
+    let node = |place| {
+        let mut list = Vec::new();
+        handler_fn(move |request, cx| {
+            let txn = Data::from(request.required("txn")?);
+            if place == 1 {
+                return cx.wait(request, async move |node| {
+                    node.call("n0", "txn").field("txn", &txn).policy(policy).await?;
+                    Ok(Answer::new("txn_ok").field("txn", &txn))
+                });
+            }
+            let element = txn.item(0).and_then(|micro_op| micro_op.item(2)?.as_int());
+            list.extend(element);
+            let txn = element.map_or_else(|| json!([["r", 7, list]]), |it| json!([["append", 7, it]]));
+            cx.reply(request, "txn_ok").field("txn", txn).send()
         })
     };
-    let echo = |at| json!({"at": at, "worker": 0, "f": "echo", "value": "a"});
-    let plan = json!({"workload": "echo", "nodes": 2, "workers": 1, "time_limit": "30s", "latency": "10ms",
-        "faults": ["partition n0->n1 at 0s for 1s"], "operations": (["100ms", "6s", "12s", "18s", "24s"].map(echo))});
-    let results = test_plan(&plan, node);
-    assert_why(&results, &["n0 sent forward to n1 and got no response: n1 received it and sent none"]);
-    assert_no_why(&results, "dropped");
+    let plan = json!({"workload": "txn-list-append", "nodes": 2, "workers": 2, "time_limit": "2s", "latency": "10ms",
+        "faults": [fault], "operations": [
+        {"at": "100ms", "worker": 1, "f": "txn", "value": [["append", 7, 1]]},
+        {"at": "1500ms", "worker": 0, "f": "txn", "value": [["r", 7, null]]}]});
+    test_plan(&plan, node)
+}
+
+#[test]
+fn a_duplicated_transaction_is_named() {
+    let results =
+        test_forwarded_append("duplicate 1 n1->n0 at 0s for 1s", Policy::once(Duration::from_secs(1)));
+    assert_why(&results, &["n1 sent txn to n0, which arrived twice, and got txn_ok"]);
+}
+
+#[test]
+fn a_retry_of_a_doubled_append_is_shown_also_if_the_first_call_gets_its_response() {
+    let results =
+        test_forwarded_append("pause n0 at 0s for 1s", Policy::repeat(2, Duration::from_millis(600)));
+    assert_why(&results, &["n1 sent txn to n0 and got ", "other message"]);
 }
 
 #[test]

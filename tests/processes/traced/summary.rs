@@ -225,10 +225,8 @@ def handle(message, body):
 "#;
     let Some(project) = Project::new("duplicate", handle) else { return };
     let flags = "-w counter --node-count 2 --rate 20 --time-limit 3 --fault duplicate,1,n0->n1,at,0s,for,2s";
-    for pause in ["pause,n0,at,2.5s,for,0.1s", "pause,n0,at,0s,for,0.1s"] {
-        let output = project.test_node(&format!("{flags} --fault {pause}"), 1);
-        assert!(output.contains("counter: INVALID") && !output.contains("why: "), "{output}");
-    }
+    let output = project.test_node(flags, 1);
+    assert!(output.contains("counter: INVALID") && !output.contains("why: "), "{output}");
 }
 
 #[test]

@@ -57,7 +57,8 @@ pub(super) fn why(evidence: &Evidence<'_>, operations: &[usize]) -> Option<Why> 
 /// Describes the calls of a write that took effect twice, if one arrived twice or can have been sent again.
 pub(super) fn doubled(evidence: &Evidence<'_>, write: usize, read: usize) -> Option<Why> {
     describe_if(evidence, &[write, read], |chain| {
-        chain.root.response.is_none() || chain.has_open_call() || chain.has_duplicate()
+        // A retry after a timeout is one of the other messages.
+        chain.has_duplicate() || chain.has_open_call() || !chain.other_messages().is_empty()
     })
 }
 
@@ -163,11 +164,6 @@ impl<'a> Chain<'a> {
         self.links
             .iter()
             .any(|link| link.is_awaited && link.response.is_none() && !self.is_outside_quorum(link))
-    }
-
-    /// Whether a request or a response of the calls never arrived.
-    pub(super) fn has_dropped_message(&self) -> bool {
-        self.messages().into_iter().any(|message| arrival(message).is_none())
     }
 
     fn has_duplicate(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Explains why a node stopped responding: follows one of its requests without a response.
+//! Explains why a node stopped responding: follows the request with which that began.
 
 use super::calls::{Call, arrival};
 use super::chain::{Chain, describe_open};
@@ -7,17 +7,13 @@ use super::reason::Why;
 use crate::time::Instant;
 use crate::workbench::environment::journal::Address;
 
-/// Maximum requests whose calls are examined. Each one takes a pass over the journal.
-const REQUESTS_MAX: usize = 32;
-
 pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Option<Why> {
     let node = Address::Node(node);
     let is_unanswered = |call: &&Call<'_>| {
         let timeout = call.request.sent + evidence.world.answer_within();
         call.request.src.is_client() && call.request.dest == node && call.response_by(timeout).is_none()
     };
-    let unanswered: Vec<_> = evidence.calls(since, Instant::END).iter().filter(is_unanswered).collect();
-    let call = choose(evidence, &unanswered)?;
+    let call = evidence.calls(since, Instant::END).iter().find(is_unanswered)?;
     let request = call.request;
     // The `src` is the client's name, which `Names::client` also returns for its process.
     let what = format!("{} of {} at {}", call.kind, request.src, evidence.time(request.sent));
@@ -48,19 +44,6 @@ pub(super) fn why(evidence: &Evidence<'_>, node: usize, since: Instant) -> Optio
     messages.push(request);
     let late = if call.response.is_some() { " in time" } else { "" };
     Some(Why::new(format!("{node} received {what}, which got no response{late}; {activity}"), &messages, &[]))
-}
-
-/// Returns the request with which the silence began, unless a dropped message excuses it and a later one has no such excuse.
-fn choose<'a>(evidence: &'a Evidence<'a>, unanswered: &[&'a Call<'a>]) -> Option<&'a Call<'a>> {
-    let (&first, later) = unanswered.split_first()?;
-    if !Chain::of(evidence, first).has_dropped_message() {
-        return Some(first);
-    }
-    let has_no_excuse = |call: &&'a Call<'a>| {
-        let chain = Chain::of(evidence, call);
-        chain.has_open_call() && !chain.has_dropped_message()
-    };
-    later.iter().copied().rev().take(REQUESTS_MAX).find(has_no_excuse).or(Some(first))
 }
 
 /// The last call of a node up to the time `by`, if it has no response, and the node has responded to no later request.
