@@ -125,6 +125,14 @@ fn respond(head: &[u8], hosts: &Hosts, get: impl Fn(&str) -> Response) -> Option
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut request = httparse::Request::new(&mut headers);
     let response = match request.parse(&head[..head.len().min(HEAD_MAX)]) {
+        // RFC 9112, section 3.2, requires the header for each method and each form of the target.
+        Ok(httparse::Status::Complete(_))
+            if request.version == Some(1) && !request.headers.iter().any(is_host) =>
+        {
+            let response =
+                Response::error("400 Bad Request", "invalid request: HTTP/1.1 requires the header Host");
+            if request.method? == "HEAD" { response.without_body() } else { response }
+        }
         Ok(httparse::Status::Complete(_)) => match request.method? {
             "GET" => get_for_host(request.path?, request.headers, hosts, get),
             "HEAD" => get_for_host(request.path?, request.headers, hosts, get).without_body(),
@@ -142,6 +150,10 @@ fn respond(head: &[u8], hosts: &Hosts, get: impl Fn(&str) -> Response) -> Option
     Some(response)
 }
 
+fn is_host(header: &httparse::Header<'_>) -> bool {
+    header.name.eq_ignore_ascii_case("host")
+}
+
 /// Responds to a target such as `/a`, or `http://localhost/a`, whose host replaces the header `Host`.
 fn get_for_host(
     target: &str,
@@ -155,7 +167,7 @@ fn get_for_host(
         (hosts.allow(host), if path.starts_with('/') { path } else { "/" })
     } else {
         // A browser always sends the header, so a request without it is not from a web page.
-        let mut named = headers.iter().filter(|header| header.name.eq_ignore_ascii_case("host"));
+        let mut named = headers.iter().filter(|header| is_host(header));
         (named.all(|header| hosts.allow(&String::from_utf8_lossy(header.value))), target)
     };
 
@@ -186,13 +198,22 @@ mod tests {
 
     #[test]
     fn a_request_has_limits() {
-        let of_length = |length: usize| format!("GET /{} HTTP/1.1\r\n\r\n", "a".repeat(length - 18));
+        let of_length = |length: usize| format!("GET /{} HTTP/1.0\r\n\r\n", "a".repeat(length - 18));
         assert_eq!(status(&of_length(HEAD_MAX)), Some("200"));
         assert_eq!(status(&of_length(HEAD_MAX + 1)), Some("431"));
 
-        let with_headers = |count| format!("GET / HTTP/1.1\r\n{}\r\n", "A: b\r\n".repeat(count));
+        let with_headers = |count| format!("GET / HTTP/1.0\r\n{}\r\n", "A: b\r\n".repeat(count));
         assert_eq!(status(&with_headers(HEADERS_MAX)), Some("200"));
         assert_eq!(status(&with_headers(HEADERS_MAX + 1)), Some("431"));
+    }
+
+    #[test]
+    fn only_http_1_1_requires_a_host() {
+        for line in ["GET /", "HEAD /", "DELETE /", "GET http://localhost/"] {
+            assert_eq!(status(&format!("{line} HTTP/1.1\r\nA: b\r\n\r\n")), Some("400"), "{line}");
+        }
+        assert_eq!(status("GET / HTTP/1.1\r\nhOST: a\r\n\r\n"), Some("200"));
+        assert_eq!(status("GET / HTTP/1.0\r\n\r\n"), Some("200"));
     }
 
     #[test]
