@@ -8,10 +8,12 @@ use std::thread;
 use clap::{ArgAction, Args, value_parser};
 
 use crate::args::seconds;
+use crate::cli::browser::Browser;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
 use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
 use crate::cli::screen::{Rank, Screen};
+use crate::cli::store::clean::StoreLimit;
 use crate::cli::terminal::{ignore_broken_pipe, print_styled};
 use crate::cli::text::Text;
 use crate::time::Duration;
@@ -49,6 +51,9 @@ pub(crate) struct ExploreArgs {
     /// Run the operations and faults of this plan with each seed; at most 256 MiB
     #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan(), conflicts_with = "check_determinism")]
     pub(super) plan: Option<PathBuf>,
+    /// Save each reduced plan in this folder, and first run its plans that fit this search
+    #[arg(long, value_name = "FOLDER")]
+    pub(super) regressions: Option<PathBuf>,
     /// Maximum number of seeds [default: 1000; with --for, no limit]
     #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..))]
     seeds: Option<u64>,
@@ -97,9 +102,13 @@ pub(crate) struct ExploreArgs {
     /// No effect: the name of a search in that file has no seed
     #[arg(long, requires = "junit")]
     junit_stable_names: bool,
+    #[command(flatten)]
+    pub(super) browser: Browser,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,
+    #[command(flatten)]
+    pub(super) limit: StoreLimit,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
     pub(super) positional: Vec<OsString>,

@@ -7,6 +7,7 @@ mod lines;
 pub(super) mod merge;
 mod output;
 mod reduction;
+mod regressions;
 mod seeds;
 mod steps;
 mod summary;
@@ -20,6 +21,7 @@ pub(super) use self::args::ExploreArgs;
 use self::args::{print_line, print_lines, print_text, screen};
 use self::output::Output;
 use self::reduction::reduce_and_print;
+use self::regressions::Saved;
 use self::summary::Stage;
 use super::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, pass_on_signal, with_deadline};
 use super::nodes::check_positional;
@@ -81,10 +83,12 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
         let case = Case { name, took: started.elapsed(), outcome };
         write_junit(path, workload, &[case])?;
     }
+    args.limit.apply(&args.store);
     if let (Some(driver), Err(error)) = (driver, &conclusion) {
         pass_on_signal(driver, Some(error));
     }
     let verdict = conclusion?.verdict;
+    args.browser.open();
     written.map(|()| ExitCode::from(verdict_status(verdict)))
 }
 
@@ -113,6 +117,9 @@ fn explore(
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
     let driver = tested.driver();
+    // With `--plan`, the search is about that plan only.
+    let folder = args.regressions.as_deref().filter(|_| plan.is_none());
+    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, tested.own.workloads))?;
     let mut seeds = seeds::from_options(args, driver, plan)?;
     let tested = Tested { own: tested.own.for_test(tested.workload.name(), &seeds.swarm.fixed), ..tested };
     let subject = tested.subject(&seeds.swarm.fixed)?;
@@ -132,18 +139,25 @@ fn explore(
         let progress = output.progress.message();
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };
-    let search = || search_and_print(&runner, &output, &seeds, data_folder, findings);
+    let search = || search_and_print(&runner, &output, saved, &seeds, data_folder, findings);
     with_deadline(driver, HANDLER_TIME_MAX, give_up, search)
 }
 
 fn search_and_print(
     runner: &Runner<'_>,
     output: &Output<'_>,
+    saved: Saved,
     seeds: &Seeds,
     data_folder: DataFolder,
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
     let args = output.args;
+    let still_failing = regressions::run(runner, output, saved, seeds, findings)?;
+    if !still_failing.is_empty() && !args.keep_going {
+        output.progress.finish_and_clear();
+        return Ok(Conclusion { verdict: Verdict::Invalid, reason: still_failing.join("\n") });
+    }
+
     let options = args.search_options(seeds.swarm.fixed.seed);
     let found = with_progress_lines(&output.progress, || search(runner, seeds, options, output, findings));
     output.progress.finish_and_clear();
@@ -155,9 +169,9 @@ fn search_and_print(
         text.extend(lines::unknown(&findings.unknown));
         text.extend(lines::slow(&findings.slow));
     }
-    if !found.is_empty() {
+    if !found.is_empty() || !still_failing.is_empty() {
         print_lines(args, &text)?;
-        return reduce_all(runner, output, found, findings);
+        return reduce_all(runner, output, found, still_failing, findings);
     }
 
     let is_interrupted = interrupt::signal().is_some();
@@ -173,15 +187,17 @@ fn search_and_print(
 }
 
 /// Prints each difference, and reduces each failed test. The verdict is unknown if no test fails again.
+///
+/// `reasons` are those of the saved plans that have failed.
 fn reduce_all(
     runner: &Runner<'_>,
     output: &Output<'_>,
     found: Vec<Found<Text>>,
+    mut reasons: Vec<String>,
     findings: &mut Findings,
 ) -> io::Result<Conclusion> {
     let args = output.args;
-    let mut verdict = Verdict::Unknown;
-    let mut reasons = Vec::new();
+    let mut verdict = if reasons.is_empty() { Verdict::Unknown } else { Verdict::Invalid };
     for found in found {
         match found {
             Found::Difference { seed, difference } => {

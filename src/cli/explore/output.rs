@@ -28,10 +28,13 @@ const SUMMARY_INTERVAL: Duration = Duration::from_secs(2);
 const PREFACE_ROWS: usize = 4;
 
 /// Whether a test is that of a seed, or the result of a reduction.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Size {
+#[derive(Clone, Copy)]
+pub(super) enum Size<'a> {
     Original,
-    Reduced,
+    /// The test of a seed again, with the page of its first report.
+    Unreduced(Option<&'a str>),
+    /// A smaller test, with the page of the seed's first report.
+    Reduced(Option<&'a str>),
 }
 
 pub(super) struct Output<'a> {
@@ -59,7 +62,7 @@ impl<'a> Output<'a> {
     }
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
-    pub(super) fn report(&self, run: &Run, size: Size) -> io::Result<(References, Text)> {
+    pub(super) fn report(&self, run: &Run, size: Size<'_>) -> io::Result<(References, Text)> {
         let screen = screen(self.args).map(|screen| screen.clone().with_rows(screen.rows() - PREFACE_ROWS));
         self.report_on(screen, run, size)
     }
@@ -69,7 +72,7 @@ impl<'a> Output<'a> {
         &self,
         screen: Option<Screen>,
         run: &Run,
-        size: Size,
+        size: Size<'_>,
     ) -> io::Result<(References, Text)> {
         let (store, workload) = (&self.args.store, self.tested.workload);
         let folder = create_folder(store, workload)?;
@@ -79,10 +82,14 @@ impl<'a> Output<'a> {
         let report = Report { command: Some(&command), ..run.report(&description) };
         run.copy_logs(&folder.join("node-logs"))?;
         let mut results = self.tested.results(&report);
-        if size == Size::Reduced {
+        if let Size::Reduced(_) = size {
             results["reduced"] = true.into();
         }
-        write_recordings(&run.world, &folder).and(report.write_with_results(&folder, &results))?;
+        if let Size::Reduced(Some(page)) | Size::Unreduced(Some(page)) = size {
+            // The name of the folder stands before that of the page.
+            results["original"] = page.rsplit('/').nth(1).into();
+        }
+        write_recordings(&run.world, &folder).and(report.write_in_store(&folder, &results))?;
         publish(store, workload, &folder);
 
         let program = self.tested.own.command();
@@ -94,8 +101,9 @@ impl<'a> Output<'a> {
             summary.append(&Text::from_iter(outcome::references(&report, &folder, &program)));
             summary
         };
-        let page = folder.join("index.html").display().to_string();
-        Ok((References { command: Some(command), report: Some(page) }, summary))
+        let page = folder.join("index.html");
+        self.args.browser.offer(run.results.verdict, &page);
+        Ok((References { command: Some(command), report: Some(page.display().to_string()) }, summary))
     }
 
     /// Prints a hint if a launcher has taken most of the time.

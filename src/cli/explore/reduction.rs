@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::args::{print_line, print_text, screen};
 use super::output::{Output, Size};
-use super::{interrupted, steps};
+use super::{interrupted, regressions, steps};
 use crate::cli::progress::with_progress_lines;
 use crate::cli::screen::{Rank, Screen};
 use crate::cli::text::Text;
@@ -44,27 +44,37 @@ pub(super) fn reduce_and_print(
     let reduction = with_progress_lines(&output.progress, || reduce(runner, failure, limits))?;
     output.note_slow_start();
 
+    let kind = failures.by_frequency().into_iter().find(|kind| kind.failure == failure.signature);
+    let original = kind.and_then(|kind| kind.references.report.as_deref());
     let (references, summary) = match reduction {
         Reduction::Reduced { run, shrunk, took, is_repeatable } => {
+            let saved = regressions::save(output, &shrunk.plan, &failure.signature);
+            let saved = saved.map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);
                 if !is_repeatable {
                     screen.paragraph("note", NOT_REPEATABLE);
                 }
+                if let Some(file) = saved {
+                    screen.verbatim(Rank::Always, "saved", &file);
+                }
             } else {
                 print_text(args, &describe(&failure.plan, &shrunk, took))?;
                 if !is_repeatable {
                     print_line(args, &format!("  {NOT_REPEATABLE}"))?;
                 }
+                if let Some(file) = saved {
+                    print_line(args, &format!("  saved: {file}"))?;
+                }
             }
-            output.report_on(screen, &run, Size::Reduced)?
+            output.report_on(screen, &run, Size::Reduced(original))?
         }
         Reduction::OnlySlow(run) => {
             let line =
                 format!("seed {seed} fails. It is not reduced: in the smaller test, the nodes are only slow");
             print_line(args, &line)?;
-            output.report(&run, Size::Original)?
+            output.report(&run, Size::Unreduced(original))?
         }
         Reduction::Interrupted(smallest) => {
             interrupted::print_failure(runner, output, failure, &smallest, first_summary, failures)?;

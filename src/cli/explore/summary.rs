@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 
 use super::args::ExploreArgs;
 use crate::cli::input::read_text;
+use crate::cli::outcome::replace_file;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::invalid;
 use crate::json::text::excerpt;
@@ -23,13 +24,25 @@ const VERSION: u32 = 1;
 const SUMMARY_MEBIBYTES_MAX: usize = 16;
 
 /// Options that do not change the test of any seed, and so can differ between shards. The first group has values.
-const LOCAL_OPTIONS: [&str; 9] =
-    ["--shard", "--summary", "--store", "--junit", "--jobs", "--seeds", "--test-count", "--for", "--shrink"];
-const LOCAL_FLAGS: [&str; 7] = [
+const LOCAL_OPTIONS: [&str; 11] = [
+    "--shard",
+    "--summary",
+    "--store",
+    "--store-limit",
+    "--regressions",
+    "--junit",
+    "--jobs",
+    "--seeds",
+    "--test-count",
+    "--for",
+    "--shrink",
+];
+const LOCAL_FLAGS: [&str; 8] = [
     "--keep-going",
     "--json",
     "--verbose",
     "--junit-stable-names",
+    "--open",
     "--log-stderr",
     "--log-net-send",
     "--log-net-recv",
@@ -66,7 +79,7 @@ pub(super) fn write(args: &ExploreArgs, findings: &Findings, stage: Stage<'_>) -
 
     let search = common_options(std::env::args_os().skip(2));
     let summary = Summary { version: VERSION, search, shard: args.shard, error, findings: findings.clone() };
-    replace(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
+    replace_file(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
 }
 
 /// Whether `--summary` names a regular file, so that a further write only replaces it.
@@ -74,20 +87,6 @@ pub(super) fn is_replaced(args: &ExploreArgs) -> bool {
     args.summary
         .as_ref()
         .is_some_and(|path| fs::symlink_metadata(path).is_ok_and(|metadata| metadata.is_file()))
-}
-
-/// Replaces a file in one step, so that it is complete whenever the process is killed.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
-    // A rename would replace a link or a device, such as /dev/stdout, and not write to it.
-    if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
-        return fs::write(path, text);
-    }
-
-    fs::create_dir_all(path.parent().unwrap_or(path))?;
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(format!(".{}.part", std::process::id()));
-    fs::write(&unfinished, text)?;
-    fs::rename(&unfinished, path)
 }
 
 pub(super) fn read(path: &Path) -> io::Result<Summary> {

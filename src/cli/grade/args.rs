@@ -8,8 +8,11 @@ use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
 use crate::args::seconds;
+use crate::cli::browser::Browser;
+use crate::cli::store::clean::StoreLimit;
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;
+use crate::workbench::report::runs::GRADES_PAGE;
 
 /// Maximum tests of a task.
 pub(super) const SEEDS_MAX: u64 = 1_000;
@@ -72,9 +75,13 @@ pub(crate) struct GradeArgs {
     /// Leave the program and the seeds out of the names in that file, so that a build server keeps their history
     #[arg(long, requires = "junit")]
     pub(super) junit_stable_names: bool,
+    #[command(flatten)]
+    pub(super) browser: Browser,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,
+    #[command(flatten)]
+    pub(super) limit: StoreLimit,
     /// Arguments for the program
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,
@@ -95,7 +102,7 @@ impl GradeArgs {
 
     /// The page with the table of all submissions.
     pub(super) fn page(&self) -> PathBuf {
-        self.store.join("grades.html")
+        self.store.join(GRADES_PAGE)
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod args;
 mod brief;
+mod failed;
 mod output;
 mod progress;
 mod stop;
@@ -30,10 +31,12 @@ use super::own_node::OwnNode;
 use super::screen::Screen;
 use super::terminal::{NO_VERDICT, invalid, print, print_error, print_styled};
 use super::text::Text;
+use crate::workbench::checker::Verdict;
 use crate::workbench::grade::BUILT_IN;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
+use crate::workbench::report::runs::write_index;
 use crate::workbench::text::format::{counted, with_path};
 
 pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
@@ -66,7 +69,9 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
 
     // An error of one output must not prevent the others.
     let written = write_files(args, &table, &tasks);
+    args.limit.apply(&args.store);
     print_result(args, &table).and(written)?;
+    open_page(args, &table);
     let have_all_passed = table.rows.iter().all(|row| row.passed() == tasks.len());
     Ok(if have_all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -173,7 +178,8 @@ fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io
     let write_cases = |path| write_junit(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
     let write_page = |_| {
         fs::create_dir_all(&args.store).map_err(with_path(&args.store))?;
-        fs::write(args.page(), page(table, &args.store)).map_err(with_path(&args.page()))
+        fs::write(args.page(), page(table, &args.store)).map_err(with_path(&args.page()))?;
+        write_index(&args.store)
     };
 
     let written = [
@@ -182,6 +188,20 @@ fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io
         args.submissions.as_ref().map(write_page),
     ];
     written.into_iter().flatten().collect()
+}
+
+/// Opens the table of a class, or a report of a single program.
+fn open_page(args: &GradeArgs, table: &Table<'_>) {
+    if args.submissions.is_some() {
+        args.browser.offer(Verdict::Valid, &args.page());
+    } else {
+        for graded in table.rows.iter().flat_map(|row| &row.tasks) {
+            if let Some(report) = &graded.report {
+                args.browser.offer(output::verdict_word(graded).0, report);
+            }
+        }
+    }
+    args.browser.open();
 }
 
 fn print_result(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {

@@ -6,8 +6,10 @@ use std::path::PathBuf;
 
 use clap::{Args, value_parser};
 
+use crate::cli::browser::Browser;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan};
+use crate::cli::store::clean::StoreLimit;
 use crate::cli::terminal::print_note;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::network::Distribution;
@@ -65,9 +67,13 @@ pub(crate) struct TestArgs {
     /// Leave the seeds out of the names in that file, so that a build server keeps their history
     #[arg(long, requires = "junit")]
     pub(super) junit_stable_names: bool,
+    #[command(flatten)]
+    pub(super) browser: Browser,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,
+    #[command(flatten)]
+    pub(super) limit: StoreLimit,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
     pub(super) positional: Vec<OsString>,

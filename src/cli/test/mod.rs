@@ -44,5 +44,8 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
         write_junit(path, suite, &cases)?;
     }
     pass_on_signal(args.driver(), status.as_ref().err());
+    if status.is_ok() {
+        args.browser.open();
+    }
     status.map(ExitCode::from)
 }

@@ -118,15 +118,16 @@ impl Runner<'_> {
         let (summary, footer) = if args.json { Default::default() } else { self.texts(&report, &folder) };
         let shown = print_styled(&summary);
         let mut json = self.tested.results(&report);
-        let written = recorded.and(report.write_with_results(&folder, &json));
+        let written = recorded.and(report.write_in_store(&folder, &json));
 
         let number = args.junit_stable_names.then_some(cases.len() + 1);
         cases.push(junit_case(&report, number, started.elapsed()));
+        let page = folder.join("index.html");
         if written.is_ok() {
             publish(&args.store, workload, &folder);
+            args.browser.offer(results.verdict, &page);
         }
 
-        let page = folder.join("index.html");
         if args.json_diagnostic {
             json["diagnostic"] = serde_json::to_value(report.diagnostic())?;
         }

@@ -30,6 +30,16 @@ pub(crate) fn head(title: &str, style: &'static str) -> Markup {
     }
 }
 
+/// The link from a report in a store to the list of tests.
+pub(crate) fn list_link(workload: &str) -> Markup {
+    const SCRIPT: &str = concat!("\n//<![CDATA[\n", include_str!("assets/list-link.js"), "//]]>\n");
+
+    html! {
+        a #list-link href="../../index.html" data-workload=(workload) { "All tests" }
+        script { (PreEscaped(SCRIPT)) }
+    }
+}
+
 /// A list of sentences, or nothing if there is none.
 pub(crate) fn bullet_list(sentences: &[String]) -> Markup {
     html! {

@@ -23,7 +23,7 @@ use std::{fs, io};
 pub use self::edn::last_line;
 use self::files::write_texts;
 pub use self::finished::Report;
-use self::page::page;
+use self::page::{Place, page};
 use self::pictures::Pictures;
 pub use self::recordings::write_recordings;
 use crate::workbench::history::{Invocation, Names};
@@ -57,7 +57,7 @@ pub fn write_recorded(
         // The usual name of a file can contain a key, and the key of a recorded history can be any text.
         picture.file = format!("picture-{}.svg", index + 1);
     }
-    let page = page(&report, &pictures, &[]);
+    let page = page(&report, &pictures, &[], Place::Elsewhere);
 
     write_texts(folder, pictures.files().chain([("results.json", &*json), ("index.html", &*page)]))
 }
@@ -77,21 +77,28 @@ impl Report<'_> {
     /// # Errors
     /// See [`write`](Self::write).
     pub fn write_judged(&self, folder: &Path) -> io::Result<()> {
-        self.write_with_results(folder, &self.json())
+        self.write_files(folder, &self.json(), Place::Elsewhere)
     }
 
-    /// Like [`write_judged`](Self::write_judged). `results` is [`json`](Self::json), with any further fields.
-    pub(crate) fn write_with_results(&self, folder: &Path, results: &serde_json::Value) -> io::Result<()> {
+    /// Like [`write_judged`](Self::write_judged), with a link to the list of tests. `results` is [`json`](Self::json), with
+    /// any further fields.
+    #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands have a store"))]
+    pub(crate) fn write_in_store(&self, folder: &Path, results: &serde_json::Value) -> io::Result<()> {
+        self.write_files(folder, results, Place::Store)
+    }
+
+    fn write_files(&self, folder: &Path, results: &serde_json::Value, place: Place) -> io::Result<()> {
         let json = format!("{results:#}\n");
         let edn = edn::results(results);
         let log = self.jepsen_log(&edn);
 
         let pictures = Pictures::new(self);
-        let page = page(self, &pictures, &self.node_logs(folder));
+        let page = page(self, &pictures, &self.node_logs(folder), place);
 
         let files =
             [("results.json", &*json), ("results.edn", &edn), ("jepsen.log", &log), ("index.html", &page)];
-        write_texts(folder, files.into_iter().chain(pictures.files()))
+        // The page is last, because a folder with a page counts as finished.
+        write_texts(folder, pictures.files().chain(files))
     }
 
     /// The contents of `results.json`.

@@ -4,7 +4,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
 use super::header::{header, leads_with_picture};
-use super::html::{figure, head};
+use super::html::{figure, head, list_link};
 use super::pictures::Pictures;
 use super::timeline;
 use crate::time::Duration;
@@ -13,17 +13,42 @@ use crate::workbench::checker::stats::{Availability, Counts, Stats};
 use crate::workbench::environment::journal::Traffic;
 use crate::workbench::text::format::{brief, millis, printable, thousands};
 use crate::workbench::verdict::effects;
+use crate::workbench::workload::Picture;
 use crate::workbench::world::World;
 
 /// Maximum faults in the table.
 const FAULTS_MAX: usize = 40;
 
+/// Where a report is written. Only a store has a list of tests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    Store,
+    Elsewhere,
+}
+
 /// Returns the page with these pictures and links to these logs.
-pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) -> String {
+pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String], place: Place) -> String {
     let workload = report.world.workload().name();
     let verdict = report.verdict();
     let (leading, others) =
         pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
+
+    let mut sections = vec![
+        ("Timeline", timeline::section(report, others)),
+        ("Operations", operations(&report.results.stats)),
+        ("Findings", findings(report)),
+        ("Over time", over_time(&pictures.over_time)),
+        ("Faults", faults(report)),
+    ];
+    if !report.world.is_recorded() {
+        sections.extend([
+            ("Messages", messages(report, pictures.messages.as_ref())),
+            ("Settings", settings(report)),
+            ("Files", files(report.world, logs)),
+        ]);
+    }
+    sections.retain(|(_, content)| !content.0.is_empty());
+    let id = |name: &str| format!("section-{}", name.to_lowercase().replace(' ', "-"));
 
     let page = html! {
         (DOCTYPE)
@@ -31,35 +56,36 @@ pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String]) ->
             (head(&format!("{workload}: {verdict}"), timeline::STYLE))
             body {
                 main class=(verdict) {
+                    nav {
+                        @if place == Place::Store { (list_link(workload)) }
+                        @for (name, _) in &sections { a href={ "#" (id(name)) } { (name) } }
+                    }
                     (header(report, leading.first()))
-                    (timeline::section(report, others))
-                    (operations(&report.results.stats))
-
-                    h2 { "Findings of the " (workload) " checker" }
-                    (fact_list(&report.results.finding.facts()))
-
-                    @if !pictures.over_time.is_empty() {
-                        h2 { "Over time" }
-                    }
-                    @for picture in &pictures.over_time {
-                        (figure(picture))
-                    }
-                    (faults(report))
-
-                    @if !report.world.is_recorded() {
-                        (messages(report))
-                        @if let Some(picture) = &pictures.messages {
-                            (figure(picture))
-                        }
-                        (settings(report))
-                        (files(report.world, logs))
-                    }
+                    @for (name, content) in &sections { div id=(id(name)) { (content) } }
                 }
             }
         }
         "\n"
     };
     page.into_string()
+}
+
+fn findings(report: &Report<'_>) -> Markup {
+    html! {
+        h2 { "Findings of the " (report.world.workload().name()) " checker" }
+        (fact_list(&report.results.finding.facts()))
+    }
+}
+
+fn over_time(pictures: &[Picture]) -> Markup {
+    html! {
+        @if !pictures.is_empty() {
+            h2 { "Over time" }
+        }
+        @for picture in pictures {
+            (figure(picture))
+        }
+    }
 }
 
 fn operations(stats: &Stats) -> Markup {
@@ -128,13 +154,18 @@ fn faults(report: &Report<'_>) -> Markup {
     }
 }
 
-fn messages(report: &Report<'_>) -> Markup {
+fn messages(report: &Report<'_>, diagram: Option<&Picture>) -> Markup {
     let operations = report.world.history().len();
     let rows = [
         messages_row("with clients", report.results.clients, operations),
         messages_row("between servers", report.results.servers, operations),
     ];
-    table("Messages", &headings(&["", "sent", "arrived", "sent per operation"]), &rows)
+    html! {
+        (table("Messages", &headings(&["", "sent", "arrived", "sent per operation"]), &rows))
+        @if let Some(diagram) = diagram {
+            (figure(diagram))
+        }
+    }
 }
 
 #[allow(clippy::cast_precision_loss, reason = "counts are far below 2^52")]

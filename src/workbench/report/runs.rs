@@ -1,5 +1,6 @@
 //! `store/index.html`: the list of all tests in a store.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -14,6 +15,9 @@ use crate::workbench::text::format::{brief, counted, printable, thousands, with_
 
 /// Maximum tests in the list.
 pub const RUNS_MAX: usize = 1_000;
+
+/// The page of a store with the grades of a class.
+pub(crate) const GRADES_PAGE: &str = "grades.html";
 
 /// Maximum characters of a reason in the list.
 const REASON_MAX: usize = 240;
@@ -31,29 +35,41 @@ const SEARCH_FIELD: PreEscaped<&str> =
 const SCRIPT: PreEscaped<&str> =
     PreEscaped(concat!("\n//<![CDATA[\n", include_str!("assets/runs.js"), "//]]>\n"));
 
-const LINE_BREAK: PreEscaped<&str> = PreEscaped("<br/>");
-
 /// Writes the list of tests in a store.
 ///
 /// # Errors
 /// If the store cannot be read or the list cannot be written.
 pub fn write_index(store: &Path) -> io::Result<()> {
     let tests = finished_reports(store)?;
-    let rows: Vec<Markup> = tests.iter().filter_map(|folder| row(store, folder)).take(RUNS_MAX).collect();
+    // The report of a reduced test is newer than its original, so it comes first.
+    let mut originals = BTreeSet::new();
+    let rows = tests.iter().filter_map(|folder| {
+        if originals.remove(folder) {
+            return None;
+        }
+        let results = read_results(folder)?;
+        let original = results["original"].as_str().map(|name| folder.with_file_name(name));
+        let original = original.filter(|original| tests.contains(original));
+        let row = row(store, folder, &results, original.as_deref())?;
+        originals.extend(original);
+        Some(row)
+    });
+    let rows: Vec<Markup> = rows.take(RUNS_MAX).collect();
     let unlisted = if rows.len() == RUNS_MAX { tests.len() - RUNS_MAX } else { 0 };
 
     // Replace the page atomically, so that a browser never loads an incomplete page.
     let unfinished = store.join(format!(".index-{}.html", std::process::id()));
-    fs::write(&unfinished, page(&rows, unlisted).into_string()).map_err(with_path(&unfinished))?;
+    let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file());
+    fs::write(&unfinished, page.into_string()).map_err(with_path(&unfinished))?;
     fs::rename(&unfinished, store.join("index.html"))
 }
 
-/// Returns the row of a test, if the folder has its report.
-fn row(store: &Path, folder: &Path) -> Option<Markup> {
+/// Returns the row of a test. `original` is the folder of its report before the reduction.
+fn row(store: &Path, folder: &Path, results: &Value, original: Option<&Path>) -> Option<Markup> {
     let name = folder.file_name()?.to_str()?;
-    let page = folder.join("index.html");
-    let link = page.strip_prefix(store).ok()?.to_str()?;
-    let results = read_results(folder)?;
+    let link =
+        |folder: &Path| Some(format!("{}/index.html", printable(folder.strip_prefix(store).ok()?.to_str()?)));
+    let page = link(folder)?;
     let workload = results["workload"]["name"].as_str()?;
     let verdict = printable(results["verdict"].as_str()?);
     let reason =
@@ -64,7 +80,7 @@ fn row(store: &Path, folder: &Path) -> Option<Markup> {
 
     Some(html! {
         tr class=(verdict) {
-            th { a href=(printable(link)) { (date_and_time(name)) } }
+            th { a href=(page) { (date_and_time(name)) } }
             td { (printable(workload)) }
             td.program { (printable(&beginning(program, PROGRAM_MAX))) }
             td {
@@ -72,9 +88,9 @@ fn row(store: &Path, folder: &Path) -> Option<Markup> {
                 @if results["reduced"] == true { " " span.note { "reduced" } }
             }
             td {
-                (printable(&beginning(reason, REASON_MAX)))
-                (LINE_BREAK)
-                span.note { (printable(&settings(&results))) }
+                div { (printable(&beginning(reason, REASON_MAX))) }
+                span.note { (printable(&settings(results))) }
+                @if let Some(page) = original.and_then(link) { " " a.note href=(page) { "original" } }
             }
         }
     })
@@ -124,13 +140,14 @@ fn settings(results: &Value) -> String {
     parts.join(", ")
 }
 
-fn page(rows: &[Markup], unlisted: usize) -> Markup {
+fn page(rows: &[Markup], unlisted: usize, has_grades: bool) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
             (head("Tests", ""))
             body {
                 main.runs {
+                    @if has_grades { nav { a href=(GRADES_PAGE) { "Grades" } } }
                     h1 { "Tests" }
                     p.note { (counted(rows.len(), "test")) ", the newest first." }
                     (SEARCH_FIELD)

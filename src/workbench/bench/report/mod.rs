@@ -70,7 +70,8 @@ impl Report<'_> {
 
     /// Writes `index.html` and `results.json` into an existing folder.
     pub(crate) fn write(&self, folder: &Path) -> io::Result<()> {
-        let page = page::page(&self.title(), self.outcome.as_deref()).into_string();
+        let workload = self.settings.mix.workload().name();
+        let page = page::page(&self.title(), workload, self.outcome.as_deref()).into_string();
         let json = format!("{:#}\n", self.json());
         write_texts(folder, [("index.html", &*page), ("results.json", &*json)])
     }

@@ -1,4 +1,4 @@
-//! The page of a benchmark: one file without scripts, which refers to the flamegraphs. It is also well-formed XML.
+//! The page of a benchmark: one file, which refers to the flamegraphs. It is also well-formed XML.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
@@ -7,7 +7,7 @@ use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
 use crate::workbench::bench::flamegraph::Flamegraph;
-use crate::workbench::report::html::{bullet_list, head, output_lines};
+use crate::workbench::report::html::{bullet_list, head, list_link, output_lines};
 use crate::workbench::text::format::{counted, printable};
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
@@ -16,7 +16,7 @@ td:first-child { padding-left: 0; text-align: left; }
 .picture img { display: block; max-width: 100%; }
 ";
 
-pub(super) fn page(title: &str, outcome: Result<&[ProgramFigures], &Failure>) -> Markup {
+pub(super) fn page(title: &str, workload: &str, outcome: Result<&[ProgramFigures], &Failure>) -> Markup {
     let title = format!("Benchmark: {title}");
     let (verdict, content) = match outcome {
         Ok(programs) => ("valid", figures(programs)),
@@ -29,6 +29,7 @@ pub(super) fn page(title: &str, outcome: Result<&[ProgramFigures], &Failure>) ->
             (head(&title, STYLE))
             body {
                 main class=(verdict) {
+                    nav { (list_link(workload)) }
                     h1 { (title) }
                     (content)
                     p.note { a href="results.json" { "results.json" } }

@@ -136,9 +136,12 @@ const onKeys = (target, actions) => target.addEventListener("keydown", (event) =
   actions[event.key]();
 });
 
-/** @param {number} by */
+// From a message or another event, the next operation is the first that starts later.
+/** @param {1 | -1} by */
 const stepOperation = (by) => {
-  const index = selected.operation ? selected.operation.index + by : by > 0 ? 0 : operations.length - 1;
+  const at = events.times[selected.event] ?? selected.message?.at ?? -by * Infinity;
+  const later = lowerBound(operations, at + 1, (operation) => operation.invoked);
+  const index = selected.operation ? selected.operation.index + by : by > 0 ? later : later - 1;
   if (operations[index]) go("op=" + index);
 };
 onKeys(canvas, {

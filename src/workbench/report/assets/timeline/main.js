@@ -12,20 +12,28 @@ const scrollToFocus = (picture) => {
 };
 
 $("events-node").append(...nodeLanes.map(({ name }) => element("option", {}, name)));
-if (!location.hash && data.opening) {
+// The address of a section only scrolls the page.
+const namesSection = () => location.hash.startsWith("#section-");
+let firstAddress = location.hash;
+if ((!location.hash || namesSection()) && data.opening) {
   if (wrong.size) field("timeline-filter").value = "offending";
   view(data.opening.from, Math.min(data.opening.to, last));
-  history.replaceState(null, "", withSpan(momentAddress));
+  firstAddress = withSpan(momentAddress);
+  if (!location.hash) history.replaceState(null, "", firstAddress);
 }
 
 offerStateKeys();
 chooseColours();
 readColours();
-readAddress();
+readAddress(firstAddress);
 filterEvents();
 refresh();
 
-window.addEventListener("hashchange", () => { readAddress(); refresh(); });
+window.addEventListener("hashchange", () => {
+  if (namesSection()) return;
+  readAddress(location.hash);
+  refresh();
+});
 new ResizeObserver(() => { draw(); showEventRows(); }).observe(eventList);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => { readColours(); draw(); });
 // Some pictures come after this script.

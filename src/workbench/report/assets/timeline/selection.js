@@ -103,8 +103,9 @@ const writeAddress = () => {
   history.replaceState(null, "", address);
 };
 
-const readAddress = () => {
-  const parts = new URLSearchParams(location.hash.slice(1));
+/** @param {string} address */
+const readAddress = (address) => {
+  const parts = new URLSearchParams(address.slice(1));
   selected = selectionOf(parts);
   sheet = +parts.get("sheet") - 1 > 0 ? Math.floor(+parts.get("sheet")) - 1 : 0;
   if (+parts.get("page") >= 1) page = Math.floor(+parts.get("page")) - 1;

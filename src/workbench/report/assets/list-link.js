@@ -1,0 +1,6 @@
+// A report is in the folder of its workload, but an address such as store/latest/index.html is one level higher.
+"use strict";
+{
+  const link = /** @type {HTMLAnchorElement} */ (document.getElementById("list-link"));
+  if (location.pathname.split("/").at(-3) !== encodeURI(link.dataset.workload ?? "")) link.href = "../index.html";
+}
