@@ -26,6 +26,9 @@ use crate::workbench::world::plan::Plan;
 /// The plan of a report has up to a million operations.
 const PLAN_MEBIBYTES_MAX: usize = 256;
 
+/// Maximum plans of a folder.
+const PLANS_MAX: usize = 10_000;
+
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args)]
 pub(super) struct LoadArgs {
@@ -178,6 +181,25 @@ pub(super) fn plan_file(path: &Path) -> PathBuf {
     } else {
         path.to_owned()
     }
+}
+
+/// Returns the files `*.json` of a folder in the order of their names, without hidden files.
+pub(super) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in folder.read_dir().map_err(with_path(folder))? {
+        let name = entry.map_err(with_path(folder))?.file_name();
+        if name.as_encoded_bytes().ends_with(b".json") && !name.as_encoded_bytes().starts_with(b".") {
+            files.push(folder.join(name));
+        }
+        if files.len() > PLANS_MAX {
+            return Err(invalid(format!(
+                "{}: too many plans: expected at most {PLANS_MAX}",
+                folder.display()
+            )));
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 /// Reads the plan of `--plan`.

@@ -26,11 +26,18 @@ pub(super) const COMMAND_LABEL: &str = "  repeat with: ";
 /// The start of the line after a summary that has the path of the report.
 pub(super) const REPORT_LABEL: &str = "  report: ";
 
+/// The folder of a store that has a further store for each submission of a grade.
+pub(super) const SUBMISSIONS: &str = "submissions";
+
+/// Returns the present time as the name of a report has it. These texts sort by their times.
+pub(super) fn report_time() -> String {
+    humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(['-', ':', 'Z'], "")
+}
+
 /// Creates `store/echo/20261122T142536.123` with a folder for logs. A second test in the same millisecond gets
 /// `20261122T142536.123-2`.
 pub(super) fn create_folder(store: &Path, workload: &dyn Workload) -> io::Result<PathBuf> {
-    let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    let time: String = time.chars().filter(|c| !matches!(c, '-' | ':' | 'Z')).collect();
+    let time = report_time();
     let parent = store.join(workload.name());
     fs::create_dir_all(&parent).map_err(with_path(&parent))?;
 
@@ -74,6 +81,20 @@ pub(super) fn publish(store: &Path, workload: &dyn Workload, folder: &Path) {
     if let Err(error) = runs::write_index(store) {
         print_error(&format_args!("cannot write the list of tests: {error}"));
     }
+}
+
+/// Replaces a file in one step, so that it is complete whenever the process is killed.
+pub(super) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
+    // A rename would replace a link or a device, such as /dev/stdout, and not write to it.
+    if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+        return fs::write(path, text);
+    }
+
+    fs::create_dir_all(path.parent().unwrap_or(path))?;
+    let mut unfinished = path.as_os_str().to_owned();
+    unfinished.push(format!(".{}.part", std::process::id()));
+    fs::write(&unfinished, text)?;
+    fs::rename(&unfinished, path)
 }
 
 pub(super) fn write_junit(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {

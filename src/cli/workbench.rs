@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 
 use super::own_node::OwnNode;
+use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
 
 #[derive(Subcommand)]
@@ -27,6 +28,8 @@ pub(super) enum WorkbenchCommand {
     Check(check::CheckArgs),
     /// Print and draw the messages between nodes from their trace files
     Trace(trace::TraceArgs),
+    /// Remove old reports
+    Clean(clean::CleanArgs),
 }
 
 impl WorkbenchCommand {
@@ -38,6 +41,7 @@ impl WorkbenchCommand {
             Self::Merge(args) => explore::merge::run(&args),
             Self::Bench(args) => bench::run(&args, own),
             Self::Grade(args) => grade::run(&args, own),
+            Self::Clean(args) => clean::run(&args).map(|()| ExitCode::SUCCESS),
             Self::Check(args) => check::run(&args),
             Self::Trace(args) => trace::run(args).map(|()| ExitCode::SUCCESS),
         }

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::args::GradeArgs;
+use crate::cli::outcome::SUBMISSIONS;
 use crate::cli::terminal::invalid;
 
 const SUBMISSIONS_MAX: usize = 10_000;
@@ -27,7 +28,7 @@ pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission
         .map_err(|error| invalid(format!("--submissions {}: {error}", parent.display())))?;
     let submission = |folder: PathBuf| {
         let name = folder.file_name().unwrap_or_default().to_owned();
-        let store = args.store.join("submissions").join(&name);
+        let store = args.store.join(SUBMISSIONS).join(&name);
         Submission { name: name.to_string_lossy().into_owned(), folder: Some(folder), store }
     };
     Ok(folders.into_iter().map(submission).collect())

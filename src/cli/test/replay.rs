@@ -17,7 +17,14 @@ use crate::workbench::checker::Verdict;
 const RESULTS_MEBIBYTES_MAX: usize = 16;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
-pub(super) fn check(plan: &Path, origin: Option<&Origin>, tested: &Tested<'_>) -> io::Result<()> {
+///
+/// `is_last` also refuses the default node in place of another own node, because the user has not chosen the report.
+pub(super) fn check(
+    plan: &Path,
+    origin: Option<&Origin>,
+    tested: &Tested<'_>,
+    is_last: bool,
+) -> io::Result<()> {
     let is_selected = tested.bin.is_some() || tested.own.choice.option().is_some();
     let is_default = !is_selected && tested.is_built_in();
     let Some(origin) = origin else {
@@ -36,6 +43,11 @@ pub(super) fn check(plan: &Path, origin: Option<&Origin>, tested: &Tested<'_>) -
     }
 
     if !is_selected && *nodes != tested.name() {
+        if is_last && is_default {
+            return Err(invalid(format!(
+                "--last: the last failure is a test of {nodes}: select the node with --bin, --node or --planted"
+            )));
+        }
         print_note(&format_args!("the report of this plan is a test of {nodes}"));
     }
     if *was_virtual && !tested.is_virtual {
@@ -71,6 +83,10 @@ impl Origin {
         let text = read_text(&results, RESULTS_MEBIBYTES_MAX).ok()?;
         let Fields { verdict, program, subject, command } = serde_json::from_str(&text).ok()?;
         Some(Self { verdict, subject: subject.unwrap_or_else(|| released_subject(&program)), command })
+    }
+
+    pub(super) const fn was_virtual(&self) -> bool {
+        self.subject.is_virtual
     }
 
     pub(super) fn is_unknown(&self) -> bool {

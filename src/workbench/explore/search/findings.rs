@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::failures::Failures;
 use super::recovery::SlowSeeds;
+use super::references::References;
 use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
@@ -93,6 +94,13 @@ impl Findings {
         for (text, &occurred) in &tried.sometimes {
             self.add_sometimes(text.clone(), Sometimes { checked: 1, occurred: occurred.into() });
         }
+    }
+
+    /// Adds a saved plan that has failed, as a failed seed.
+    pub(crate) fn add_saved_failure(&mut self, tried: &Tried, signature: &str, references: References) {
+        self.add_counts(tried);
+        self.failures.add(signature, tried.seed);
+        self.failures.set_references(signature, references);
     }
 
     /// Adds the summary of another shard. The sums saturate, because its numbers come from a file.

@@ -1,0 +1,115 @@
+//! `--regressions`: saves reduced plans in a folder, and runs them before later searches.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::args::{print_line, print_text};
+use super::output::{Output, Size};
+use crate::cli::faults::check_faults;
+use crate::cli::options::{plan_files, read_plan};
+use crate::cli::outcome::replace_file;
+use crate::cli::terminal::print_error;
+use crate::workbench::checker::Verdict;
+use crate::workbench::explore::Tried;
+use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runner, Seeds, fits, run_saved};
+use crate::workbench::text::format::with_path;
+use crate::workbench::workload;
+use crate::workbench::world::plan::Plan;
+
+/// Maximum characters of the finding in the name of a file.
+const FINDING_MAX: usize = 24;
+
+/// The files of the folder, with their plans.
+pub(super) type Saved = Vec<(PathBuf, Plan)>;
+
+/// Reads all plans of a folder, which need not exist. `known` are the workloads of this program.
+pub(super) fn read(folder: &Path, known: &[&'static dyn workload::Workload]) -> io::Result<Saved> {
+    let files = if folder.exists() { plan_files(folder)? } else { Vec::new() };
+    // A plan of another program's workload is skipped, and no error.
+    let workloads = [known, &workload::ALL].concat();
+    files.into_iter().map(|file| read_plan(&file, &workloads).map(|plan| (file, plan))).collect()
+}
+
+/// Runs the plans that fit the search, and prints the results. Returns a reason for each plan that fails.
+///
+/// Stops at the first failure, except with `--keep-going`.
+pub(super) fn run(
+    runner: &Runner<'_>,
+    output: &Output<'_>,
+    saved: Saved,
+    seeds: &Seeds,
+    findings: &mut Findings,
+) -> io::Result<Vec<String>> {
+    let args = output.args;
+    let (fitting, skipped): (Saved, Saved) = saved
+        .into_iter()
+        .partition(|(_, plan)| fits(plan, seeds) && check_faults(&plan.settings, runner.driver()).is_ok());
+
+    let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
+    for (file, mut plan) in fitting {
+        plan.settings.logging = args.logging.messages();
+        let Some(run) = run_saved(runner, plan)? else { break };
+        let tried = Tried::of(&run.world, &run.results);
+        ran += 1;
+        unknown += usize::from(tried.verdict == Verdict::Unknown);
+        let Some(failure) = &tried.failure else { continue };
+
+        let (references, summary) = output.report(&run, Size::Reduced(None))?;
+        findings.add_saved_failure(&tried, &failure.signature, references.clone());
+        let seed =
+            EndedSeed { tried: &tried, difference: None, references: &references, is_new_failure: true };
+        output.on_seed(&seed, findings)?;
+        failures.push((format!("{} still fails: {}", file.display(), failure.signature), summary));
+        if !args.keep_going {
+            break;
+        }
+    }
+
+    output.progress.suspend(|| {
+        if ran + skipped.len() > 0 {
+            let unknown = if unknown > 0 { format!(" ({unknown} unknown)") } else { String::new() };
+            print_line(args, &format!("saved failures: {ran} ran{unknown}, {} skipped", skipped.len()))?;
+        }
+        let print = |(reason, summary): (String, _)| {
+            print_line(args, &reason).and_then(|()| print_text(args, &summary)).map(|()| reason)
+        };
+        failures.into_iter().map(print).collect()
+    })
+}
+
+/// Saves the reduced plan of a user's nodes, and returns its file. An error is only printed: the report has the plan, too.
+pub(super) fn save(output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
+    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in())?;
+    write(folder, plan, finding)
+        .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
+        .ok()
+}
+
+fn write(folder: &Path, plan: &Plan, finding: &str) -> io::Result<PathBuf> {
+    let mut text = Vec::new();
+    plan.write(&mut text)?;
+    let file = folder.join(file_name(plan.workload.name(), finding, &text));
+    if !file.exists() {
+        replace_file(&file, &String::from_utf8_lossy(&text)).map_err(with_path(&file))?;
+    }
+    Ok(file)
+}
+
+fn file_name(workload: &str, finding: &str, text: &[u8]) -> String {
+    let finding = finding.trim_start_matches("anomaly: ").chars().take(FINDING_MAX).collect::<String>();
+    let name = format!("{workload} {finding} {:08x}", crc32fast::hash(text)).to_ascii_lowercase();
+    let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join("-") + ".json"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_has_the_workload_the_start_of_the_finding_and_the_crc_32_of_the_plan() {
+        let name = |finding| file_name("lin-kv", finding, b"123456789");
+        assert_eq!(name("anomaly: G1a"), "lin-kv-g1a-cbf43926.json");
+        assert_eq!(name("panic at ../src/größe/main.rs:7"), "lin-kv-panic-at-src-gr-e-ma-cbf43926.json");
+    }
+}

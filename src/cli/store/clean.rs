@@ -1,0 +1,162 @@
+//! `messenger clean` and `--store-limit`: remove the oldest reports of a store.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
+use super::failure::{Failure, has_begun_since};
+use super::size::{self, megabytes};
+use crate::cli::outcome::{SUBMISSIONS, report_time};
+use crate::cli::terminal::{print_error, print_styled};
+use crate::cli::text::Text;
+use crate::workbench::report::runs::write_index;
+use crate::workbench::report::store::finished_reports;
+use crate::workbench::text::format::{counted, with_path};
+
+#[derive(Args)]
+#[command(after_help = KEPT, args_override_self = true)]
+pub(crate) struct CleanArgs {
+    /// Keep the newest reports up to this size, such as 500MB
+    #[arg(long, value_name = "SIZE", default_value = "0", value_parser = size::parse)]
+    store_limit: u64,
+    /// List the reports to remove, and remove nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Folder of the reports
+    #[arg(long, value_name = "FOLDER", default_value = "store")]
+    store: PathBuf,
+}
+
+const KEPT: &str = "These always stay: the newest failure, running tests, targets of links such as `latest`, \
+reports to which you added a file, and everything that messenger did not write.";
+
+// The option of `test`, `explore` and `grade`.
+#[derive(Args)]
+pub(in crate::cli) struct StoreLimit {
+    /// Afterwards, remove the oldest reports above this size, such as 500MB [default: no limit]
+    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
+    store_limit: Option<u64>,
+    /// When the command began.
+    #[arg(skip = report_time())]
+    began: String,
+}
+
+impl StoreLimit {
+    /// Removes reports of earlier commands. An error is only printed, so that the exit status is the verdict.
+    pub(in crate::cli) fn apply(&self, store: &Path) {
+        let Some(limit) = self.store_limit else { return };
+        let cleaned = Selection::new(store, limit, &self.began).and_then(|selection| selection.remove());
+        if let Err(error) = cleaned {
+            print_error(&format_args!("--store-limit: {error}"));
+        }
+    }
+}
+
+pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
+    let selection = Selection::new(&args.store, args.store_limit, &report_time())?;
+    let Selection { old, kept } = &selection;
+    let (removed, freed) = (counted(old.len(), "report"), megabytes(total_size(old)));
+    let kept = format!("{} ({})", counted(kept.len(), "report"), megabytes(total_size(kept)));
+
+    let mut lines = Vec::new();
+    if args.dry_run {
+        lines.extend(old.iter().map(|report| report.folder.display().to_string()));
+        lines.push(format!("would remove {removed}, free {freed} and keep {kept}"));
+    } else {
+        selection.remove()?;
+        lines.push(format!("removed {removed}, freed {freed} and kept {kept}"));
+    }
+    print_styled(&Text::from_iter(lines))
+}
+
+struct Report {
+    /// The store that lists the report. Each submission of a grade has its own.
+    store: PathBuf,
+    folder: PathBuf,
+    bytes: u64,
+}
+
+fn total_size(reports: &[Report]) -> u64 {
+    reports.iter().map(|report| report.bytes).sum()
+}
+
+/// The finished reports of a store and of its submissions, the oldest first.
+#[derive(Default)]
+struct Selection {
+    old: Vec<Report>,
+    kept: Vec<Report>,
+}
+
+impl Selection {
+    /// Selects old reports until the others take at most `limit` bytes. Tests from the time `began` on stay.
+    fn new(root: &Path, limit: u64, began: &str) -> io::Result<Self> {
+        let mut selection = Self::default();
+        if !root.exists() {
+            return Ok(selection);
+        }
+
+        let submissions = entries(root).filter(|entry| entry.file_name() == SUBMISSIONS && is_folder(entry));
+        let submissions = submissions.flat_map(|entry| entries(&entry.path())).filter(is_folder);
+        let mut reports = Vec::new();
+        let mut needed = link_targets(root);
+        for store in submissions.map(|entry| entry.path()).chain([root.to_owned()]) {
+            let failure = Failure::newest(&store)?.and_then(|failure| failure.report(&store));
+            needed.extend(failure.and_then(|folder| folder.canonicalize().ok()));
+            for folder in finished_reports(&store).map_err(with_path(&store))?.into_iter().rev() {
+                reports.push(Report { store: store.clone(), bytes: disk_usage(&folder), folder });
+            }
+        }
+        reports.sort_by(|one, other| one.folder.file_name().cmp(&other.folder.file_name()));
+
+        // A link to a file of a report also keeps that report.
+        let needed: BTreeSet<_> = needed.iter().flat_map(|path| path.ancestors()).collect();
+        let can_remove = |folder: &Path| {
+            !has_begun_since(folder, began)
+                && has_own_name(folder)
+                && folder.canonicalize().is_ok_and(|folder| !needed.contains(&*folder))
+                && has_only_own_files(folder)
+        };
+        let mut bytes = total_size(&reports);
+        for report in reports {
+            if bytes > limit && can_remove(&report.folder) {
+                bytes -= report.bytes;
+                selection.old.push(report);
+            } else {
+                selection.kept.push(report);
+            }
+        }
+        Ok(selection)
+    }
+
+    /// Removes the old reports and updates the lists of tests. After an error, removes the others and returns it.
+    fn remove(&self) -> io::Result<()> {
+        let mut result = Ok(());
+        for Report { folder, .. } in &self.old {
+            // Nodes can leave files that cannot be removed. The report then stays whole, and a later call names it again.
+            result = result.and(remove_folder(&folder.join(DATA)).and_then(|()| remove_folder(folder)));
+        }
+        for store in self.old.iter().map(|report| &report.store).collect::<BTreeSet<_>>() {
+            result = result.and(write_index(store));
+        }
+        result
+    }
+}
+
+/// Whether a folder has a name such as `20261122T142536.123` or `20261122T142536.123-2`, and not one that a user gave it.
+fn has_own_name(folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let shape = name.replace(|c: char| c.is_ascii_digit(), "0");
+    matches!(shape.strip_prefix("00000000T000000.000"), Some("" | "-0" | "-00" | "-000"))
+}
+
+/// Removes a folder, without the targets of its links. Another command may have removed it already.
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(with_path(folder)),
+    }
+}

@@ -1,0 +1,52 @@
+//! Runs the plans that earlier searches have saved.
+
+use std::io;
+
+use super::recovery::run_with_long_recovery;
+use super::runner::{Run, Runner};
+use super::seeds::Seeds;
+use crate::workbench::checker::stats::Availability;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::explore::Swarm;
+use crate::workbench::verdict::Results;
+use crate::workbench::world::plan::Plan;
+
+/// Whether a node that is right for this search has to pass the plan.
+pub(crate) fn fits(plan: &Plan, seeds: &Seeds) -> bool {
+    let Swarm { workload, fixed, drawn } = &seeds.swarm;
+    let saved = &plan.settings;
+    let is_searched = |fault| fixed.has_fault(|searched| includes(searched, fault));
+    let is_required = |requirement| fixed.search.requirements.iter().any(|other| other == requirement);
+
+    plan.workload.name() == workload.name()
+        && !saved.has_fault(|fault| !is_searched(fault))
+        && saved.transactions.models == fixed.transactions.models
+        && [Availability::None, fixed.availability].contains(&saved.availability)
+        && saved.search.requirements.iter().all(is_required)
+        && (saved.search.orders_links || !fixed.search.orders_links)
+        && (drawn.nodes || saved.nodes == fixed.nodes)
+        && (drawn.latency || saved.latency.mean <= fixed.latency.mean)
+}
+
+/// Whether a fault is of the searched kind, or is what a reduction can make of that kind.
+fn includes(searched: Fault, fault: Fault) -> bool {
+    searched == fault
+        || matches!(
+            (searched, fault),
+            (Fault::PowerLoss, Fault::Kill) | (Fault::StrictPowerLoss, Fault::Kill | Fault::PowerLoss)
+        )
+}
+
+/// Runs a saved plan as a regression test. Returns `None` after a signal.
+pub(crate) fn run_saved(runner: &Runner<'_>, plan: Plan) -> io::Result<Option<Run>> {
+    let operations = plan.operations.as_ref().map(Vec::len);
+    let judged = |mut run: Run| {
+        run.results = Results::of_command(&run.world, operations);
+        run
+    };
+    let run = judged(runner.run_for_report(plan));
+    // As in the search, nodes that are only slow do not fail.
+    let run = run_with_long_recovery(runner, &run).map_or(run, judged);
+    runner.check_stopped()?;
+    Ok((!runner.is_stopped()).then_some(run))
+}
