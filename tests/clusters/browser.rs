@@ -16,7 +16,7 @@ use messenger::workbench::workload::lin_kv::LinKv;
 use messenger::workbench::world::World;
 
 use crate::isolation::broken_nodes::{swapped_elements, write_skew};
-use crate::support::{folder, installed, messenger, run, run_text};
+use crate::support::{folder, installed, messenger, run, run_in, run_text};
 use crate::why::lost_message;
 
 const CHROMIUM_FLAGS: &str = "--headless --no-sandbox --disable-gpu --disable-dev-shm-usage --no-first-run --disable-quic \
@@ -385,6 +385,45 @@ fn the_list_of_runs_has_links_to_reports() {
         }",
     );
     assert_has(&html, &["href=\"echo/20261122T142536.123/index.html\"", "2026-11-22 14:25:36", ">valid<"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_pages_of_a_store_are_linked_and_fit_both_widths() {
+    let (Some(browser), folder) = (browser(), folder("linked")) else { return };
+    run_in(&folder, "test -w echo --sim --time-limit 1", 0);
+    run_in(&folder, "test -w broadcast --sim --planted --time-limit 20 --nemesis partition --seed 1", 1);
+    let page = |path: &str| Page { browser: browser.clone(), folder: folder.join(path) };
+    let pages = include_str!("browser/pages.js");
+    page("store").check(&format!("{pages}await checkList();"));
+
+    let list = "has($('list-link').href, '/linked/store/index.html');";
+    page("store/broadcast/latest").check(list);
+    page("store/latest").check(&format!("{pages}{list} await checkSections();"));
+    assert_has(detail(&page("store/latest").open("#section-files")), &["lost value "]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn keys_select_the_operations_around_a_message() {
+    let mut world = World::new(&Echo, settings()).unwrap();
+    own::simulate(&mut world);
+    let Some(page) = Page::of("around", &world) else { return };
+    page.check(
+        "check(!$('list-link'), 'a link to a list that does not exist');
+        for (const [key, operation] of [['n', 31], ['p', 30]]) {
+          location.hash = 'op=30';
+          await navigation();
+          click($('timeline-detail').querySelector('a[href^=\"#msg=\"]'));
+          await navigation();
+          has(detail(), 'Message ');
+          press('timeline-canvas', key);
+          await navigation();
+          has(detail(), 'Operation ' + operation + ':');
+          location.hash = 'op=0';
+          await navigation();
+        }",
+    );
 }
 
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]

@@ -315,6 +315,24 @@ fn a_run_with_large_results_is_listed_without_them() {
 }
 
 #[test]
+fn a_reduced_test_and_its_original_have_one_row_while_both_exist() {
+    let store = folder("runs-reduced");
+    let results = run_results("invalid", "lost");
+    let reduced = results.replacen('{', r#"{"reduced":true,"original":"20261122T142536.000","#, 1);
+    let counts = || {
+        write_index(&store).unwrap();
+        let html = fs::read_to_string(store.join("index.html")).unwrap();
+        ["<tr class=", "echo/20261122T142536.000/index.html"].map(|text| html.matches(text).count())
+    };
+
+    write_run(&store, "echo", "20261122T142537.000", &results);
+    write_run(&store, "echo", "20261122T142538.000", &reduced);
+    assert_eq!(counts(), [2, 0]);
+    write_run(&store, "echo", "20261122T142536.000", &results);
+    assert_eq!(counts(), [2, 1]);
+}
+
+#[test]
 fn at_most_a_thousand_runs_are_listed() {
     let store = folder("runs-many");
     for number in 0..=RUNS_MAX {

@@ -44,7 +44,8 @@ const checkPictures = () => {
 // Checks that a window of this size shows the headline, the cause and the top of the picture without scrolling.
 const checkFirstScreen = async (width, height) => {
   const frame = Object.assign(document.createElement("iframe"), { width, height });
-  frame.srcdoc = document.querySelector("style").outerHTML + "<main>" + document.querySelector("header").outerHTML + "</main>";
+  const top = ["nav", "header"].map((name) => document.querySelector(name).outerHTML);
+  frame.srcdoc = document.querySelector("style").outerHTML + "<main>" + top.join("") + "</main>";
   await new Promise((resolve) => { frame.onload = resolve; document.body.append(frame); });
 
   const box = (selector) => frame.contentDocument.querySelector(selector).getBoundingClientRect();

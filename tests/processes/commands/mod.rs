@@ -2,11 +2,13 @@
 
 mod bench;
 mod check;
+mod clean;
 mod formats;
 mod help;
 mod inputs;
 mod jepsen_files;
 mod new;
+mod open;
 mod released_commands;
 mod serve;
 mod trace;
