@@ -42,6 +42,7 @@ const ALL: [ShortHelp; 7] = [
                 "Load and faults",
                 &[
                     ("workload", "Workload; `help` lists them"),
+                    ("task", "Exercises of Gossip Glomers: 3c, 3 or 1,3c"),
                     ("time-limit", "Duration without final reads"),
                     ("rate", "Operations per second"),
                     ("latency", "Mean latency between nodes"),
@@ -49,7 +50,10 @@ const ALL: [ShortHelp; 7] = [
                     ("fault", "One fault: 'kill n1 at 3s for 5s'"),
                 ],
             ),
-            ("Repeating", &[("seed", "Seed of the test"), ("plan", "Repeat the test of a report's folder")]),
+            (
+                "Repeating",
+                &[("seed", "Seed of the test"), ("plan", "Repeat a test; --last: the last failure")],
+            ),
         ],
         example: "-w echo --bin ./node.py --time-limit 5",
     },
@@ -138,7 +142,7 @@ const ALL: [ShortHelp; 7] = [
             (
                 "Tasks",
                 &[
-                    ("task", "Grade only this task, such as 3b"),
+                    ("task", "Grade only these tasks: 3b, 3 or 1,3b"),
                     ("list", "Print the tasks, without grading"),
                     ("sim", "Run the tests in virtual time"),
                 ],

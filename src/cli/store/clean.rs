@@ -22,7 +22,7 @@ use crate::workbench::text::format::{counted, with_path};
 pub(crate) struct CleanArgs {
     /// Keep the newest reports up to this size, such as 500MB
     #[arg(long, value_name = "SIZE", default_value = "0", value_parser = size::parse)]
-    store_limit: u64,
+    keep: u64,
     /// List the reports to remove, and remove nothing
     #[arg(long)]
     dry_run: bool,
@@ -57,7 +57,7 @@ impl StoreLimit {
 }
 
 pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
-    let selection = Selection::new(&args.store, args.store_limit, &report_time())?;
+    let selection = Selection::new(&args.store, args.keep, &report_time())?;
     let Selection { old, kept } = &selection;
     let (removed, freed) = (counted(old.len(), "report"), megabytes(total_size(old)));
     let kept = format!("{} ({})", counted(kept.len(), "report"), megabytes(total_size(kept)));

@@ -68,7 +68,10 @@ impl Failure {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             reports => reports.map_err(with_path(store))?,
         };
-        let task = read::<FailedTask>(&store.join(FAILED_TASK));
+        let task = read::<FailedTask>(&store.join(FAILED_TASK)).filter(|task| match &task.repetition {
+            Repetition::Report(report) => store.join(report).exists(),
+            Repetition::Grade { .. } => true,
+        });
         let time = task.as_ref().map_or("", |task| &task.time);
         let mut newer = reports.into_iter().take_while(|report| has_begun_since(report, time));
         Ok(newer.find(|report| is_invalid(report)).map(Self::Test).or(task.map(Self::Task)))

@@ -58,7 +58,8 @@ fn the_short_help_fits_a_screen_and_the_long_help_has_its_options() {
         assert_eq!(status, Some(0), "{subcommand} {flag}: {errors}");
         help
     };
-    for subcommand in ["test", "explore", "logs", "merge", "bench", "grade", "check", "trace", "new", "node"]
+    for subcommand in
+        ["test", "explore", "logs", "merge", "bench", "grade", "check", "trace", "clean", "new", "node"]
     {
         let (short, long) = (help(subcommand, "-h"), help(subcommand, "--help"));
         assert!(short.lines().count() <= 24, "{short}");

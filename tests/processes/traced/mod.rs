@@ -1,6 +1,7 @@
 //! Programs in virtual time. The tracer needs Linux on x86-64 or ARM64.
 
 mod defaults;
+mod failures;
 mod first_mistakes;
 mod identity;
 mod launch;

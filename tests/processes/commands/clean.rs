@@ -1,0 +1,115 @@
+//! `messenger clean` and `--store-limit`.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
+
+use crate::support::{Node, folder, messenger, run_in};
+
+const VALID: &str = "test -w echo --sim --time-limit 1";
+const INVALID: &str = "test -w broadcast --sim --planted --time-limit 2 --rate 20 --nemesis loss --nemesis-interval 0.1 --seed 1";
+
+/// Runs a test, and returns the folder of its report.
+fn report(root: &Path, words: &str, status: i32) -> PathBuf {
+    run_in(root, words, status);
+    root.join("store/latest").canonicalize().unwrap()
+}
+
+fn name(report: &Path) -> &str {
+    report.file_name().unwrap().to_str().unwrap()
+}
+
+#[test]
+fn only_old_reports_without_foreign_files_are_removed() {
+    let root = folder("foreign");
+    let store = root.join("store");
+    let older_failure = report(&root, INVALID, 1);
+    let failure = report(&root, INVALID, 1);
+    let [plain, with_data, with_note, with_picture, with_log, linked, linked_file, renamed] =
+        [(); 8].map(|()| report(&root, VALID, 0));
+    let latest = report(&root, "test -w broadcast --sim --time-limit 1", 0);
+    let latest_echo = report(&root, VALID, 0);
+
+    let maelstrom = store.join("echo/20200101T000000.000-0500");
+    let outside = root.join("outside");
+    for folder in [&maelstrom, &outside, &with_data.join("data/n1")] {
+        fs::create_dir_all(folder).unwrap();
+    }
+    let files = [
+        maelstrom.join("results.edn"),
+        maelstrom.join("index.html"),
+        outside.join("file"),
+        store.join("notes.txt"),
+        with_note.join("notes.txt"),
+        with_picture.join("mine.svg"),
+        with_log.join("node-logs/notes.log"),
+    ];
+    for file in &files {
+        fs::write(file, "a text of the user").unwrap();
+    }
+    symlink(&outside, with_data.join("data/n1/link")).unwrap();
+    symlink(&linked, store.join("good")).unwrap();
+    symlink(linked_file.join("plan.json"), store.join("echo/plan")).unwrap();
+    let keep = renamed.with_file_name(format!("{}-keep", name(&renamed)));
+    fs::rename(&renamed, &keep).unwrap();
+
+    let old = [&older_failure, &plain, &with_data];
+    let listed = run_in(&root, "clean --dry-run", 0);
+    assert!(listed.contains("would remove 3 reports"), "{listed}");
+    assert!(old.iter().all(|report| report.exists() && listed.contains(name(report))), "{listed}");
+
+    let output = run_in(&root, "clean", 0);
+    assert!(output.starts_with("removed 3 reports, freed 0."), "{output}");
+    let index = fs::read_to_string(store.join("index.html")).unwrap();
+    assert!(old.iter().all(|report| !report.exists() && !index.contains(name(report))));
+    for report in [failure, with_note, with_picture, with_log, linked, linked_file, keep, latest, latest_echo]
+    {
+        assert!(report.join("history.jsonl").exists() && index.contains(name(&report)), "{report:?}");
+    }
+    assert!(files.iter().all(|file| file.exists()));
+}
+
+#[test]
+fn a_running_test_stays() {
+    let root = folder("running");
+    let mut command = messenger(&["test", "-w", "echo", "--node-count", "1", "--time-limit", "60"]);
+    let running = Node::spawn(command.current_dir(&root));
+    let folder = (0..6_000).find_map(|_| {
+        thread::sleep(Duration::from_millis(10));
+        root.join("store/current/node-logs/n0.log").canonicalize().ok()
+    });
+    let log = folder.expect("the test starts");
+
+    // These tests take the link `current`.
+    let [old, _] = [(); 2].map(|()| report(&root, VALID, 0));
+    assert!(run_in(&root, "clean", 0).starts_with("removed 1 report,"));
+    assert!(log.exists() && !old.exists());
+    drop(running);
+}
+
+#[test]
+fn a_limit_removes_the_oldest_reports_of_earlier_commands() {
+    let root = folder("limit");
+    assert!(run_in(&root, "clean", 0).starts_with("removed 0 reports"));
+    assert!(run_in(&root, "clean --keep 500", 254).contains("expected a size with a unit"));
+
+    let reports = [(); 3].map(|()| report(&root, &format!("{VALID} --seed 1 --store-limit 1GB"), 0));
+    let output = run_in(&root, "clean --keep 1GB", 0);
+    let megabytes: f64 =
+        output.split_once("kept 3 reports (").unwrap().1.split(' ').next().unwrap().parse().unwrap();
+    run_in(&root, &format!("clean --keep {}MB", megabytes * 0.8), 0);
+    assert_eq!(reports.each_ref().map(|report| report.exists()), [false, true, true]);
+
+    let count = || fs::read_dir(root.join("store/echo")).unwrap().count() - 1;
+    run_in(&root, &format!("{VALID} --test-count 3 --store-limit 0"), 0);
+    assert_eq!(count(), 3);
+    run_in(&root, "explore -w echo --seeds 1 --store-limit 0", 0);
+    assert_eq!(count(), 1);
+
+    let task = |name| format!("[[task]]\nname = '{name}'\nabout = ''\ntest = '-w echo --time-limit 1'\n");
+    fs::write(root.join("suite.toml"), format!("about = ''\n{}{}", task("a"), task("b"))).unwrap();
+    run_in(&root, "grade suite.toml --sim --seeds 1 --store-limit 0", 0);
+    assert_eq!(count(), 2);
+}

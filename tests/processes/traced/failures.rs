@@ -1,0 +1,184 @@
+//! Failures that later commands repeat: `test --last`, `explore --regressions` and `test --plan FOLDER`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::support::{folder, python, run_in};
+
+/// An echo node. Its argument is its bug: `wrong`, `crash`, or `slow`.
+const NODE: &str = "
+import json, sys, time
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message['body']
+    reply = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'])
+    if 'echo' in body:
+        if 'crash' in sys.argv: sys.exit(3)
+        if 'slow' in sys.argv: time.sleep(0.1)
+        reply['echo'] = 'x' if 'wrong' in sys.argv else body['echo']
+    print(json.dumps(dict(src=message['dest'], dest=message['src'], body=reply)), flush=True)
+";
+
+const TEST: &str = "test -w echo --node-count 1 --time-limit 1 --sim --bin ./node.py";
+const LAST: &str = "test --last --bin ./node.py";
+const EXPLORE: &str =
+    "explore -w echo --node-count 1 --nemesis none --seeds 1 --regressions saved --bin ./node.py";
+
+fn with_node(name: &str) -> Option<PathBuf> {
+    let root = folder(name);
+    python(&root.join("node.py"), NODE).map(|()| root)
+}
+
+fn read(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// The line with which `--last` names the latest report.
+fn repeating_latest(root: &Path) -> String {
+    format!("repeating store/{}", fs::read_link(root.join("store/latest")).unwrap().display())
+}
+
+#[track_caller]
+fn assert_has(output: &str, part: &str) {
+    assert!(output.contains(part), "{part} is not in {output}");
+}
+
+#[test]
+fn last_repeats_the_newest_failure_also_after_it_has_passed() {
+    let Some(root) = with_node("last") else { return };
+    assert_has(&run_in(&root, LAST, 254), "store has no failed test");
+    run_in(&root, TEST, 0);
+    assert_has(&run_in(&root, LAST, 254), "store has no failed test");
+
+    run_in(&root, &format!("{TEST} -- wrong"), 1);
+    assert_has(&run_in(&root, "test --last", 254), "--bin is missing");
+    assert_has(
+        &run_in(&root, &format!("{LAST} -- wrong"), 1),
+        "repeat with: messenger test --plan store/echo/",
+    );
+
+    run_in(&root, &format!("{TEST} -- crash"), 255);
+    let crash = repeating_latest(&root);
+    for _ in 0..2 {
+        let output = run_in(&root, LAST, 0);
+        assert_has(&output, &crash);
+        assert_has(&output, "in virtual time");
+    }
+}
+
+#[test]
+fn last_does_not_pass_with_the_default_node_in_place_of_a_planted_one() {
+    let root = folder("planted");
+    run_in(&root, "explore -w broadcast --planted --regressions saved", 1);
+    assert!(!root.join("saved").exists());
+    assert_has(&run_in(&root, "test --last", 254), "a planted bug");
+    run_in(&root, "test --last --sim --planted", 1);
+}
+
+#[test]
+fn last_counts_a_failed_grade() {
+    let Some(root) = with_node("grade") else { return };
+    let suite = r#"
+        about = ""
+        [[task]]
+        name = "quick"
+        about = ""
+        test = "-w echo --node-count 1 --time-limit 1"
+        limit = [{what = "latency", value = "/stats/all/latencies_ms/1", max = 50}]
+    "#;
+    fs::write(root.join("suite.toml"), suite).unwrap();
+    let grade = "grade suite.toml --sim --seeds 1 --bin ./node.py";
+
+    run_in(&root, &format!("{grade} -- slow"), 1);
+    let output = run_in(&root, LAST, 254);
+    assert_has(&output, "task quick (latency: expected at most 50");
+    assert_has(&output, "messenger grade suite.toml --task quick --seeds 1 --bin ./node.py --sim -- slow");
+
+    run_in(&root, &format!("{grade} -- wrong"), 1);
+    let failure = repeating_latest(&root);
+    assert_has(&run_in(&root, &format!("{LAST} -- wrong"), 1), &failure);
+}
+
+#[test]
+fn last_checks_the_limit_of_an_exercise_again() {
+    let root = folder("exercise");
+    run_in(&root, "test --task 3d --sim --seed 1 --node-count 3 --time-limit 2 --rate 10 --latency 1000", 1);
+    let output = run_in(&root, "test --last", 1);
+    assert_has(&output, "with the rules of task 3d-broadcast");
+    assert_has(&output, "task 3d-broadcast: FAILED");
+}
+
+#[test]
+fn a_search_saves_its_reduced_plan_and_runs_it_first() {
+    let Some(root) = with_node("saved") else { return };
+    let output = run_in(&root, &format!("{EXPLORE} -- wrong"), 1);
+    let file = output.lines().find_map(|line| line.strip_prefix("  saved: ")).unwrap();
+    assert!(file.starts_with("saved/echo-"), "{file}");
+    assert!(read(&root.join(file))["operations"].as_array().unwrap().len() <= 1);
+    assert_eq!(read(&root.join("store/latest/results.json"))["reduced"], true);
+    let reduced = repeating_latest(&root);
+    assert_has(&run_in(&root, LAST, 0), &reduced);
+
+    for flags in ["--json", "--keep-going"] {
+        let output = run_in(&root, &format!("{EXPLORE} {flags} --summary s.json --junit j.xml -- wrong"), 1);
+        assert_has(&output, &format!("saved failures: 1 ran, 0 skipped\n{file} still fails"));
+        assert_eq!(output.contains(r#""verdict":"invalid""#), flags == "--json");
+        assert_has(&fs::read_to_string(root.join("j.xml")).unwrap(), r#"failures="1""#);
+        assert_has(&run_in(&root, "merge s.json", 1), "failed");
+    }
+    assert_eq!(fs::read_dir(root.join("saved")).unwrap().count(), 1);
+    assert_has(&run_in(&root, EXPLORE, 0), "saved failures: 1 ran, 0 skipped");
+
+    fs::write(root.join("saved/damaged.json"), "{").unwrap();
+    assert_has(&run_in(&root, EXPLORE, 254), "saved/damaged.json: invalid plan");
+}
+
+#[test]
+fn a_search_skips_plans_that_ask_for_more_than_it_does() {
+    let root = folder("skipped");
+    fs::create_dir(root.join("saved")).unwrap();
+    let changes = [
+        json!({}),
+        json!({"faults": ["partition n0|n1 at 0s"]}),
+        json!({"faults": ["kill n0 at 0s"]}),
+        json!({"nodes": 3}),
+        json!({"workload": "g-set"}),
+        json!({"availability": "total"}),
+        json!({"latency": "1s"}),
+        json!({"consistency_models": "serializable"}),
+    ];
+    for (number, mut plan) in changes.into_iter().enumerate() {
+        for (key, value) in [("workload", json!("echo")), ("nodes", json!(2)), ("time_limit", json!("1s"))] {
+            plan.as_object_mut().unwrap().entry(key).or_insert(value);
+        }
+        fs::write(root.join(format!("saved/{number}.json")), plan.to_string()).unwrap();
+    }
+
+    let explore = |flags| run_in(&root, &format!("explore -w echo --seeds 1 --regressions saved {flags}"), 0);
+    assert_has(&explore("--node-count 2 --latency 1 --nemesis none"), "1 ran, 7 skipped");
+    assert_has(&explore("--nemesis partition"), "4 ran, 4 skipped");
+}
+
+#[test]
+fn all_plans_of_a_folder_run_also_after_a_failure() {
+    let Some(root) = with_node("folder") else { return };
+    let test = "test --plan saved --sim --junit j.xml --bin ./node.py -- wrong";
+    fs::create_dir(root.join("saved")).unwrap();
+    assert_has(&run_in(&root, test, 254), "no other *.json");
+
+    let write = |name: &str, text: &str| fs::write(root.join("saved").join(name), text).unwrap();
+    write("a.json", r#"{"workload": "echo", "nodes": 1, "time_limit": "1s"}"#);
+    write("b.json", r#"{"workload": "echo", "nodes": 1, "time_limit": "1s", "operations": []}"#);
+    write("c.json", "<<<<<<< HEAD");
+    write("README", "no plan");
+    assert_has(&run_in(&root, test, 254), "saved/c.json: invalid plan");
+    assert!(!root.join("store").exists());
+
+    fs::remove_file(root.join("saved/c.json")).unwrap();
+    assert_has(&run_in(&root, test, 1), "1 of 2 plans passed\n  not valid: saved/a.json\n");
+    let junit = fs::read_to_string(root.join("j.xml")).unwrap();
+    assert_has(&junit, r#"tests="2" skipped="0" failures="1""#);
+    assert!(junit.find(r#"name="a.json""#).unwrap() < junit.find(r#"name="b.json""#).unwrap());
+}
