@@ -7,6 +7,7 @@ use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches};
 use log::LevelFilter;
 
+use super::command_line;
 use super::shell::program_name;
 use super::short_help::shorten;
 use super::terminal::{INVALID_ARGUMENTS, exit_code, print_error};
@@ -30,7 +31,7 @@ pub(super) fn parse_command_line<C: FromArgMatches>(command: &clap::Command) -> 
         return Err(INVALID_ARGUMENTS.into());
     }
 
-    let mut matches = command.clone().try_get_matches();
+    let mut matches = command.clone().try_get_matches_from(command_line::words());
     if matches.as_ref().is_err_and(|error| error.kind() == ErrorKind::DisplayHelp)
         && given.iter().find(|word| matches!(word.as_str(), "-h" | "--help")).is_some_and(|word| word == "-h")
     {

@@ -1,4 +1,4 @@
-//! Reads the files that are parsed as a whole: plans, suites and nodes files.
+//! Reads the files that are parsed as a whole: plans, suites, project files and nodes files.
 
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
@@ -9,6 +9,11 @@ use crate::workbench::text::text_file;
 /// Reads a text file, or stdin if the path is `-`. The limit applies after decompression.
 pub(super) fn read_text(path: &Path, mebibytes_max: usize) -> io::Result<String> {
     read_limited(text_file::open(path)?, mebibytes_max)
+}
+
+/// Returns the number of the line that has the byte at this offset. The first line is 1.
+pub(super) fn line_at(text: &str, offset: usize) -> usize {
+    1 + text.bytes().take(offset).filter(|&byte| byte == b'\n').count()
 }
 
 fn read_limited(file: impl Read, mebibytes_max: usize) -> io::Result<String> {

@@ -6,6 +6,8 @@ mod bench;
 mod brief;
 mod browser;
 mod check;
+mod command_line;
+mod exercise;
 mod explore;
 mod faults;
 mod grade;
@@ -22,6 +24,7 @@ mod outcome;
 mod own_node;
 mod parse;
 mod progress;
+mod project;
 mod screen;
 mod serve;
 mod shell;
@@ -125,6 +128,9 @@ pub fn main() -> ExitCode {
 
     // The options of `node` also work without `node`, but only the help of `node` lists them.
     let command = help::with_topics(Cli::command().mut_args(|arg| arg.hide(true)), &workload::ALL);
+    if let Err(error) = project::apply(&command) {
+        return exit_code(Err(error));
+    }
     match parse_command_line(&command) {
         Ok(cli) => exit_code(run(cli, command)),
         Err(code) => code,

@@ -56,7 +56,7 @@ fn node_number(name: &str) -> Option<usize> {
     name.strip_prefix('n')?.parse().ok()
 }
 
-fn own_node(name: &str) -> Option<OtherNode> {
+pub(super) fn own_node(name: &str) -> Option<OtherNode> {
     OTHERS.into_iter().find(|node| node.name == name)
 }
 

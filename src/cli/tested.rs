@@ -8,6 +8,7 @@ use std::{env, io};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::command_line::{after_build, without_project};
 use super::own_node::OwnNode;
 use super::shell::{quoted, quoted_command};
 use super::terminal::invalid;
@@ -125,12 +126,16 @@ impl<'a> Tested<'a> {
     pub(super) fn command_for(&self, plan: &Path) -> String {
         let mut words = vec![self.own.command(), format!("test --plan {}", quoted(plan.as_os_str()))];
         words.extend(self.is_virtual.then(|| "--sim".to_owned()));
+        // A project file would add its `sim` or its program.
+        if self.driver() != Driver::Traced {
+            words.extend(without_project(Path::new("")).map(str::to_owned));
+        }
         words.extend(self.own.choice.option());
         words.extend(self.bin.map(|path| format!("--bin {}", quoted(path.as_os_str()))));
         if !self.args.is_empty() {
             words.push("--".to_owned());
             words.extend(self.args.iter().map(|word| quoted(word)));
         }
-        words.join(" ")
+        after_build(words.join(" "))
     }
 }

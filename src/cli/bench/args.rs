@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Args, value_parser};
 
 use crate::args::{seconds, size};
+use crate::cli::command_line::ProjectArgs;
 use crate::cli::options::{OneOf, count_to, program, program_parser};
 use crate::cli::terminal::invalid;
 use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
@@ -64,6 +65,8 @@ pub(crate) struct BenchArgs {
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]
     pub(super) store: PathBuf,
+    #[command(flatten)]
+    _project: ProjectArgs,
     /// Arguments for the node; {data} is replaced by an empty folder
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,

@@ -9,6 +9,7 @@ use clap::{ArgAction, Args, value_parser};
 
 use crate::args::seconds;
 use crate::cli::browser::Browser;
+use crate::cli::command_line::ProjectArgs;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
 use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
@@ -37,7 +38,7 @@ pub(crate) struct ExploreArgs {
     #[arg(long)]
     pub(super) sim: bool,
     /// Run the tests of --bin in real time
-    #[arg(long, requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
+    #[arg(long, visible_alias = "no-sim", requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
     pub(super) real_time: bool,
     /// Run a node that has a bug on purpose: broadcast and lin-kv have one
     #[arg(long, conflicts_with = "bin")]
@@ -109,6 +110,8 @@ pub(crate) struct ExploreArgs {
     pub(super) store: PathBuf,
     #[command(flatten)]
     pub(super) limit: StoreLimit,
+    #[command(flatten)]
+    _project: ProjectArgs,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
     pub(super) positional: Vec<OsString>,

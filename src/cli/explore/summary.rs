@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::args::ExploreArgs;
+use crate::cli::command_line;
 use crate::cli::input::read_text;
 use crate::cli::outcome::replace_file;
 use crate::cli::shell::quoted;
@@ -77,7 +78,7 @@ pub(super) fn write(args: &ExploreArgs, findings: &Findings, stage: Stage<'_>) -
         Stage::Complete => None,
     };
 
-    let search = common_options(std::env::args_os().skip(2));
+    let search = common_options(command_line::words().into_iter().skip(2));
     let summary = Summary { version: VERSION, search, shard: args.shard, error, findings: findings.clone() };
     replace_file(path, &(serde_json::to_string_pretty(&summary)? + "\n")).map_err(with_path(path))
 }

@@ -1,15 +1,16 @@
 //! `--task`: the rules of an exercise of Gossip Glomers.
 
-use std::io;
+use std::{io, slice};
 
 use clap::Parser;
 
 use super::args::{ExploreArgs, print_line};
+use crate::cli::exercise;
 use crate::cli::faults::Nemesis;
 use crate::cli::nodes::NodesArgs;
 use crate::cli::options::{LoadArgs, WorkloadArgs};
 use crate::cli::terminal::invalid;
-use crate::workbench::grade::{Suite, Task};
+use crate::workbench::grade::Task;
 use crate::workbench::workload::Workload;
 
 /// The options of a task's test.
@@ -27,8 +28,11 @@ struct Rules {
 /// Sets the options that `--task` stands for, unless the command line has them.
 pub(super) fn apply(args: &mut ExploreArgs, workloads: &[&'static dyn Workload]) -> io::Result<()> {
     let Some(name) = &args.task else { return Ok(()) };
-    let suite = Suite::built_in("gossip-glomers").expect("the suite is built in");
-    let task = find(&suite, name)?;
+    let tasks = exercise::select(slice::from_ref(name))?;
+    let [task] = &tasks[..] else {
+        let numbers = tasks.iter().map(Task::number).collect::<Vec<_>>().join(", ");
+        return Err(invalid(format!("--task {name}: a search has one task; expected one of {numbers}")));
+    };
     let rules = Rules::try_parse_from(task.flags()).expect("the tasks of the suite have valid options");
 
     let workload = rules.load.workload.name();
@@ -45,11 +49,4 @@ pub(super) fn apply(args: &mut ExploreArgs, workloads: &[&'static dyn Workload])
         args.nodes.node_count = rules.nodes.node_count;
     }
     print_line(args, &format!("task {}: {}", task.name, task.about))
-}
-
-fn find<'a>(suite: &'a Suite, name: &str) -> io::Result<&'a Task> {
-    suite.task(name).ok_or_else(|| {
-        let numbers: Vec<_> = suite.tasks.iter().map(Task::number).collect();
-        invalid(format!("--task {name}: no such task; expected {}", numbers.join(", ")))
-    })
 }

@@ -8,6 +8,8 @@ use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
 use crate::args::seconds;
+use crate::cli::command_line::ProjectArgs;
+use crate::cli::exercise::FIRST_SEED;
 use crate::cli::browser::Browser;
 use crate::cli::store::clean::StoreLimit;
 use crate::time::Duration;
@@ -31,8 +33,8 @@ pub(crate) struct GradeArgs {
     /// Grade each subfolder of this folder; the program of --bin runs in the subfolder
     #[arg(long, value_name = "FOLDER", requires = "bin")]
     pub(super) submissions: Option<PathBuf>,
-    /// Grade only this task, such as 3b-broadcast or 3b; repeatable
-    #[arg(long = "task", value_name = "NAME")]
+    /// Grade only these tasks, such as 3b-broadcast, 3b, 3 or 1,3b; repeatable
+    #[arg(long = "task", value_name = "NAMES")]
     pub(super) tasks: Vec<String>,
     /// Check the suite and print its tasks, without grading
     #[arg(long, conflicts_with_all = ["json", "junit", "csv"])]
@@ -44,8 +46,11 @@ pub(crate) struct GradeArgs {
     /// Run the tests in virtual time
     #[arg(long)]
     pub(super) sim: bool,
+    /// Run in real time, although messenger.toml has `sim = true`
+    #[arg(long = "no-sim", conflicts_with = "sim")]
+    _no_sim: bool,
     /// First seed of each task, unless the task has its own
-    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
+    #[arg(long, value_name = "NUMBER", default_value_t = FIRST_SEED)]
     pub(super) seed: u64,
     /// Tests that each task has to pass, each with the next seed [default: 1; with --sim, the task's number or 3]
     #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..=SEEDS_MAX))]
@@ -82,6 +87,8 @@ pub(crate) struct GradeArgs {
     pub(super) store: PathBuf,
     #[command(flatten)]
     pub(super) limit: StoreLimit,
+    #[command(flatten)]
+    _project: ProjectArgs,
     /// Arguments for the program
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,

@@ -4,7 +4,7 @@ use std::io;
 
 use super::args::GradeArgs;
 use super::test::Test;
-use crate::cli::input::read_text;
+use crate::cli::input::{line_at, read_text};
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal::invalid;
 use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
@@ -35,8 +35,7 @@ pub(super) fn load(args: &GradeArgs) -> io::Result<Suite> {
 /// Describes an error in the text of a suite in one line. The parser's own description has several lines.
 fn describe(error: &SuiteError, text: &str) -> String {
     let SuiteError::Toml(error) = error else { return error.to_string() };
-    let start = error.span().map_or(0, |span| span.start);
-    let line = 1 + text.bytes().take(start).filter(|&byte| byte == b'\n').count();
+    let line = line_at(text, error.span().map_or(0, |span| span.start));
     format!("line {line}: {}", error.message())
 }
 
@@ -46,13 +45,16 @@ pub(super) fn select<'a>(
     args: &GradeArgs,
     own: OwnNode<'_>,
 ) -> io::Result<Vec<Checked<'a>>> {
-    let names: Vec<&str> = args.tasks.iter().map(|name| full_name(suite, name)).collect::<io::Result<_>>()?;
+    let named = suite.select(&args.tasks).map_err(|name| {
+        let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
+        invalid(format!("--task {name}: expected one of {}", known.join(", ")))
+    })?;
 
     let mut selected = Vec::new();
     for task in &suite.tasks {
         let in_task = |error| invalid(format!("{}: task {:?}: {error}", args.suite_name(), task.name));
         let test = check(task, args, own).map_err(in_task)?;
-        if !names.is_empty() && !names.contains(&&*task.name) {
+        if !named.is_empty() && !named.iter().any(|other| other.name == task.name) {
             continue;
         }
 
@@ -68,13 +70,6 @@ pub(super) fn select<'a>(
             .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
     }
     Ok(selected)
-}
-
-fn full_name<'a>(suite: &'a Suite, name: &str) -> io::Result<&'a str> {
-    suite.task(name).map(|task| &*task.name).ok_or_else(|| {
-        let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
-        invalid(format!("--task {name}: expected one of {}", known.join(", ")))
-    })
 }
 
 /// Checks a task, and returns its test if it has one.

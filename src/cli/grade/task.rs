@@ -1,8 +1,8 @@
 //! Grades one task of one submission.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::io::{self, BufReader};
+use std::fs;
+use std::io;
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
@@ -10,22 +10,20 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::args::GradeArgs;
+use super::failed;
 use super::progress::Progress;
 use super::stop::Stop;
 use super::submission::Submission;
 use super::suite::Checked;
 use super::test::Test;
+use crate::cli::command_line::{after_build, without_project};
+use crate::cli::exercise::unmet_requirement;
 use crate::cli::interrupt::check_signal;
 use crate::cli::shell::quoted;
 use crate::cli::terminal::{NOTE, PROGRESS};
-use crate::time;
-use crate::workbench::checker::Interval;
-use crate::workbench::grade::Task;
 use crate::workbench::grade::table::Graded;
-use crate::workbench::history_file::{self, Limits, Recorded};
 use crate::workbench::report::junit::CaseOutcome;
 use crate::workbench::text::format::with_path;
-use crate::workbench::verdict::requirement::Observed;
 
 /// Programs whose first argument is a script, with the extensions of such scripts.
 const INTERPRETERS: [(&str, &[&str]); 5] = [
@@ -78,6 +76,10 @@ impl Grader<'_> {
             .run(test.as_ref(), &mut graded)
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
+        // A task without a program is not begun, and must not hide the failure of another task.
+        if check_signal().is_ok() && attempt.program_path().is_ok() {
+            failed::record(self.args, &submission.store, &graded);
+        }
         graded
     }
 }
@@ -172,7 +174,7 @@ impl Attempt<'_> {
         Ok(match graded.task.judge(&results) {
             Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
             Some(reason) => CaseOutcome::Failed(reason),
-            None => unmet_requirement(graded.task, test, &folder, &results)?
+            None => unmet_requirement(graded.task, test.workload, &folder, &results)?
                 .map_or(CaseOutcome::Passed, CaseOutcome::Failed),
         })
     }
@@ -193,11 +195,13 @@ impl Attempt<'_> {
     }
 
     fn shell_command(&self, words: &[OsString]) -> String {
-        let words: Vec<_> = words.iter().map(|word| quoted(word)).collect();
+        let flag = without_project(self.submission.folder.as_deref().unwrap_or(Path::new("")));
+        let words: Vec<_> =
+            flag.map(str::to_owned).into_iter().chain(words.iter().map(|word| quoted(word))).collect();
         let command = format!("{} test {}", self.grader.command, words.join(" "));
         match &self.submission.folder {
             Some(folder) => format!("cd {} && {command}", quoted(folder.as_os_str())),
-            None => command,
+            None => after_build(command),
         }
     }
 
@@ -206,7 +210,10 @@ impl Attempt<'_> {
         let Submission { folder, store, .. } = self.submission;
         let store = if folder.is_some() { path::absolute(store)? } else { store.clone() };
         let mut command = self.command(&std::env::current_exe()?);
-        command.args(["test", "--json", "--json-diagnostic", "--store"]).arg(store).args(words);
+        command
+            .args(["test", "--no-project", "--json", "--json-diagnostic", "--store"])
+            .arg(store)
+            .args(words);
 
         let output = self.grader.stop.run(&mut command, timeout)?;
         serde_json::from_slice(&output.stdout)
@@ -238,29 +245,4 @@ fn first_error(output: &Output) -> String {
     let is_error = |line: &&str| !line.is_empty() && !line.starts_with(PROGRESS) && !line.starts_with(NOTE);
     let line = stderr.lines().map(str::trim).find(is_error);
     line.map_or_else(|| format!("it ended with {}", output.status), str::to_owned)
-}
-
-/// Returns why the history in the report of a valid test fails a requirement of the task.
-fn unmet_requirement(task: &Task, test: &Test, folder: &Path, results: &Value) -> io::Result<Option<String>> {
-    if task.requirements.is_empty() {
-        return Ok(None);
-    }
-
-    let path = folder.join("history.jsonl");
-    let file = BufReader::new(File::open(&path).map_err(with_path(&path))?);
-    let Recorded { histories, names, .. } = history_file::read_all(file, test.workload, Limits::default())
-        .map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-
-    let faults = fault_times(results);
-    let unmet = histories.iter().find_map(|(_, history)| {
-        Observed { history, names: &names, faults: &faults, is_drawn: false }.unmet(task.requirements)
-    });
-    Ok(unmet.map(|(_, reason)| format!("{reason}. The test is valid, but the task requires more")))
-}
-
-/// Returns when the faults in the results of a test were active.
-fn fault_times(results: &Value) -> Vec<Interval> {
-    let at = |micros: &Value| micros.as_u64().map_or(time::Instant::END, time::Instant::from_micros);
-    let faults = results["faults"].as_array().into_iter().flatten();
-    faults.map(|fault| Interval { invoked: at(&fault["from_us"]), completed: at(&fault["to_us"]) }).collect()
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::args::{GradeArgs, SEEDS_MAX};
+use crate::cli::command_line::one_line;
+use crate::cli::exercise::DEFAULT_SEEDS;
 use crate::cli::faults::check_faults;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, WorkloadArgs, read_plan, workloads};
@@ -21,9 +23,6 @@ use crate::workbench::grade::pointer::ResultsShape;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
-
-/// Number of tests in virtual time, unless the task or an option sets it.
-const DEFAULT_SEEDS: u64 = 3;
 
 /// By default, a test can take this real time plus [`TIMEOUT_FACTOR`] times its time limit.
 const TIMEOUT_BASE: Duration = Duration::from_secs(600);
@@ -47,6 +46,9 @@ impl Test {
         let mut flags: Vec<OsString> = task.flags().into_iter().map(OsString::from).collect();
         flags.extend(args.sim.then(|| "--sim".into()));
         let matches = parse(&flags, known)?;
+        if matches.contains_id("task") {
+            return Err(invalid("--task: expected the options of one test, such as -w broadcast"));
+        }
 
         let world = World::of_plan(plan(&matches, known)?).map_err(|error| invalid(error.to_string()))?;
         check_limits(task, &world)?;
@@ -102,16 +104,6 @@ fn parse(flags: &[OsString], known: &[&'static dyn Workload]) -> io::Result<ArgM
     let command = TestArgs::augment_args(Command::new("test")).no_binary_name(true).disable_help_flag(true);
     let command = command.mut_arg("workload", |arg| arg.value_parser(workloads(known)));
     command.try_get_matches_from(flags).map_err(|error| invalid(one_line(&error)))
-}
-
-/// Returns the cause of an error and the suggested correction, without the usage.
-fn one_line(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let lines =
-        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("tip: to pass"));
-    let lines =
-        lines.take_while(|line| !line.starts_with("Usage:") && !line.starts_with("For more information"));
-    lines.collect::<Vec<_>>().join(" ").trim_start_matches("error: ").replace(" tip: ", "; ")
 }
 
 fn options<T: FromArgMatches>(matches: &ArgMatches) -> io::Result<T> {

@@ -7,13 +7,16 @@ use std::path::PathBuf;
 use clap::{Args, value_parser};
 
 use crate::cli::browser::Browser;
+use crate::cli::command_line::ProjectArgs;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan};
 use crate::cli::store::clean::StoreLimit;
-use crate::cli::terminal::print_note;
+use crate::cli::terminal::{print_note, print_styled};
+use crate::cli::text::Text;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::environment::settings::Settings;
+use crate::workbench::grade::Task;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::plan::Plan;
 
@@ -36,7 +39,7 @@ pub(crate) struct TestArgs {
     #[command(flatten)]
     pub(super) load: LoadArgs,
     #[command(flatten)]
-    workload: WorkloadArgs,
+    pub(super) workload: WorkloadArgs,
     #[command(flatten)]
     pub(super) logging: LoggingArgs,
     /// Number of tests, each with the next seed; stops at the first that is not valid
@@ -48,12 +51,27 @@ pub(crate) struct TestArgs {
     /// Run the nodes in virtual time: a minute takes seconds, and the same seed gives the same test
     #[arg(long)]
     pub(super) sim: bool,
+    /// Run in real time, although messenger.toml has `sim = true`
+    #[arg(long = "no-sim", conflicts_with = "sim")]
+    pub(super) no_sim: bool,
+    /// Exercises of gossip-glomers, such as 3c, 3 or 1,3c: runs their tests as `grade` does; other options win
+    #[arg(long, value_name = "NAMES", conflicts_with_all = ["workload", "plan", "last"])]
+    pub(super) task: Vec<String>,
+    /// The task that these options are for.
+    #[arg(skip)]
+    pub(super) exercise: Option<Task>,
     /// With --sim: test an example node with a known bug
     #[arg(long, requires = "sim", conflicts_with = "bin")]
     pub(super) planted: bool,
-    /// Repeat a test: the folder of its report, or a plan.json of at most 256 MiB
+    /// Repeat a test: the folder of its report, a plan.json of at most 256 MiB, or each *.json of a folder
     #[arg(long, value_name = "PATH", conflicts_with_all = options_in_plan())]
     pub(super) plan: Option<PathBuf>,
+    /// Whether `plan` is a file of the folder that `--plan` names.
+    #[arg(skip)]
+    pub(super) is_one_of_many: bool,
+    /// Repeat the newest failure of the store, reduced if it was, and in virtual time if it was
+    #[arg(long, conflicts_with_all = options_in_plan(), conflicts_with_all = ["plan", "task"])]
+    pub(super) last: bool,
     /// Print the results as JSON, one test per line
     #[arg(long)]
     pub(super) json: bool,
@@ -74,6 +92,8 @@ pub(crate) struct TestArgs {
     pub(super) store: PathBuf,
     #[command(flatten)]
     pub(super) limit: StoreLimit,
+    #[command(flatten)]
+    _project: ProjectArgs,
     /// Arguments for the nodes, as in Maelstrom
     #[arg(value_name = "ARGS", hide = true)]
     pub(super) positional: Vec<OsString>,
@@ -88,6 +108,8 @@ const LATENCY_HELP: &str =
 const EXAMPLES: &str = "Examples:
   Test a node in Python:
     messenger test -w echo --bin ./node.py --time-limit 5
+  Test the node of messenger.toml with an exercise of Gossip Glomers:
+    messenger test --task 3c
   Test 25 nodes in a slow network with partitions:
     messenger test -w broadcast --bin ./my-node --node-count 25 --rate 100 --latency 100 --time-limit 60 \
       --nemesis partition
@@ -142,6 +164,8 @@ impl TestArgs {
         let mut settings =
             Settings { seed, logging: self.logging.messages(), ..load.settings(self.driver())? };
         self.workload.apply(&mut settings);
+        settings.search.requirements =
+            self.exercise.as_ref().map(|task| task.requirements).unwrap_or_default();
 
         self.nodes.apply(&load.fault, &mut settings)?;
         settings.workers = match load.concurrency {
@@ -151,6 +175,15 @@ impl TestArgs {
 
         check_fault_nodes(&settings)?;
         Ok(settings)
+    }
+
+    /// Prints a line about the selection of tests. With `--json`, it is a note on stderr.
+    pub(super) fn announce(&self, line: &str) -> io::Result<()> {
+        if self.json {
+            print_note(&line);
+            return Ok(());
+        }
+        print_styled(&Text::from_line(line))
     }
 
     pub(super) const fn driver(&self) -> Driver {

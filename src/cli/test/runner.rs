@@ -1,6 +1,5 @@
 //! Runs tests, writes their reports and prints their results.
 
-use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{io, iter};
@@ -9,12 +8,15 @@ use super::args::TestArgs;
 use super::progress::Progress;
 use super::replay::{self, Origin};
 use crate::cli::brief;
+use crate::cli::command_line::{self, after_build};
+use crate::cli::exercise::unmet_requirement;
 use crate::cli::faults::check_faults;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
 use crate::cli::screen::{Rank, Screen};
 use crate::cli::shell::quoted;
+use crate::cli::store::failure::{Repetition, record_task};
 use crate::cli::terminal::{
     NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
 };
@@ -22,6 +24,7 @@ use crate::cli::tested::Tested;
 use crate::cli::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
+use crate::workbench::grade::Task;
 use crate::workbench::processes::Ending;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::report::{self, Report, last_line};
@@ -48,7 +51,7 @@ pub(super) fn run_all(args: &TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) 
 
     let origin = args.plan.as_deref().and_then(Origin::read);
     if let Some(plan) = &args.plan {
-        replay::check(plan, origin.as_ref(), &tested)?;
+        replay::check(plan, origin.as_ref(), &tested, args.last)?;
     }
     check_faults(&first.settings, tested.driver())?;
     first.settings.check().map_err(|error| invalid(error.to_string()))?;
@@ -59,7 +62,10 @@ pub(super) fn run_all(args: &TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) 
     let planned_operations = first.operations.as_ref().map(Vec::len).filter(|_| is_regression_test);
     let subject = tested.subject(&first.settings)?;
     let runner = Runner { args, tested, subject, planned_operations };
-    catch_signals(|_| {})?;
+    // An earlier call for this command has installed the handlers.
+    if cases.is_empty() {
+        catch_signals(|_| {})?;
+    }
 
     for (number, mut plan) in (0..args.test_count).zip(iter::repeat(first)) {
         plan.settings.set_seed(plan.settings.seed.wrapping_add(number));
@@ -95,7 +101,12 @@ impl Runner<'_> {
 
         let folder = create_folder(&args.store, workload)?;
         link(&args.store, "current", &folder);
-        let command = command_line(std::env::args_os(), world.settings().seed);
+        // The same command line would select other tests.
+        let command = if args.last || args.is_one_of_many {
+            self.tested.command_for(&folder.join("plan.json"))
+        } else {
+            repeating_command(args.exercise.as_ref(), world.settings().seed)
+        };
         let mut ending = self.run_nodes(&mut world, &folder, &command)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.
@@ -115,17 +126,30 @@ impl Runner<'_> {
         };
 
         // An error of stdout is returned later, because it must not prevent the report.
-        let (summary, footer) = if args.json { Default::default() } else { self.texts(&report, &folder) };
+        let (summary, mut footer) = if args.json { Default::default() } else { self.texts(&report, &folder) };
         let shown = print_styled(&summary);
         let mut json = self.tested.results(&report);
         let written = recorded.and(report.write_in_store(&folder, &json));
 
         let number = args.junit_stable_names.then_some(cases.len() + 1);
-        cases.push(junit_case(&report, number, started.elapsed()));
+        let mut case = junit_case(&report, args.exercise.as_ref(), number, started.elapsed());
+        let mut verdict = results.verdict;
+        if let Some(task) =
+            args.exercise.as_ref().filter(|_| case.outcome == CaseOutcome::Passed && written.is_ok())
+            && let Some(reason) = task.judge(&json).or(unmet_requirement(task, workload, &folder, &json)?)
+        {
+            verdict = Verdict::Invalid;
+            let [before, after] = [format!("task {}: ", task.name), format!(": {reason}")];
+            footer.append(&Text::from_verdict(&before, verdict, "FAILED", &after));
+            json["task_failure"] = reason.as_str().into();
+            record_task(&args.store, &task.name, Repetition::from_report(&args.store, &folder));
+            case.outcome = CaseOutcome::Failed(reason);
+        }
+        cases.push(case);
         let page = folder.join("index.html");
         if written.is_ok() {
             publish(&args.store, workload, &folder);
-            args.browser.offer(results.verdict, &page);
+            args.browser.offer(verdict, &page);
         }
 
         if args.json_diagnostic {
@@ -142,19 +166,21 @@ impl Runner<'_> {
 
         // A signal that the report does not name is an error. The last line must not state a success then.
         let late_signal = if ending.cut_short.is_some() { Ok(()) } else { check_signal() };
-        if late_signal.is_ok() || results.verdict != Verdict::Valid {
+        if !args.json && (late_signal.is_ok() || verdict != Verdict::Valid) {
             print_styled(&footer)?;
         }
         late_signal?;
 
         let is_complete = ending.cut_short.is_none() && !has_crashed(&report, &ending);
-        Ok(if is_complete { verdict_status(results.verdict) } else { NO_VERDICT })
+        Ok(if is_complete { verdict_status(verdict) } else { NO_VERDICT })
     }
 
     /// Returns the summary, and the lines that are printed after the report is written.
     fn texts(&self, report: &Report<'_>, folder: &Path) -> (Text, Text) {
         let program = self.tested.own.command();
-        let last_line = report.cut_short.is_none().then(|| last_line(report.results.verdict));
+        // A task can require more than a valid test, and has its own last line.
+        let has_last_line = report.cut_short.is_none() && self.args.exercise.is_none();
+        let last_line = has_last_line.then(|| last_line(report.results.verdict));
 
         if let Some(mut screen) = Screen::of_stdout(self.args.logging.verbose) {
             brief::add(&mut screen, report, folder, &program, self.args.sim);
@@ -234,14 +260,15 @@ fn print_json(mut json: serde_json::Value, page: &Path) -> io::Result<()> {
 }
 
 /// With the `number` of the test, the name has that in place of the seed, and the reason has the seed.
-fn junit_case(report: &Report<'_>, number: Option<usize>, took: Duration) -> Case {
-    let (workload, seed) = (report.world.workload().name(), report.world.settings().seed);
+fn junit_case(report: &Report<'_>, task: Option<&Task>, number: Option<usize>, took: Duration) -> Case {
+    let subject = task.map_or(report.world.workload().name(), |task| &task.name);
+    let seed = report.world.settings().seed;
     // An error on stderr stands before the reason of the verdict.
     let lines = 1 + usize::from(report.results.logged.cause.is_some());
     let reason = report.explain().into_iter().take(lines).collect::<Vec<_>>().join("\n");
     let (name, reason) = match number {
-        Some(number) => (format!("{workload}, test {number}"), format!("{reason}\nseed {seed}")),
-        None => (format!("{workload} with seed {seed}"), reason),
+        Some(number) => (format!("{subject}, test {number}"), format!("{reason}\nseed {seed}")),
+        None => (format!("{subject} with seed {seed}"), reason),
     };
 
     let outcome = match (report.cut_short, report.results.verdict) {
@@ -253,16 +280,17 @@ fn junit_case(report: &Report<'_>, number: Option<usize>, took: Duration) -> Cas
 }
 
 /// Returns the command that repeats this test with its seed, quoted for a shell.
-fn command_line(mut given: impl Iterator<Item = OsString>, seed: u64) -> String {
+fn repeating_command(task: Option<&Task>, seed: u64) -> String {
+    let mut given = command_line::words().into_iter();
     let mut words = Vec::new();
     let mut node_args = Vec::new();
     while let Some(word) = given.next() {
         match &*word.to_string_lossy() {
-            "--seed" | "--test-count" => {
+            "--seed" | "--test-count" | "--task" => {
                 // Skip the value as well.
                 given.next();
             }
-            word if word.starts_with("--seed=") || word.starts_with("--test-count=") => {}
+            word if ["--seed=", "--test-count=", "--task="].iter().any(|flag| word.starts_with(flag)) => {}
             "--" => {
                 node_args.push("--".to_owned());
                 node_args.extend(given.by_ref().map(|word| quoted(&word)));
@@ -271,7 +299,8 @@ fn command_line(mut given: impl Iterator<Item = OsString>, seed: u64) -> String 
         }
     }
 
+    words.extend(task.map(|task| format!("--task {}", task.number())));
     words.push(format!("--seed {seed}"));
     words.extend(node_args);
-    words.join(" ")
+    after_build(words.join(" "))
 }

@@ -37,7 +37,7 @@ pub const BUILT_IN: [(&str, &str); 2] = [
 ];
 
 /// Options of a test that `messenger grade` sets itself.
-const RESERVED_FLAGS: [&str; 5] = ["--json", "--test-count", "--bin", "--store", "--"];
+const RESERVED_FLAGS: [&str; 7] = ["--json", "--test-count", "--bin", "--store", "--store-limit", "--last", "--"];
 
 /// A suite of tasks.
 #[derive(Clone, Debug, Deserialize)]
@@ -184,11 +184,31 @@ impl Suite {
         Some(Self::parse(text).expect("a test reads all built-in suites"))
     }
 
-    /// Finds a task by its name, such as `3c-broadcast`, or by the part before the first hyphen if no other task has it.
-    pub(crate) fn task(&self, name: &str) -> Option<&Task> {
-        let mut numbered = self.tasks.iter().filter(|task| task.number() == name);
-        let only = numbered.next().filter(|_| numbered.next().is_none());
-        self.tasks.iter().find(|task| task.name == name).or(only)
+    /// Returns the tasks that the values of `--task` name, in the order of the suite. The error is a name without a task.
+    pub(crate) fn select<'a>(&self, values: &'a [String]) -> Result<Vec<&Task>, &'a str> {
+        let mut names = BTreeSet::new();
+        for value in values {
+            // The name of a task can have a comma.
+            let is_list = self.named(value).is_empty();
+            for name in value.split(|c| is_list && c == ',') {
+                let tasks = self.named(name);
+                if tasks.is_empty() {
+                    return Err(if name.is_empty() { value } else { name });
+                }
+                names.extend(tasks.into_iter().map(|task| &task.name));
+            }
+        }
+        Ok(self.tasks.iter().filter(|task| names.contains(&task.name)).collect())
+    }
+
+    /// Finds tasks by a name such as `3c-broadcast`, or else by a number such as `3c`, or else by a group such as `3`.
+    fn named(&self, name: &str) -> Vec<&Task> {
+        let keys: [fn(&Task) -> Option<&str>; 3] =
+            [|task| Some(&task.name), |task| Some(task.number()), Task::group];
+        let with = |key: fn(&Task) -> Option<&str>| -> Vec<&Task> {
+            self.tasks.iter().filter(|task| key(task) == Some(name)).collect()
+        };
+        keys.into_iter().map(with).find(|tasks| !tasks.is_empty()).unwrap_or_default()
     }
 }
 
@@ -225,6 +245,11 @@ impl Task {
     /// The part of the name before the first hyphen, such as `3c`.
     pub(crate) fn number(&self) -> &str {
         self.name.split('-').next().unwrap_or_default()
+    }
+
+    /// The number without its last letters, such as `3`.
+    fn group(&self) -> Option<&str> {
+        Some(self.number().trim_end_matches(char::is_alphabetic)).filter(|group| !group.is_empty())
     }
 
     /// The points for a program that passes.
