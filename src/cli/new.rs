@@ -9,9 +9,11 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use super::command_line::PROJECT_FILE;
 use super::shell::quoted;
 use super::terminal::{invalid, print};
 use crate::workbench::text::format::with_path;
+use crate::workbench::traced;
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -31,7 +33,7 @@ const EXAMPLES: &str = "Examples:
   messenger new my-node
   messenger new my-node --lang python
 
-The folder has a node for echo and broadcast, and a README.md with the commands that test it.";
+The folder has a node for echo and broadcast, a messenger.toml, and a README.md with the commands that test it.";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Language {
@@ -56,6 +58,8 @@ struct Template {
     bench: &'static str,
     /// The sentence in the README that describes how to switch on retries.
     retry: &'static str,
+    /// The example in the README that calls a service.
+    kv: &'static str,
     /// The text of `.gitignore`.
     ignored: &'static str,
 }
@@ -91,6 +95,7 @@ impl Language {
                 program: "target/debug/{name}",
                 bench: "cargo build --release && messenger bench --bin target/release/{name}",
                 retry: "Set `ATTEMPTS` in `src/main.rs` to 100.",
+                kv: include_str!("new/rust/kv.txt"),
                 ignored: "/target\n/store\n",
             },
             Self::Python => Template {
@@ -101,8 +106,9 @@ impl Language {
                 }],
                 build: None,
                 program: "./node.py",
-                bench: "messenger bench --bin ./node.py",
+                bench: "messenger bench",
                 retry: "Set `RETRY_EVERY` in `node.py` to 0.5.",
+                kv: include_str!("new/python/kv.txt"),
                 ignored: "/store\n",
             },
             Self::Go => Template {
@@ -117,16 +123,18 @@ impl Language {
                 ],
                 build: Some("go build"),
                 program: "./{name}",
-                bench: "messenger bench --bin ./{name}",
-                retry: "Set `retryEvery` in `main.go` to `500 * time.Millisecond`, and build it.",
+                bench: "messenger bench",
+                retry: "Set `retryEvery` in `main.go` to `500 * time.Millisecond`.",
+                kv: include_str!("new/go/kv.txt"),
                 ignored: "/{name}\n/store\n",
             },
             Self::Js => Template {
                 files: &[File { path: "node.js", about: "the node", text: include_str!("new/js/node.js") }],
                 build: None,
                 program: "./node.js",
-                bench: "messenger bench --bin ./node.js",
+                bench: "messenger bench",
                 retry: "Set `RETRY_EVERY` in `node.js` to 500.",
+                kv: include_str!("new/js/kv.txt"),
                 ignored: "/store\n",
             },
         }
@@ -149,54 +157,73 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
 
     let template = lang.template();
     let module = go_module(&name);
-    let fill =
-        |text: &str| text.replace("{name}", &name).replace("{module}", &module).replace("{source}", &source);
+    let package = cargo_package(&name);
+    let lang = lang.to_possible_value().expect("no language is hidden");
+    let values = [
+        ("{name}", &*name),
+        ("{module}", &module),
+        ("{package}", &package),
+        ("{lang}", lang.get_name()),
+        ("{source}", &source),
+    ];
+    let fill = |text: &str| values.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
     for File { path, text, .. } in template.files {
         let text = if MANIFESTS.contains(path) { fill(text) } else { (*text).to_owned() };
         write(&folder.join(path), &text)?;
     }
+    write(&folder.join(PROJECT_FILE), &fill(&template.project_file()))?;
     write(&folder.join(".gitignore"), &fill(template.ignored))?;
     write(&folder.join("README.md"), &fill(&template.readme()))?;
 
     print(template.instructions(folder).replace("{name}", &name).as_bytes())
 }
 
+/// What the project file is for.
+const PROJECT_ABOUT: &str = "the program to test, and defaults for flags";
+
 impl Template {
+    fn project_file(&self) -> String {
+        let build = self.build.map(|build| format!("build = \"{build}\"\n")).unwrap_or_default();
+        let has_virtual_time = traced::check().is_ok();
+        include_str!("new/messenger.toml.txt")
+            .replace("{bin}", self.program)
+            .replace("{build}", &build)
+            .replace("{sim}", &has_virtual_time.to_string())
+    }
+
     fn readme(&self) -> String {
         let mut files = String::new();
         for File { path, about, .. } in self.files {
             // Writing to a string cannot fail.
             let _ = writeln!(files, "- `{path}`: {about}.");
         }
-        files += "- `store/`: reports of tests; `store/latest` is the newest.";
+        let _ = writeln!(files, "- `{PROJECT_FILE}`: {PROJECT_ABOUT}.");
+        files += "- `regressions/`: failures that `explore` has saved; commit them.\n";
+        files +=
+            "- `store/`: reports of tests; `store/latest` is the newest. Above 1 GB, the oldest are removed.";
 
-        let build = match self.build {
-            Some(build) => format!("Build it: `{build}`.\n\n"),
-            None => String::new(),
-        };
-
+        let builds = self.build.map(|build| format!(", and run `{build}` first")).unwrap_or_default();
         include_str!("new/README.md.txt")
             .replace("{files}", &files)
-            .replace("{build}", &build)
+            .replace("{builds}", &builds)
+            .replace("{kv}", self.kv.trim_end())
             .replace("{bench}", self.bench)
             .replace("{retry}", self.retry)
-            .replace("{bin}", self.program)
     }
 
     /// Returns the text for the terminal: the created files and the next commands.
     fn instructions(&self, folder: &Path) -> String {
         let mut text = format!("created {}\n", folder.display());
         let files = self.files.iter().map(|file| (file.path, file.about));
-        let width = files.clone().map(|(path, _)| path.len()).fold(12, usize::max);
-        for (path, about) in files.chain([("README.md", "how to test it, and the next steps")]) {
+        let width = files.clone().map(|(path, _)| path.len()).fold(PROJECT_FILE.len(), usize::max);
+        for (path, about) in
+            files.chain([(PROJECT_FILE, PROJECT_ABOUT), ("README.md", "how to test it, and the next steps")])
+        {
             let _ = writeln!(text, "  {path:<width$} {about}");
         }
 
         let _ = writeln!(text, "\nNext:\n  cd {}", quoted(folder.as_os_str()));
-        if let Some(build) = self.build {
-            let _ = writeln!(text, "  {build}");
-        }
-        let _ = writeln!(text, "  messenger test -w echo --bin {} --time-limit 5", self.program);
+        text += "  messenger test --task 1\n";
 
         let _ = writeln!(text, "\nTo measure its throughput:\n  {}", self.bench);
         text
@@ -216,11 +243,16 @@ fn program_name(folder: &Path, lang: Language) -> io::Result<String> {
     }
 
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    if name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain) {
+    if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_plain) {
         return Ok(name.to_owned());
     }
-    let expected = "expected ASCII letters, digits, - and _ in its name, and a letter first";
+    let expected = "expected ASCII letters, digits, - and _ in its name, and a letter or a digit first";
     Err(invalid(format!("folder {:?}: {expected}", folder.display().to_string())))
+}
+
+/// Returns a name that Cargo accepts for a package. Only the name of its program can start with a digit.
+fn cargo_package(name: &str) -> String {
+    if name.starts_with(|c: char| c.is_ascii_digit()) { format!("node-{name}") } else { name.to_owned() }
 }
 
 /// Returns a module path from which `go build` makes a program with this name.
