@@ -52,7 +52,7 @@ const ALL: [ShortHelp; 7] = [
             ),
             (
                 "Repeating",
-                &[("seed", "Seed of the test"), ("plan", "Repeat a test; --last: the last failure")],
+                &[("seed", "Seed of the test"), ("plan", "Repeat a plan or a report; see also --last")],
             ),
         ],
         example: "-w echo --bin ./node.py --time-limit 5",
