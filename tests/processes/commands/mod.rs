@@ -9,6 +9,7 @@ mod inputs;
 mod jepsen_files;
 mod new;
 mod open;
+mod project;
 mod released_commands;
 mod serve;
 mod trace;

@@ -17,7 +17,7 @@ fn create(parent: &Path, lang: &str) -> PathBuf {
     let folder = parent.join("my-node");
     let output = run(messenger(&["new", folder.to_str().unwrap(), "--lang", lang]), b"");
     assert!(output.status.success(), "{}", text(&output.stderr));
-    assert!(text(&output.stdout).contains("messenger test -w echo --bin "), "{}", text(&output.stdout));
+    assert!(text(&output.stdout).contains("messenger test --task 1\n"), "{}", text(&output.stdout));
     folder
 }
 
@@ -34,17 +34,17 @@ fn assert_passes(folder: &Path, program: &Path, retrying: &Path) {
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
 }
 
-/// The options of the third command in the new node's README.
+/// The options of a test with partitions.
 const PARTITIONED: &str = "-w broadcast --time-limit 6 --rate 50 --nemesis partition --nemesis-interval 1";
 
-/// Returns the program with one setting changed, as step 1 of its README says.
+/// Returns the program with one setting changed, as its README says.
 fn with_retries(program: &Path, setting: [&str; 2]) -> String {
     let code = fs::read_to_string(program).unwrap();
     assert!(code.contains(setting[0]), "{code}");
     code.replacen(setting[0], setting[1], 1)
 }
 
-/// Runs the three commands of the new node's README: two tests are valid, the one with partitions is not.
+/// Runs tests like those of the new node's README: two are valid, the one with partitions is not.
 fn assert_readme_commands_work(folder: &Path, program: &Path) {
     thread::scope(|scope| {
         for (words, time, status, store) in [
@@ -168,8 +168,8 @@ fn existing_files_are_not_changed() {
     fs::write(folder.join("node.py"), "mine").unwrap();
     for (path, lang, reason) in [
         (folder.as_path(), "python", "exists: expected a new or an empty folder"),
-        (&folder.join("node.py"), "python", "a letter first"),
-        (&parent.join("1st"), "python", "a letter first"),
+        (&folder.join("node.py"), "python", "a letter or a digit first"),
+        (&parent.join("_1st"), "python", "a letter or a digit first"),
         (&parent.join("a node"), "python", "letters, digits, - and _"),
         (&parent.join("build"), "rust", "Cargo reserves this name"),
     ] {
@@ -178,6 +178,15 @@ fn existing_files_are_not_changed() {
         assert!(text(&output.stderr).contains(reason), "{}", text(&output.stderr));
     }
     assert_eq!(fs::read_to_string(folder.join("node.py")).unwrap(), "mine");
+}
+
+#[test]
+fn a_node_in_rust_can_have_the_name_of_a_task() {
+    let folder = folder("task").join("1-echo");
+    assert!(run(messenger(&["new", folder.to_str().unwrap()]), b"").status.success());
+    let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml")).unwrap().parse().unwrap();
+    assert_eq!(manifest["package"]["name"].as_str(), Some("node-1-echo"));
+    assert_eq!(manifest["bin"][0]["name"].as_str(), Some("1-echo"));
 }
 
 #[test]
@@ -210,8 +219,9 @@ fn the_folder_can_be_the_current_one_and_have_spaces_in_its_path() {
         text(&output.stdout)
     };
     fs::create_dir(parent.join("build")).unwrap();
-    let printed = new(".", &parent.join("build"));
-    assert!(printed.contains("--bin ./build "), "{printed}");
+    new(".", &parent.join("build"));
+    let project = fs::read_to_string(parent.join("build/messenger.toml")).unwrap();
+    assert!(project.contains("bin = \"./build\"\n"), "{project}");
     let printed = new("my nodes/echo", parent.parent().unwrap());
     assert!(printed.contains("\n  cd 'my nodes/echo'\n"), "{printed}");
 }

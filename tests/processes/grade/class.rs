@@ -145,10 +145,19 @@ fn each_number_in_the_results_can_have_a_limit() {
 }
 
 #[test]
-fn a_task_is_selected_by_its_number_if_no_other_has_it() {
+fn tasks_are_selected_by_numbers_groups_and_lists() {
     let folder = folder("numbers");
     assert!(grade(&folder, "gossip-glomers --list --task 3b", 0).starts_with("3b-broadcast"));
-    assert!(grade(&folder, "the-messenger --list --task 1", 254).contains("expected one of 1-1"));
+    let names = |words: &str| {
+        let list = grade(&folder, &format!("{words} --list"), 0);
+        let first_words = list.lines().filter_map(|line| line.split(' ').next());
+        first_words.filter(|word| word.contains('-')).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(names("the-messenger --task 1-2,1-3"), "1-2 1-3");
+    assert_eq!(names("gossip-glomers --task 6,1 --task 6a"), "1-echo 6a-txn 6b-txn 6c-txn");
+    assert!(
+        grade(&folder, "gossip-glomers --list --task 1,7", 254).contains("--task 7: expected one of 1-echo")
+    );
 }
 
 #[test]

@@ -47,11 +47,12 @@ fn a_program_that_cannot_start_has_a_reason_and_no_grade() {
     assert!(fs::read_to_string(folder.join("a.xml")).unwrap().contains("errors=\"1\""));
 }
 
-/// Creates a starter and replaces a part of its code. Returns its folder, and the place of that part.
+/// Creates a starter without a project file, and replaces a part of its code. Returns its folder, and the place of that part.
 fn starter(test: &str, language: &str, file: &str, [old, new]: [&str; 2]) -> Option<(PathBuf, String)> {
     let folder = folder(test);
     run_in(&folder, &format!("new node --lang {language}"), 0);
     let folder = folder.join("node");
+    fs::remove_file(folder.join("messenger.toml")).unwrap();
     let code = fs::read_to_string(folder.join(file)).unwrap();
     let place = format!("{file}:{}", code.split_once(old).unwrap().0.matches('\n').count() + 1);
 

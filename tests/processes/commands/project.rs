@@ -1,0 +1,201 @@
+//! `messenger.toml`: its keys, its errors, its build, and the flags that win over it.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::support::{messenger, numbered_folder, run_in, run_text};
+
+/// The build adds a line to the file `builds`.
+const PROGRAM: &str =
+    "bin = \"./node\"\nargs = [\"node\", \"echo\"]\nbuild = \"echo built | tee -a builds\"\n";
+
+const SHORT_TEST: &str = "workload = \"echo\"\ntime-limit = 0.1\nrate = 200\nnode_count = 2\nseed = 7\n";
+
+/// Returns a folder with this project file, and with messenger as the program `node`.
+fn project(text: impl AsRef<[u8]>) -> PathBuf {
+    let folder = numbered_folder();
+    fs::write(folder.join("messenger.toml"), text).unwrap();
+    symlink(env!("CARGO_BIN_EXE_messenger"), folder.join("node")).unwrap();
+    folder
+}
+
+fn builds(folder: &Path) -> usize {
+    fs::read_to_string(folder.join("builds")).unwrap_or_default().lines().count()
+}
+
+fn latest(folder: &Path, file: &str) -> Value {
+    serde_json::from_slice(&fs::read(folder.join("store/latest").join(file)).unwrap()).unwrap()
+}
+
+/// Runs a command that succeeds, and returns the keys that its first line names.
+fn used_keys(folder: &Path, words: &str) -> String {
+    let output = run_in(folder, words, 0);
+    output.lines().next().unwrap().strip_prefix("using messenger.toml: ").expect(&output).to_owned()
+}
+
+#[test]
+fn the_file_gives_the_program_its_build_and_defaults() {
+    let folder = project([PROGRAM, SHORT_TEST, "seeds = 3\ncsv = \"points.csv\"\n"].concat());
+    assert_eq!(used_keys(&folder, "test"), "bin, args, build, workload, time-limit, rate, node-count, seed");
+    assert_eq!(builds(&folder), 1);
+
+    let command = "messenger test --bin ./node --workload echo --time-limit 0.1 --rate 200 --node-count 2 --seed 7 -- node echo";
+    let repeated = latest(&folder, "results.json")["command"].as_str().unwrap().to_owned();
+    assert!(repeated.starts_with("sh -c 'echo built | tee -a builds' && "), "{repeated}");
+    assert!(repeated.ends_with(command), "{repeated}");
+}
+
+#[test]
+fn stdout_has_only_json() {
+    let mut command = messenger(&["test", "--json"]);
+    command.current_dir(project([PROGRAM, SHORT_TEST].concat()));
+    let (status, stdout, stderr) = run_text(command, b"");
+    assert_eq!(status, Some(0), "{stderr}");
+    assert_eq!(serde_json::from_str::<Value>(&stdout).unwrap()["subject"]["name"], "./node node echo");
+    assert!(
+        stderr.starts_with("note: using messenger.toml: bin") && stderr.contains("\nbuilt\n"),
+        "{stderr}"
+    );
+}
+
+#[test]
+fn flags_win() {
+    let folder = project([PROGRAM, SHORT_TEST].concat());
+    for (flags, keys) in [
+        ("--rate 300 --nodes a,b", "bin, args, build, workload, time-limit, seed"),
+        ("--node n1 -- node echo", "bin, build, workload, time-limit, rate, seed"),
+        ("--plan store/latest", "bin, args, build"),
+        ("--task 1 --time-limit 0.1 --rate 200", "bin, args, build"),
+        ("--bin ./node", "workload, time-limit, rate, node-count, seed"),
+    ] {
+        assert_eq!(used_keys(&folder, &format!("test {flags}")), keys, "{flags}");
+    }
+    assert_eq!(builds(&folder), 4);
+
+    assert_eq!(
+        used_keys(&folder, "explore -w lin-kv --node raft --seeds 1 --rate 50 --time-limit 3"),
+        "node-count"
+    );
+    assert!(
+        run_in(&folder, "test --no-project -w echo --sim", 0).starts_with("testing messenger's own node")
+    );
+    assert_eq!(builds(&folder), 4);
+}
+
+#[test]
+fn a_workload_wins_over_the_task_and_real_time_over_sim() {
+    let folder = project("task = \"3a\"\nsim = true\n");
+    assert_eq!(used_keys(&folder, "test"), "task, sim");
+    assert_eq!(used_keys(&folder, "test -w echo"), "sim");
+    for flags in ["--rate 200 --no-sim", "--rate max"] {
+        assert_eq!(used_keys(&folder, &format!("test -w echo --time-limit 0.1 {flags}")), "no key applies");
+        assert_eq!(latest(&folder, "results.json")["subject"]["is_virtual"], false);
+    }
+}
+
+#[test]
+fn the_encoding_does_not_change_the_test() {
+    let clean = "# Zoë\nsim = true\nworkload = \"broadcast\"\nseed = 1\nnemesis = [\"partition\", \"loss\"]\nstore = \"résumés\"\n";
+    let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
+    let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let plans = [clean.into(), windows.into_bytes(), utf16].map(|text: Vec<u8>| {
+        let folder = project(text);
+        assert_eq!(used_keys(&folder, "test"), "sim, workload, seed, nemesis, store");
+        assert!(run_in(&folder, "logs --type fault", 0).contains("partition"));
+        fs::read_to_string(folder.join("résumés/latest/plan.json")).unwrap()
+    });
+    assert!(plans.iter().all(|plan| *plan == plans[0]));
+}
+
+#[test]
+fn an_error_in_the_file_has_its_line() {
+    for (text, error) in [
+        ("sim = true\n\ntime-limt = 3", "line 3: unknown key `time-limt`: the nearest key is `time-limit`"),
+        ("# Zoë\r\nbuidl = \"make\"", "line 2: unknown key `buidl`: the nearest key is `build`"),
+        ("sim = true\nbin = ./node", "line 2: "),
+        ("\nrate = -1", "line 2: rate: invalid value '-1'"),
+        ("sim = \"yes\"", "line 1: sim: expected true or false"),
+        ("store = true", "line 1: store: expected a string or a number"),
+        ("node-count = 1\nnode_count = 2", "line 2: node-count: line 1 has the same key"),
+        (
+            "task = 1\nworkload = \"echo\"",
+            "line 2: workload: the argument '--task <NAMES>' cannot be used with",
+        ),
+        ("build = \"make\"", "line 1: build: the program is missing"),
+        ("bin = [\"python3\", \"node.py\"]", "line 1: bin: expected one string"),
+        ("bin = \"python3\"\nargs = \"node.py\"", "line 2: args: expected a list"),
+    ] {
+        let output = run_in(&project(text), "test", 254);
+        assert!(output.starts_with(&format!("messenger: messenger.toml: {error}")), "{output}");
+    }
+    assert!(run_in(&project("sim = "), "test --help", 0).contains("--no-project"));
+}
+
+#[test]
+fn a_failed_build_runs_no_test() {
+    let folder =
+        project("bin = \"./node\"\nbuild = \"echo main.go:7: undefined; exit 2\"\njunit = \"junit.xml\"\n");
+    for command in ["test", "explore", "grade gossip-glomers"] {
+        fs::write(folder.join("junit.xml"), "an earlier success").unwrap();
+        let output = run_in(&folder, command, 255);
+        assert!(output.contains("\nmain.go:7: undefined\nmessenger: the build failed"), "{output}");
+        assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
+    }
+    assert!(run_in(&folder, "bench", 255).contains("the build failed"));
+    run_in(&folder, "grade gossip-glomers --list", 0);
+    assert!(!folder.join("store").exists());
+}
+
+#[test]
+fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
+    let folder = project([PROGRAM, "latency = 5000\ntask = \"3c\"\nseeds = 9\n"].concat());
+    let task = "[[task]]\nname = \"echo\"\nabout = \"\"\ntest = \"-w echo --node-count 1 --time-limit 0.1 --rate 200\"\n";
+    fs::write(folder.join("suite.toml"), format!("about = \"\"\n{task}")).unwrap();
+    assert_eq!(used_keys(&folder, "grade suite.toml"), "bin, args, build");
+    let command = latest(&folder, "results.json")["command"].to_string();
+    assert!(!command.contains("--latency"), "{command}");
+
+    fs::create_dir_all(folder.join("class/ada")).unwrap();
+    fs::write(folder.join("class/ada/messenger.toml"), "not TOML").unwrap();
+    symlink(env!("CARGO_BIN_EXE_messenger"), folder.join("class/ada/node")).unwrap();
+    assert_eq!(used_keys(&folder, "grade suite.toml --submissions class --bin ./node"), "no key applies");
+    assert!(run_in(&folder, "grade suite.toml --submissions class", 254).contains("--bin <FILE>"));
+    assert_eq!(builds(&folder), 1);
+}
+
+#[test]
+fn the_file_of_a_parent_folder_is_not_read() {
+    let folder = project(PROGRAM).join("inner");
+    fs::create_dir(&folder).unwrap();
+    assert!(run_in(&folder, "test -w echo --sim", 0).starts_with("testing messenger's own node for echo"));
+}
+
+#[test]
+fn a_task_has_the_tests_of_its_grade() {
+    let folder = numbered_folder();
+    run_in(&folder, "grade gossip-glomers --sim --task 3c", 0);
+    let graded = latest(&folder, "plan.json");
+    let output = run_in(&folder, "test --sim --task 3c,1", 0);
+    assert!(output.contains("task 1-echo: passed 3 tests\n"), "{output}");
+    assert!(output.ends_with("task 3c-broadcast: passed 8 tests\n"), "{output}");
+    assert_eq!(latest(&folder, "plan.json"), graded);
+
+    let output = run_in(&folder, "test --sim --task 6a --seed 5 --time-limit 1", 0);
+    assert!(output.ends_with("passed 1 test\n"), "{output}");
+    assert_eq!(latest(&folder, "plan.json")["require"], json!(["stores-writes"]));
+    assert!(run_in(&folder, "explore --task 3", 254).contains("expected one of 3a, 3b, 3c, 3d, 3e"));
+}
+
+#[test]
+fn a_valid_test_can_exceed_a_limit_of_its_task() {
+    let folder = numbered_folder();
+    let output = run_in(&folder, "test --sim --task 3d --time-limit 3 --latency 900 --junit junit.xml", 1);
+    assert!(
+        output.contains("broadcast: valid") && output.contains("task 3d-broadcast: FAILED: "),
+        "{output}"
+    );
+    assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"failures="1""#));
+}
