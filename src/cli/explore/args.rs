@@ -130,7 +130,7 @@ const EXAMPLES: &str = "Examples:
   Run the third of sixteen parts of a night's search, for `messenger merge`:
     messenger explore -w lin-kv --bin ./my-node --for 8h --keep-going --shard 3/16 --summary 3.json
 
-The options of `messenger test` work here, too. Each seed draws the settings that no option sets: nodes, clients, rate, \
+The options of `messenger test` work here, too, except --last. Each seed draws the settings that no option sets: nodes, clients, rate, \
 time limit, latency, the pause after init_ok, and the kinds and lengths of faults.
 
 Without --nemesis and --fault, the faults are those of the network, pauses, stalled threads, and kills if the program of \

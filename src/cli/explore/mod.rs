@@ -83,7 +83,7 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
         let case = Case { name, took: started.elapsed(), outcome };
         write_junit(path, workload, &[case])?;
     }
-    args.limit.apply(&args.store);
+    args.limit.apply(&args.store, args.plan.as_deref());
     if let (Some(driver), Err(error)) = (driver, &conclusion) {
         pass_on_signal(driver, Some(error));
     }

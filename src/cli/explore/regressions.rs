@@ -70,6 +70,12 @@ pub(super) fn run(
             let unknown = if unknown > 0 { format!(" ({unknown} unknown)") } else { String::new() };
             print_line(args, &format!("saved failures: {ran} ran{unknown}, {} skipped", skipped.len()))?;
         }
+        for (file, _) in skipped.iter().filter(|_| args.logging.verbose) {
+            print_line(
+                args,
+                &format!("  {} has another workload, or other faults or settings", file.display()),
+            )?;
+        }
         let print = |(reason, summary): (String, _)| {
             print_line(args, &reason).and_then(|()| print_text(args, &summary)).map(|()| reason)
         };
@@ -79,7 +85,10 @@ pub(super) fn run(
 
 /// Saves the reduced plan of a user's nodes, and returns its file. An error is only printed: the report has the plan, too.
 pub(super) fn save(output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
-    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in())?;
+    // Each seed finds a node that does not start.
+    let is_empty =
+        plan.operations.as_ref().is_some_and(Vec::is_empty) && plan.settings.planned_faults.is_empty();
+    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in() && !is_empty)?;
     write(folder, plan, finding)
         .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
         .ok()

@@ -8,9 +8,9 @@ use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
 use crate::args::seconds;
+use crate::cli::browser::Browser;
 use crate::cli::command_line::ProjectArgs;
 use crate::cli::exercise::FIRST_SEED;
-use crate::cli::browser::Browser;
 use crate::cli::store::clean::StoreLimit;
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;

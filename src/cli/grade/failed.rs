@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::args::GradeArgs;
 use crate::cli::exercise::SUITE;
-use crate::cli::store::failure::{Repetition, is_invalid, record_task};
+use crate::cli::store::failure::{Repetition, is_new_failure, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
 
@@ -13,7 +13,7 @@ pub(super) fn record(args: &GradeArgs, store: &Path, graded: &Graded<'_>) {
     let name = &graded.task.name;
     let repetition = match (&graded.outcome, graded.report.as_deref().and_then(Path::parent)) {
         (CaseOutcome::Passed, _) => return,
-        (_, Some(report)) if is_invalid(report) => return,
+        (_, Some(report)) if is_new_failure(report) => return,
         (CaseOutcome::Failed(_), Some(report)) if args.suite_name() == SUITE => {
             Repetition::from_report(store, report)
         }

@@ -69,7 +69,7 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
 
     // An error of one output must not prevent the others.
     let written = write_files(args, &table, &tasks);
-    args.limit.apply(&args.store);
+    args.limit.apply(&args.store, None);
     print_result(args, &table).and(written)?;
     open_page(args, &table);
     let have_all_passed = table.rows.iter().all(|row| row.passed() == tasks.len());

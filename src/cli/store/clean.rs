@@ -6,9 +6,10 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use serde_json::Value;
 
 use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
-use super::failure::{Failure, has_begun_since};
+use super::failure::{Failure, has_begun_since, read};
 use super::size::{self, megabytes};
 use crate::cli::outcome::{SUBMISSIONS, report_time};
 use crate::cli::terminal::{print_error, print_styled};
@@ -46,10 +47,12 @@ pub(in crate::cli) struct StoreLimit {
 }
 
 impl StoreLimit {
-    /// Removes reports of earlier commands. An error is only printed, so that the exit status is the verdict.
-    pub(in crate::cli) fn apply(&self, store: &Path) {
+    /// Removes reports of earlier commands, except that of `plan`. An error is only printed, so that the exit status is
+    /// the verdict.
+    pub(in crate::cli) fn apply(&self, store: &Path, plan: Option<&Path>) {
         let Some(limit) = self.store_limit else { return };
-        let cleaned = Selection::new(store, limit, &self.began).and_then(|selection| selection.remove());
+        let cleaned =
+            Selection::new(store, limit, &self.began, plan).and_then(|selection| selection.remove());
         if let Err(error) = cleaned {
             print_error(&format_args!("--store-limit: {error}"));
         }
@@ -57,7 +60,7 @@ impl StoreLimit {
 }
 
 pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
-    let selection = Selection::new(&args.store, args.keep, &report_time())?;
+    let selection = Selection::new(&args.store, args.keep, &report_time(), None)?;
     let Selection { old, kept } = &selection;
     let (removed, freed) = (counted(old.len(), "report"), megabytes(total_size(old)));
     let kept = format!("{} ({})", counted(kept.len(), "report"), megabytes(total_size(kept)));
@@ -92,8 +95,9 @@ struct Selection {
 }
 
 impl Selection {
-    /// Selects old reports until the others take at most `limit` bytes. Tests from the time `began` on stay.
-    fn new(root: &Path, limit: u64, began: &str) -> io::Result<Self> {
+    /// Selects old reports until the others take at most `limit` bytes. Tests from the time `began` on stay, and so
+    /// does the report of `plan`.
+    fn new(root: &Path, limit: u64, began: &str, plan: Option<&Path>) -> io::Result<Self> {
         let mut selection = Self::default();
         if !root.exists() {
             return Ok(selection);
@@ -103,6 +107,7 @@ impl Selection {
         let submissions = submissions.flat_map(|entry| entries(&entry.path())).filter(is_folder);
         let mut reports = Vec::new();
         let mut needed = link_targets(root);
+        needed.extend(plan.and_then(|plan| plan.canonicalize().ok()));
         for store in submissions.map(|entry| entry.path()).chain([root.to_owned()]) {
             let failure = Failure::newest(&store)?.and_then(|failure| failure.report(&store));
             needed.extend(failure.and_then(|folder| folder.canonicalize().ok()));
@@ -117,6 +122,7 @@ impl Selection {
         let can_remove = |folder: &Path| {
             !has_begun_since(folder, began)
                 && has_own_name(folder)
+                && is_in_own_folder(folder)
                 && folder.canonicalize().is_ok_and(|folder| !needed.contains(&*folder))
                 && has_only_own_files(folder)
         };
@@ -151,6 +157,13 @@ fn has_own_name(folder: &Path) -> bool {
     let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let shape = name.replace(|c: char| c.is_ascii_digit(), "0");
     matches!(shape.strip_prefix("00000000T000000.000"), Some("" | "-0" | "-00" | "-000"))
+}
+
+/// Whether a report is in the folder of its workload, and not in one to which a user has copied it.
+fn is_in_own_folder(report: &Path) -> bool {
+    let results = read::<Value>(&report.join("results.json")).unwrap_or_default();
+    let workload = results["workload"]["name"].as_str();
+    workload.zip(report.parent()).is_some_and(|(workload, parent)| parent.ends_with(workload))
 }
 
 /// Removes a folder, without the targets of its links. Another command may have removed it already.

@@ -74,7 +74,7 @@ impl Failure {
         });
         let time = task.as_ref().map_or("", |task| &task.time);
         let mut newer = reports.into_iter().take_while(|report| has_begun_since(report, time));
-        Ok(newer.find(|report| is_invalid(report)).map(Self::Test).or(task.map(Self::Task)))
+        Ok(newer.find(|report| is_new_failure(report)).map(Self::Test).or(task.map(Self::Task)))
     }
 
     /// Returns the folder of the failure's report.
@@ -93,16 +93,21 @@ pub(super) fn has_begun_since(report: &Path, time: &str) -> bool {
 }
 
 /// Whether the test of a report is invalid. A test whose node crashed is; an interrupted test is not.
-pub(in crate::cli) fn is_invalid(report: &Path) -> bool {
+///
+/// A benchmark has no plan. A test of `--last` does not count, because after a crash its plan lacks the rest of the test.
+pub(in crate::cli) fn is_new_failure(report: &Path) -> bool {
     #[derive(Deserialize)]
     struct Results {
         verdict: String,
+        #[serde(default)]
+        is_repetition: bool,
     }
 
     let results = read::<Results>(&report.join("results.json"));
-    results.is_some_and(|results| results.verdict == Verdict::Invalid.name())
+    results.is_some_and(|results| results.verdict == Verdict::Invalid.name() && !results.is_repetition)
+        && report.join("plan.json").is_file()
 }
 
-fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
+pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_reader(BufReader::new(File::open(path).ok()?)).ok()
 }

@@ -38,7 +38,7 @@ pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> 
     // The JUnit file is also written after an error.
     let mut cases = Vec::new();
     let status = run_selected(&mut args, own, &mut cases);
-    args.limit.apply(&args.store);
+    args.limit.apply(&args.store, args.plan.as_deref());
     if let Some(path) = &args.junit {
         let suite = if args.plan.is_some() {
             "plan"

@@ -42,7 +42,7 @@ pub(super) fn check(
         )));
     }
 
-    if !is_selected && *nodes != tested.name() {
+    if (is_last || !is_selected) && *nodes != tested.name() {
         if is_last && is_default {
             return Err(invalid(format!(
                 "--last: the last failure is a test of {nodes}: select the node with --bin, --node or --planted"

@@ -129,6 +129,9 @@ impl Runner<'_> {
         let (summary, mut footer) = if args.json { Default::default() } else { self.texts(&report, &folder) };
         let shown = print_styled(&summary);
         let mut json = self.tested.results(&report);
+        if args.last {
+            json["is_repetition"] = true.into();
+        }
         let written = recorded.and(report.write_in_store(&folder, &json));
 
         let number = args.junit_stable_names.then_some(cases.len() + 1);
@@ -142,7 +145,9 @@ impl Runner<'_> {
             let [before, after] = [format!("task {}: ", task.name), format!(": {reason}")];
             footer.append(&Text::from_verdict(&before, verdict, "FAILED", &after));
             json["task_failure"] = reason.as_str().into();
-            record_task(&args.store, &task.name, Repetition::from_report(&args.store, &folder));
+            if !args.last {
+                record_task(&args.store, &task.name, Repetition::from_report(&args.store, &folder));
+            }
             case.outcome = CaseOutcome::Failed(reason);
         }
         cases.push(case);

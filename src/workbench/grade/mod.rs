@@ -37,7 +37,8 @@ pub const BUILT_IN: [(&str, &str); 2] = [
 ];
 
 /// Options of a test that `messenger grade` sets itself.
-const RESERVED_FLAGS: [&str; 7] = ["--json", "--test-count", "--bin", "--store", "--store-limit", "--last", "--"];
+const RESERVED_FLAGS: [&str; 7] =
+    ["--json", "--test-count", "--bin", "--store", "--store-limit", "--last", "--"];
 
 /// A suite of tasks.
 #[derive(Clone, Debug, Deserialize)]

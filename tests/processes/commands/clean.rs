@@ -27,8 +27,8 @@ fn only_old_reports_without_foreign_files_are_removed() {
     let store = root.join("store");
     let older_failure = report(&root, INVALID, 1);
     let failure = report(&root, INVALID, 1);
-    let [plain, with_data, with_note, with_picture, with_log, linked, linked_file, renamed] =
-        [(); 8].map(|()| report(&root, VALID, 0));
+    let [plain, with_data, with_note, with_picture, with_log, linked, linked_file, renamed, moved] =
+        [(); 9].map(|()| report(&root, VALID, 0));
     let latest = report(&root, "test -w broadcast --sim --time-limit 1", 0);
     let latest_echo = report(&root, VALID, 0);
 
@@ -55,6 +55,10 @@ fn only_old_reports_without_foreign_files_are_removed() {
     let keep = renamed.with_file_name(format!("{}-keep", name(&renamed)));
     fs::rename(&renamed, &keep).unwrap();
 
+    let kept = store.join("kept").join(name(&moved));
+    fs::create_dir(store.join("kept")).unwrap();
+    fs::rename(&moved, &kept).unwrap();
+
     let old = [&older_failure, &plain, &with_data];
     let listed = run_in(&root, "clean --dry-run", 0);
     assert!(listed.contains("would remove 3 reports"), "{listed}");
@@ -64,7 +68,8 @@ fn only_old_reports_without_foreign_files_are_removed() {
     assert!(output.starts_with("removed 3 reports, freed 0."), "{output}");
     let index = fs::read_to_string(store.join("index.html")).unwrap();
     assert!(old.iter().all(|report| !report.exists() && !index.contains(name(report))));
-    for report in [failure, with_note, with_picture, with_log, linked, linked_file, keep, latest, latest_echo]
+    for report in
+        [failure, with_note, with_picture, with_log, linked, linked_file, keep, kept, latest, latest_echo]
     {
         assert!(report.join("history.jsonl").exists() && index.contains(name(&report)), "{report:?}");
     }
@@ -101,6 +106,9 @@ fn a_limit_removes_the_oldest_reports_of_earlier_commands() {
         output.split_once("kept 3 reports (").unwrap().1.split(' ').next().unwrap().parse().unwrap();
     run_in(&root, &format!("clean --keep {}MB", megabytes * 0.8), 0);
     assert_eq!(reports.each_ref().map(|report| report.exists()), [false, true, true]);
+
+    run_in(&root, &format!("test --sim --store-limit 0 --plan store/echo/{}", name(&reports[1])), 0);
+    assert_eq!(reports.each_ref().map(|report| report.exists()), [false, true, false]);
 
     let count = || fs::read_dir(root.join("store/echo")).unwrap().count() - 1;
     run_in(&root, &format!("{VALID} --test-count 3 --store-limit 0"), 0);

@@ -69,6 +69,26 @@ fn last_repeats_the_newest_failure_also_after_it_has_passed() {
 }
 
 #[test]
+fn a_typo_during_a_repetition_and_a_benchmark_leave_the_last_failure() {
+    let Some(root) = with_node("typo") else { return };
+    run_in(&root, &format!("{TEST} -- wrong"), 1);
+    let failure = repeating_latest(&root);
+
+    run_in(&root, "test --last --bin false", 255);
+    run_in(&root, "bench -w echo --bin ./node.py -- wrong", 1);
+    run_in(&root, "clean", 0);
+    assert_has(&run_in(&root, &format!("{LAST} -- wrong"), 1), &failure);
+    assert_has(&run_in(&root, LAST, 0), "note: the report of this plan is a test of ./node.py wrong");
+}
+
+#[test]
+fn a_node_that_does_not_start_is_no_saved_failure() {
+    let root = folder("no-start");
+    run_in(&root, "explore -w echo --nemesis none --seeds 1 --regressions saved --bin false", 1);
+    assert!(!root.join("saved").exists());
+}
+
+#[test]
 fn last_does_not_pass_with_the_default_node_in_place_of_a_planted_one() {
     let root = folder("planted");
     run_in(&root, "explore -w broadcast --planted --regressions saved", 1);
@@ -158,7 +178,7 @@ fn a_search_skips_plans_that_ask_for_more_than_it_does() {
 
     let explore = |flags| run_in(&root, &format!("explore -w echo --seeds 1 --regressions saved {flags}"), 0);
     assert_has(&explore("--node-count 2 --latency 1 --nemesis none"), "1 ran, 7 skipped");
-    assert_has(&explore("--nemesis partition"), "4 ran, 4 skipped");
+    assert_has(&explore("--nemesis partition --verbose"), "4 ran, 4 skipped\n  saved/2.json has another");
 }
 
 #[test]
