@@ -21,7 +21,7 @@ use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
 pub(super) struct HelpArgs {
-    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data or verdicts; or a finding, such as lost or G1b
+    /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, project or verdicts; or a finding, such as lost or G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
 }
@@ -39,13 +39,18 @@ const SERVICES: Topic = Topic {
     text: include_str!("help/services.txt"),
 };
 
-const TOPICS: [Topic; 4] = [
+const TOPICS: [Topic; 5] = [
     SERVICES,
     Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("help/errors.txt") },
     Topic {
         name: "data",
         about: "The folder for state that survives a kill",
         text: include_str!("help/data.txt"),
+    },
+    Topic {
+        name: "project",
+        about: "messenger.toml: your node, its build, and defaults for flags",
+        text: include_str!("help/project.txt"),
     },
     Topic {
         name: "verdicts",

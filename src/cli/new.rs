@@ -91,9 +91,10 @@ impl Language {
                         text: include_str!("new/rust/benches/node.rs"),
                     },
                 ],
-                build: Some("cargo build"),
+                // With `CARGO_TARGET_DIR`, the tests would run the program of an earlier build.
+                build: Some("cargo build --target-dir target"),
                 program: "target/debug/{name}",
-                bench: "cargo build --release && messenger bench --bin target/release/{name}",
+                bench: "cargo build --release --target-dir target && messenger bench --bin target/release/{name}",
                 retry: "Set `ATTEMPTS` in `src/main.rs` to 100.",
                 kv: include_str!("new/rust/kv.txt"),
                 ignored: "/target\n/store\n",
@@ -148,7 +149,10 @@ pub(super) fn run(args: &NewArgs) -> io::Result<()> {
     let source = dependency_source(path.as_deref(), *lang)?;
     let has_files = fs::read_dir(folder).is_ok_and(|mut files| files.next().is_some());
     if has_files || folder.is_file() {
-        return Err(invalid(format!("{} exists: expected a new or an empty folder", folder.display())));
+        return Err(invalid(format!(
+            "{} exists: expected a new or an empty folder; for an existing node, see `messenger help project`",
+            folder.display()
+        )));
     }
 
     if *lang == Language::Go && is_gopath(folder) {

@@ -3,9 +3,11 @@
 use std::fmt::Display;
 use std::io;
 use std::path::Path;
+use std::string::FromUtf8Error;
 
 use toml::de::{DeTable, DeValue};
 
+use super::keys::WITHOUT_KEY;
 use crate::cli::command_line::PROJECT_FILE;
 use crate::cli::input::{line_at, read_text};
 use crate::cli::terminal::invalid;
@@ -43,6 +45,7 @@ impl Entry {
 /// Returns the entries in the order of their lines. A key that is not in `known` is an error.
 pub(super) fn read(known: &[&str]) -> io::Result<Vec<Entry>> {
     let text = read_text(Path::new(PROJECT_FILE), MEBIBYTES_MAX)
+        .or_else(|error| error.downcast().map(from_latin_1))
         .map_err(|error| invalid(format!("{PROJECT_FILE}: {error}")))?;
     let table = DeTable::parse(&text).map_err(|error| {
         error_in(line_at(&text, error.span().map_or(0, |span| span.start)), error.message())
@@ -54,6 +57,9 @@ pub(super) fn read(known: &[&str]) -> io::Result<Vec<Entry>> {
     for (written, value) in pairs {
         let line = line_at(&text, written.span().start);
         let key = written.get_ref().replace('_', "-");
+        if WITHOUT_KEY.contains(&&*key) {
+            return Err(error_in(line, format_args!("--{key} has no key: pass it on the command line")));
+        }
         if !known.contains(&&*key) {
             let nearest = nearest(&key, known);
             return Err(error_in(
@@ -73,12 +79,19 @@ pub(super) fn read(known: &[&str]) -> io::Result<Vec<Entry>> {
     Ok(entries)
 }
 
+/// Reads a file that is not UTF-8. Older editors of Windows save accented letters as in Latin-1.
+fn from_latin_1(error: FromUtf8Error) -> String {
+    error.into_bytes().into_iter().map(char::from).collect()
+}
+
 fn error_in(line: usize, problem: impl Display) -> io::Error {
     invalid(format!("{PROJECT_FILE}: line {line}: {problem}"))
 }
 
 fn nearest<'a>(key: &str, known: &[&'a str]) -> &'a str {
-    let similarity = |other| strsim::jaro_winkler(key, other);
+    // The first measure favours a common prefix, and the second one swapped letters.
+    let similarity =
+        |other| strsim::jaro_winkler(key, other) + strsim::normalized_damerau_levenshtein(key, other);
     known.iter().copied().max_by(|a, b| similarity(a).total_cmp(&similarity(b))).unwrap_or_default()
 }
 

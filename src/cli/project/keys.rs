@@ -12,7 +12,7 @@ use crate::cli::options::options_in_plan;
 const PROGRAM: [&str; 3] = ["bin", "args", "build"];
 
 /// The flags that decide what one command does, so they have no default.
-const WITHOUT_KEY: [&str; 9] =
+pub(super) const WITHOUT_KEY: [&str; 9] =
     ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
 
 /// What `grade` uses apart from the program. The other settings belong to its tasks.
@@ -57,6 +57,8 @@ pub(super) struct Given<'a> {
     pub(super) command: &'a Command,
     matches: ArgMatches,
     has_separator: bool,
+    /// Whether the file's key `task` applies.
+    has_task_key: bool,
 }
 
 impl<'a> Given<'a> {
@@ -64,10 +66,25 @@ impl<'a> Given<'a> {
     pub(super) fn parse(command: &'a Command, words: &[OsString]) -> Option<Self> {
         // A flag can require another one, which only the file has.
         let matches = command.clone().ignore_errors(true).try_get_matches_from(words).ok()?;
-        Some(Self { command, matches, has_separator: words.iter().any(|word| word == "--") })
+        Some(Self {
+            command,
+            matches,
+            has_separator: words.iter().any(|word| word == "--"),
+            has_task_key: false,
+        })
     }
 
-    pub(super) fn has(&self, id: &str) -> bool {
+    /// Lets the key `task` override the other keys as its flag does, unless the command line overrides that key.
+    pub(super) fn add_task_key(&mut self) {
+        self.has_task_key = self.leaves("task");
+    }
+
+    /// Whether the subcommand can use a key of the file.
+    pub(super) fn needs_file(&self) -> bool {
+        !self.has("no_project") && (self.flag("bin").is_some() || !self.has("store"))
+    }
+
+    fn has(&self, id: &str) -> bool {
         self.matches.ids().any(|known| known == id)
             && self.matches.value_source(id) == Some(ValueSource::CommandLine)
     }
@@ -86,7 +103,7 @@ impl<'a> Given<'a> {
             }
     }
 
-    fn selects_program(&self) -> bool {
+    pub(super) fn selects_program(&self) -> bool {
         self.has("bin") || self.has("submissions") || self.selects_own_node()
     }
 
@@ -106,14 +123,16 @@ impl<'a> Given<'a> {
 
     /// Whether a default would change what the command line means, although the parser accepts both.
     fn overrides(&self, flag: &Arg) -> bool {
-        let has_test = ["task", "plan", "last"].into_iter().any(|id| self.has(id));
+        let has_typed_test = ["task", "plan", "last"].into_iter().any(|id| self.has(id));
+        let has_test = has_typed_test || self.has_task_key;
         let has_nodes = NODES.into_iter().any(|id| self.has(id))
             || self.values("node").any(|name| own_node(name).is_none());
         match flag.get_id().as_str() {
             "sim" => self.values("rate").any(|rate| rate == "max"),
             // The failures of messenger's own nodes do not belong to the project.
             "regressions" | "real_time" | "new_starts" => self.selects_own_node(),
-            "task" | "seed" | "first_seed" | "test_count" => has_test,
+            "task" => has_typed_test,
+            "seed" | "first_seed" | "test_count" => has_test,
             id if NODES.contains(&id) => has_test || has_nodes,
             _ => has_test && options_in_plan().contains(flag.get_id()),
         }

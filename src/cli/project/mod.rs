@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::time::Duration;
-use std::{env, io};
+use std::{env, fs, io};
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -21,6 +21,7 @@ use super::outcome::write_junit;
 use super::terminal::{print_note, print_styled};
 use super::text::Text;
 use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
 
 /// The folder in which `explore` saves failures, unless a key or a flag names another one.
@@ -30,17 +31,23 @@ const REGRESSIONS: &str = "regressions";
 pub(super) fn apply(program: &Command) -> io::Result<()> {
     let typed: Vec<OsString> = env::args_os().skip(1).collect();
     let Some(command) = typed.first().and_then(|name| program.find_subcommand(name)) else { return Ok(()) };
-    if !keys::is_used_by(command.get_name(), "store") || Path::new(PROJECT_FILE).symlink_metadata().is_err() {
+    if !keys::is_used_by(command.get_name(), "store") {
         return Ok(());
     }
     let mut command = command.clone();
     command.build();
-    let Some(given) = Given::parse(&command, &typed).filter(|given| !given.has("no_project")) else {
+    let given = Given::parse(&command, &typed);
+    let Some(mut given) = given.filter(Given::needs_file) else { return Ok(()) };
+    if Path::new(PROJECT_FILE).symlink_metadata().is_err() {
+        note_parent(&given);
         return Ok(());
-    };
+    }
 
     let mut entries = file::read(&keys::all(program))?;
     check_program(&entries)?;
+    if find(&entries, "task").is_some() {
+        given.add_task_key();
+    }
     entries.retain(|entry| given.leaves(&entry.key));
     let words = words(&given, &entries, &typed)?;
     let build = find(&entries, "build").map(Entry::text).transpose()?;
@@ -58,8 +65,25 @@ pub(super) fn apply(program: &Command) -> io::Result<()> {
     build.map_or(Ok(()), |build| run_build(build).or_else(|error| record(error, &matches)))
 }
 
+/// Names the project that encloses the current folder, because the command would use neither its node nor its store.
+fn note_parent(given: &Given<'_>) {
+    let current = env::current_dir().unwrap_or_default();
+    let project = current.ancestors().find(|folder| folder.join(PROJECT_FILE).is_file());
+    if let Some(folder) = project.filter(|_| !given.selects_program()) {
+        print_note(&format_args!(
+            "this folder has no {PROJECT_FILE}: for the node of the project, run the command in {}",
+            folder.display()
+        ));
+    }
+}
+
 fn find<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
     entries.iter().find(|entry| entry.key == key)
+}
+
+/// Returns the key `sim` if it has this value.
+fn sim_key(entries: &[Entry], value: bool) -> Option<&Entry> {
+    find(entries, "sim").filter(|entry| matches!(entry.value, Value::Switch(is_set) if is_set == value))
 }
 
 fn is_set(matches: &ArgMatches, id: &str) -> bool {
@@ -91,6 +115,11 @@ fn words(given: &Given<'_>, entries: &[Entry], typed: &[OsString]) -> io::Result
     }
     if given.leaves(REGRESSIONS) && find(entries, REGRESSIONS).is_none() {
         words.push(format!("--regressions={REGRESSIONS}").into());
+    }
+
+    // `explore` prefers virtual time without a flag.
+    if find(entries, "bin").is_some() && sim_key(entries, false).is_some() {
+        words.push("--no-sim".into());
     }
 
     words.extend_from_slice(&typed[1..]);
@@ -140,8 +169,7 @@ fn announce(entries: &[Entry], matches: &ArgMatches, runs_nodes: bool) -> io::Re
 
 /// A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
 fn check_virtual_time(entries: &[Entry]) -> io::Result<()> {
-    let sim = find(entries, "sim").filter(|entry| matches!(entry.value, Value::Switch(true)));
-    let (Some(sim), Some(_)) = (sim, find(entries, "bin")) else { return Ok(()) };
+    let (Some(sim), Some(_)) = (sim_key(entries, true), find(entries, "bin")) else { return Ok(()) };
     traced::check().map_err(|reason| {
         sim.error(format_args!("virtual time is not available: {reason}; remove this key, or use --no-sim"))
     })
@@ -157,9 +185,14 @@ fn run_build(build: &str) -> io::Result<()> {
     Err(io::Error::other(format!("the build failed, so no test ran: `{build}` {problem}")))
 }
 
-/// Writes the error of a build to the file of `--junit`, which can have the results of an earlier run. Returns the error.
+/// Replaces the results of an earlier run: empties a summary or a CSV file, and writes the error of a build to the file
+/// of `--junit`. Returns the error.
 fn record(error: io::Error, matches: &ArgMatches) -> io::Result<()> {
-    if let Ok(Some(path)) = matches.try_get_one::<PathBuf>("junit") {
+    let file = |id| matches.try_get_one::<PathBuf>(id).ok().flatten();
+    for path in ["summary", "csv"].into_iter().filter_map(file).filter(|path| path.is_file()) {
+        fs::write(path, "").map_err(with_path(path))?;
+    }
+    if let Some(path) = file("junit") {
         let outcome = CaseOutcome::Error(error.to_string());
         write_junit(path, "build", &[Case { name: "build".to_owned(), took: Duration::ZERO, outcome }])?;
     }

@@ -11,6 +11,7 @@ use super::args::TestArgs;
 use super::runner;
 use crate::cli::command_line::{self, one_line};
 use crate::cli::exercise::{self, DEFAULT_SEEDS, FIRST_SEED};
+use crate::cli::interrupt::check_signal;
 use crate::cli::options::workloads;
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal::{invalid, print_styled};
@@ -20,11 +21,14 @@ use crate::workbench::grade::Task;
 use crate::workbench::report::junit::Case;
 use crate::workbench::text::format::counted;
 
+const OWN_NODE: &str = " with messenger's own node; use --bin to test yours";
+
 /// Runs the tasks until one fails, and returns the last exit status.
 pub(super) fn run_all(args: &mut TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) -> io::Result<u8> {
     let has_nodes = args.nodes.is_given();
     let is_json = args.json;
     let show = |text: Text| if is_json { Ok(()) } else { print_styled(&text) };
+    let whose = if args.bin.is_none() && own.only.is_none() { OWN_NODE } else { "" };
     for task in exercise::select(&args.task)? {
         set_options(args, &task, has_nodes, own)?;
         let label = format!("task {}: ", task.name);
@@ -33,10 +37,12 @@ pub(super) fn run_all(args: &mut TestArgs, own: OwnNode<'_>, cases: &mut Vec<Cas
         let earlier = cases.len();
         let status = runner::run_all(args, own, cases)?;
         if status != 0 {
-            show(Text::from_line(format_args!("hint: {}", task.hint)))?;
+            if check_signal().is_ok() {
+                show(Text::from_line(format_args!("hint: {}", task.hint)))?;
+            }
             return Ok(status);
         }
-        let tests = format!(" {}", counted(cases.len() - earlier, "test"));
+        let tests = format!(" {}{whose}", counted(cases.len() - earlier, "test"));
         show(Text::from_verdict(&label, Verdict::Valid, "passed", &tests))?;
     }
     Ok(0)

@@ -154,7 +154,8 @@ fn a_node_in_rust_is_measured_in_a_release_build() {
     let folder = folder("release").join("my-node");
     let output = run(messenger(&["new", folder.to_str().unwrap()]), b"");
 
-    let command = "cargo build --release && messenger bench --bin target/release/my-node\n";
+    let command =
+        "cargo build --release --target-dir target && messenger bench --bin target/release/my-node\n";
     assert!(text(&output.stdout).contains(command), "{}", text(&output.stdout));
     assert!(fs::read_to_string(folder.join("README.md")).unwrap().contains(command));
 }

@@ -101,7 +101,8 @@ fn the_encoding_does_not_change_the_test() {
     let clean = "# Zoë\nsim = true\nworkload = \"broadcast\"\nseed = 1\nnemesis = [\"partition\", \"loss\"]\nstore = \"résumés\"\n";
     let windows = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
     let utf16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let plans = [clean.into(), windows.into_bytes(), utf16].map(|text: Vec<u8>| {
+    let latin_1 = clean.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
+    let plans = [clean.into(), windows.into_bytes(), utf16, latin_1].map(|text: Vec<u8>| {
         let folder = project(text);
         assert_eq!(used_keys(&folder, "test"), "sim, workload, seed, nemesis, store");
         assert!(run_in(&folder, "logs --type fault", 0).contains("partition"));
@@ -115,15 +116,13 @@ fn an_error_in_the_file_has_its_line() {
     for (text, error) in [
         ("sim = true\n\ntime-limt = 3", "line 3: unknown key `time-limt`: the nearest key is `time-limit`"),
         ("# Zoë\r\nbuidl = \"make\"", "line 2: unknown key `buidl`: the nearest key is `build`"),
+        ("bni = \"./node\"", "line 1: unknown key `bni`: the nearest key is `bin`"),
+        ("plan = \"saved\"", "line 1: --plan has no key"),
         ("sim = true\nbin = ./node", "line 2: "),
         ("\nrate = -1", "line 2: rate: invalid value '-1'"),
         ("sim = \"yes\"", "line 1: sim: expected true or false"),
         ("store = true", "line 1: store: expected a string or a number"),
         ("node-count = 1\nnode_count = 2", "line 2: node-count: line 1 has the same key"),
-        (
-            "task = 1\nworkload = \"echo\"",
-            "line 2: workload: the argument '--task <NAMES>' cannot be used with",
-        ),
         ("build = \"make\"", "line 1: build: the program is missing"),
         ("bin = [\"python3\", \"node.py\"]", "line 1: bin: expected one string"),
         ("bin = \"python3\"\nargs = \"node.py\"", "line 2: args: expected a list"),
@@ -132,6 +131,7 @@ fn an_error_in_the_file_has_its_line() {
         assert!(output.starts_with(&format!("messenger: messenger.toml: {error}")), "{output}");
     }
     assert!(run_in(&project("sim = "), "test --help", 0).contains("--no-project"));
+    run_in(&project("sim = "), "clean --store store", 0);
 }
 
 #[test]
@@ -143,6 +143,13 @@ fn a_failed_build_runs_no_test() {
         let output = run_in(&folder, command, 255);
         assert!(output.contains("\nmain.go:7: undefined\nmessenger: the build failed"), "{output}");
         assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
+    }
+    for (command, file) in
+        [("explore --summary", "summary.json"), ("grade gossip-glomers --csv", "points.csv")]
+    {
+        fs::write(folder.join(file), "an earlier success").unwrap();
+        run_in(&folder, &format!("{command} {file}"), 255);
+        assert_eq!(fs::read_to_string(folder.join(file)).unwrap(), "");
     }
     assert!(run_in(&folder, "bench", 255).contains("the build failed"));
     run_in(&folder, "grade gossip-glomers --list", 0);
@@ -170,7 +177,24 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
 fn the_file_of_a_parent_folder_is_not_read() {
     let folder = project(PROGRAM).join("inner");
     fs::create_dir(&folder).unwrap();
-    assert!(run_in(&folder, "test -w echo --sim", 0).starts_with("testing messenger's own node for echo"));
+    let output = run_in(&folder, "test -w echo --sim", 0);
+    assert!(output.starts_with("testing messenger's own node for echo"), "{output}");
+    assert!(output.contains("note: this folder has no messenger.toml"), "{output}");
+}
+
+#[test]
+fn no_other_key_changes_the_task_of_the_file() {
+    let folder =
+        project("sim = true\nnemesis = \"none\"\ntask = \"3c\"\nnode-count = 1\nworkload = \"echo\"\n");
+    assert_eq!(used_keys(&folder, "test --seed 1"), "sim, task");
+    assert_eq!(latest(&folder, "plan.json")["nodes"], 5);
+}
+
+#[test]
+fn a_search_has_real_time_if_sim_is_false() {
+    let folder = project([PROGRAM, SHORT_TEST, "sim = false\nnemesis = \"none\"\n"].concat());
+    let output = run_in(&folder, "explore --seeds 1", 0);
+    assert!(output.contains("\ntesting ./node node echo; seeds from"), "{output}");
 }
 
 #[test]
@@ -179,12 +203,12 @@ fn a_task_has_the_tests_of_its_grade() {
     run_in(&folder, "grade gossip-glomers --sim --task 3c", 0);
     let graded = latest(&folder, "plan.json");
     let output = run_in(&folder, "test --sim --task 3c,1", 0);
-    assert!(output.contains("task 1-echo: passed 3 tests\n"), "{output}");
-    assert!(output.ends_with("task 3c-broadcast: passed 8 tests\n"), "{output}");
+    assert!(output.contains("task 1-echo: passed 3 tests with messenger's own node; use --bin"), "{output}");
+    assert!(output.contains("task 3c-broadcast: passed 8 tests "), "{output}");
     assert_eq!(latest(&folder, "plan.json"), graded);
 
     let output = run_in(&folder, "test --sim --task 6a --seed 5 --time-limit 1", 0);
-    assert!(output.ends_with("passed 1 test\n"), "{output}");
+    assert!(output.contains("passed 1 test "), "{output}");
     assert_eq!(latest(&folder, "plan.json")["require"], json!(["stores-writes"]));
     assert!(run_in(&folder, "explore --task 3", 254).contains("expected one of 3a, 3b, 3c, 3d, 3e"));
 }

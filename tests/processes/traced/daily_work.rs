@@ -101,7 +101,7 @@ fn rust_starter() {
     });
 
     let script = format!(
-        "#!/bin/sh\nset -e\ntest \"$*\" = build\nmkdir -p target/debug\n\
+        "#!/bin/sh\nset -e\ntest \"$1\" = build\nmkdir -p target/debug\n\
          cmp -s src/main.rs target/main.rs || rustc --edition 2024 src/main.rs -o target/debug/3c-broadcast \
          -L \"$(dirname '{serde}')\" --extern messenger='{library}' --extern serde='{serde}'\n\
          cp src/main.rs target/main.rs\n"
