@@ -53,6 +53,12 @@ pub(super) struct LoadArgs {
     /// Deliver the messages of each link between nodes in order and at most once, as TCP does
     #[arg(long)]
     ordered_links: bool,
+    /// Give each node its own address, and refuse all peers outside the test; for programs in virtual time
+    #[arg(long)]
+    pub(super) isolate: bool,
+    /// Time for a node to respond to init, also after a restart, in seconds [default: 10]
+    #[arg(long, value_name = "SECONDS", value_parser = init_timeout)]
+    init_timeout: Option<Duration>,
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
@@ -84,6 +90,8 @@ impl LoadArgs {
 
         let mut default = Settings::default();
         default.search.orders_links = self.ordered_links;
+        default.search.isolates_nodes = self.isolate;
+        default.search.init_timeout = self.init_timeout;
         default.search.pause_after_init = Settings::PAUSE_AFTER_INIT;
         let is_possible = |fault| driver.can_inject(fault) && default.allows(fault);
         Ok(Settings {
@@ -313,6 +321,13 @@ fn concurrency(text: &str) -> Result<Concurrency, &'static str> {
     match number.parse() {
         Ok(clients @ 1..=10_000) => Ok(Concurrency { clients, is_per_node: text.ends_with('n') }),
         _ => Err("expected a number of clients such as 10, or 4n for four per node"),
+    }
+}
+
+fn init_timeout(text: &str) -> Result<Duration, &'static str> {
+    match seconds(text) {
+        Ok(time) if (Duration::from_millis(1)..=Settings::TIME_MAX).contains(&time) => Ok(time),
+        _ => Err("expected seconds from 0.001 to 86400"),
     }
 }
 

@@ -11,11 +11,8 @@ use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, Dropped};
 
-/// Time for the response to `init`, as in Maelstrom.
-const INIT_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Time for the response to `init` if the node lacks CPU time.
-const SLOW_INIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Additional time for the response to `init` if the node lacks CPU time.
+const INIT_EXTENSION_MAX: Duration = Duration::from_secs(20);
 
 /// The timeout of a slow node is extended in steps of this length.
 const INIT_EXTENSION: Duration = Duration::from_secs(1);
@@ -31,7 +28,7 @@ impl<E> Cluster<E> {
     pub(crate) fn init(&mut self, node: usize) {
         let client = self.open_client();
         let members = self.init_members(node);
-        let timeout = self.agenda.insert(self.now + INIT_TIMEOUT, Event::InitTimeout(node));
+        let timeout = self.agenda.insert(self.now + self.init_timeout, Event::InitTimeout(node));
         self.request(client, node, 1, "init", &members);
 
         self.nodes[node].pending_init = Some(PendingInit { client, timeout });
@@ -121,7 +118,7 @@ impl<E> Cluster<E> {
     pub(super) fn handle_init_timeout(&mut self, node: usize) {
         let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
         let waited = self.now - *started;
-        if *is_slow && waited < SLOW_INIT_TIMEOUT {
+        if *is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
         } else {
             self.fail_for_timeout(node, "init", waited);

@@ -52,6 +52,7 @@ pub(crate) struct Cluster<E> {
     names: NodeNames,
     /// Number of nodes that have not responded to their `init`.
     pub(crate) pending_inits: usize,
+    init_timeout: Duration,
     /// Maximum bytes in the inbox of a node.
     inbox_max: usize,
     pub(crate) network: Network,
@@ -135,6 +136,7 @@ impl<E> Cluster<E> {
             nodes: (0..numbers.end).map(node).collect(),
             names: NodeNames { first: settings.first_node, given: settings.node_names.clone() },
             pending_inits: 0,
+            init_timeout: settings.init_timeout(),
             inbox_max: limits.inbox_bytes,
             network: Network::new(seed, settings.latency, numbers.end),
             packets: Packets::new(limits.under_way_bytes),

@@ -144,6 +144,10 @@ pub struct SearchOptions {
     pub start_seed: Option<u64>,
     /// Time from the last response to `init` until the first request: at most [`Settings::TIME_MAX`].
     pub pause_after_init: Duration,
+    /// Each node is a host with its own address, and reaches no other program. This needs a program in virtual time.
+    pub(crate) isolates_nodes: bool,
+    /// Replaces the default of [`Settings::init_timeout`].
+    pub(crate) init_timeout: Option<Duration>,
     pub(crate) scenario: Scenario,
     /// What the history of a valid test has to show.
     pub(crate) requirements: Requirements,
@@ -192,6 +196,11 @@ impl Settings {
 
     /// About the time that Maelstrom leaves between `init_ok` and the first request.
     pub(crate) const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
+
+    /// Time for the response to each `init`. The default is that of Maelstrom.
+    pub(crate) fn init_timeout(&self) -> Duration {
+        self.search.init_timeout.unwrap_or(Duration::from_secs(10))
+    }
 
     /// Maximum nodes of a test.
     pub const NODES_MAX: usize = 1_000;
@@ -252,6 +261,7 @@ impl Settings {
         require_duration("time_limit", self.time_limit, Duration::ZERO)?;
         require_duration("latency.mean", self.latency.mean, Duration::ZERO)?;
         require_duration("pause_after_init", self.search.pause_after_init, Duration::ZERO)?;
+        require_duration("init_timeout", self.init_timeout(), Duration::from_millis(1))?;
         self.check_faults()?;
         if let Some(fault) = self.find_fault(|kind| !self.allows(kind)) {
             require(false, "faults", "no duplicate and no reorder on ordered links", fault.name())?;

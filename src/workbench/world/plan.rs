@@ -148,6 +148,12 @@ impl Plan {
         if settings.search.pause_after_init > Duration::ZERO {
             members.push(("pause_after_init", json!(text(settings.search.pause_after_init))));
         }
+        if let Some(timeout) = settings.search.init_timeout {
+            members.push(("init_timeout", json!(text(timeout))));
+        }
+        if settings.search.isolates_nodes {
+            members.push(("isolate", json!(true)));
+        }
         if !settings.search.requirements.is_empty() {
             members.push(("require", json!(settings.search.requirements)));
         }
@@ -347,6 +353,9 @@ struct File {
     ordered_links: bool,
     start_seed: Option<u64>,
     pause_after_init: Option<String>,
+    init_timeout: Option<String>,
+    #[serde(default)]
+    isolate: bool,
     #[serde(default)]
     require: Requirements,
     #[serde(default)]
@@ -372,6 +381,7 @@ impl File {
         settings.search.requires_progress = self.requires_progress;
         settings.search.orders_links = self.ordered_links;
         settings.search.start_seed = self.start_seed;
+        settings.search.isolates_nodes = self.isolate;
         settings.search.requirements = self.require;
 
         if let Some(json) = &self.rate {
@@ -385,6 +395,9 @@ impl File {
         }
         if let Some(text) = &self.pause_after_init {
             settings.search.pause_after_init = time("pause_after_init", text)?;
+        }
+        if let Some(text) = &self.init_timeout {
+            settings.search.init_timeout = Some(time("init_timeout", text)?);
         }
         if let Some(text) = &self.latency {
             settings.latency.mean = time("latency", text)?;

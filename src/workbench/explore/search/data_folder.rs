@@ -33,7 +33,10 @@ impl DataFolder {
 }
 
 pub(super) fn short_test(driver: Driver, fixed: &Settings) -> Settings {
-    let default = Settings::default();
+    let mut default = Settings::default();
+    default.search.isolates_nodes = fixed.search.isolates_nodes;
+    default.search.init_timeout = fixed.search.init_timeout;
+
     let (time_limit, recovery) = match driver {
         Driver::RealTime => (Duration::from_secs(2), Duration::ZERO),
         _ => (Duration::from_secs(5), default.recovery),
