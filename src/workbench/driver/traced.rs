@@ -23,9 +23,10 @@ use crate::wire::lines::{LineBuffer, NextLine};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::nemesis::ProcessCommand;
 use crate::workbench::history::Names;
+use crate::workbench::relay::hosts::Hosts;
 #[cfg(feature = "cli")]
 pub(crate) use crate::workbench::tracer::allow_clock_trap;
-use crate::workbench::tracer::{ClockTrap, FilterScope, Reach, Tracer, sleeper};
+use crate::workbench::tracer::{ClockTrap, FilterScope, Node, Reach, Tracer, sleeper};
 use crate::workbench::verdict::lacks_responses;
 use crate::workbench::verdict::silence::stuck_node;
 use crate::workbench::world::World;
@@ -53,7 +54,7 @@ pub fn check() -> Result<(), String> {
 
 /// Whether the tracer sees the deadline of a program that sleeps.
 fn can_trace_sleep() -> io::Result<bool> {
-    let mut tracer = Tracer::new(1, 0, FilterScope::default())?;
+    let mut tracer = Tracer::new(Hosts { nodes: 0..1, are_isolated: false }, 0, FilterScope::default())?;
     tracer.start(0, &sleeper(), 0)?;
     tracer.settle(0)?;
     Ok(tracer.next_due().is_some_and(|due| due > Instant::from_micros(999_000_000)))
@@ -105,11 +106,12 @@ pub(crate) fn run_with(
     let nodes = world.settings().node_numbers();
     let (seed, start_seed) = (world.settings().seed, world.settings().search.start_seed);
     let link = originals.as_ref().map_or_else(new_link, |originals| originals.link.clone());
+    let hosts = Hosts { nodes: nodes.clone(), are_isolated: world.settings().search.isolates_nodes };
     world.event_log().shows_stderr = program.shows_stderr;
     let mut test = Test {
         program,
         seed,
-        tracer: Tracer::new(nodes.end, start_seed.unwrap_or(seed), injection::scope(world))?,
+        tracer: Tracer::new(hosts, start_seed.unwrap_or(seed), injection::scope(world))?,
         environment: Environment::new(program, link),
         injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
@@ -454,6 +456,9 @@ impl Test<'_> {
             world.excuse_crash(&limit);
         }
 
+        if world.awaits_init(number) && node.is_some_and(Node::uses_ip) {
+            world.waits_mut().starting_servers.insert(number);
+        }
         let unread = node.map_or(0, |node| node.pipes.unread());
         let hint = output.written.hint(world, number, self.now - output.started, unread);
         Ending {

@@ -1,14 +1,29 @@
-//! The loopback addresses of a test. Its nodes share them as the processes of one machine do, and no other test sees them.
+//! The loopback addresses that the nodes of a test have bound, and where an address leads. No other test sees them.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
+
+use super::hosts::{Hosts, is_in_network};
 
 /// The ports that a test chooses. Linux chooses lower ones by default, so these hide no server outside the test.
 pub(crate) const CHOSEN_PORTS: RangeInclusive<u16> = 61_000..=65_535;
 
 /// Maximum addresses that the nodes of a test bind.
 pub(crate) const BINDINGS_MAX: usize = 1 << 16;
+
+const BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
+
+/// Where a connection or a datagram goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// To this node, which can be the sender. It may have no socket at the address, and no power.
+    Node(usize),
+    /// A connection is refused at once, and a datagram is dropped.
+    Nowhere,
+    /// To the kernel, and so to any program of the machine.
+    Outside,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Protocol {
@@ -40,7 +55,10 @@ pub(crate) struct BindOptions {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BindError {
-    InUse,
+    /// This node has an open socket that excludes the address.
+    InUse(usize),
+    /// The address is not one of the node's host.
+    NotLocal,
     /// The test has [`BINDINGS_MAX`] addresses.
     Full,
 }
@@ -64,6 +82,7 @@ impl Binding {
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(crate) struct Addresses {
+    pub(crate) hosts: Hosts,
     by_port: BTreeMap<(Protocol, u16), Vec<Binding>>,
     count: usize,
     /// Number of ports that were tried for sockets without one.
@@ -71,16 +90,27 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
+    pub(crate) fn new(hosts: Hosts) -> Self {
+        Self { hosts, ..Self::default() }
+    }
+
     /// Adds an address, or replaces that of the same socket. `is_open` examines the socket with a number.
     pub(crate) fn bind(&mut self, new: Binding, is_open: impl Fn(u64) -> bool) -> Result<(), BindError> {
+        if !self.hosts.is_local(new.node, new.address.ip()) {
+            return Err(BindError::NotLocal);
+        }
+        let competes = |old: &Binding| self.hosts.share_ports(old.node, new.node);
         let bindings = self.by_port.entry((new.protocol, new.address.port())).or_default();
-        if bindings.iter().any(|old| old.excludes(&new) && is_open(old.socket)) {
-            return Err(BindError::InUse);
+        if let Some(old) =
+            bindings.iter().find(|old| competes(old) && old.excludes(&new) && is_open(old.socket))
+        {
+            return Err(BindError::InUse(old.node));
         }
 
         self.count -= bindings.len();
-        bindings
-            .retain(|old| old.address != new.address || (old.socket != new.socket && is_open(old.socket)));
+        bindings.retain(|old| {
+            !competes(old) || old.address != new.address || (old.socket != new.socket && is_open(old.socket))
+        });
         self.count += bindings.len();
         if self.count == BINDINGS_MAX {
             return Err(BindError::Full);
@@ -113,6 +143,45 @@ impl Addresses {
         let covering = bindings.filter(move |binding| binding.covers(address.ip()));
         let is_exact = move |binding: &&Binding| binding.address == address;
         covering.clone().filter(is_exact).chain(covering.filter(move |binding| !is_exact(binding)))
+    }
+
+    /// Returns where the traffic of a node to an address goes. `is_open` is as for [`bind`](Self::bind).
+    pub(crate) fn route(
+        &self,
+        from: usize,
+        protocol: Protocol,
+        to: SocketAddr,
+        is_open: impl Fn(u64) -> bool,
+    ) -> Route {
+        let (ip, hosts) = (to.ip(), &self.hosts);
+        if !ip.is_loopback() || ip == BROADCAST {
+            return if hosts.are_isolated { Route::Nowhere } else { Route::Outside };
+        }
+        if hosts.are_isolated {
+            let node = if hosts.is_local(from, ip) { Some(from) } else { hosts.node_at(ip) };
+            return node.map_or(Route::Nowhere, Route::Node);
+        }
+
+        // Any node can bind any address. A datagram without a receiver stays out of the network: it would take random
+        // numbers, and so change the journals of released plans.
+        let host = || hosts.node_at(ip).filter(|_| protocol == Protocol::Tcp);
+        let is_port_bound =
+            self.by_port.get(&(protocol, to.port())).is_some_and(|bindings| !bindings.is_empty());
+        match self.owner(protocol, to, is_open).or_else(host) {
+            Some(node) => Route::Node(node),
+            None if is_in_network(ip) || is_port_bound => Route::Nowhere,
+            None => Route::Outside,
+        }
+    }
+
+    /// The node that has bound an address, or had it last.
+    fn owner(&self, protocol: Protocol, address: SocketAddr, is_open: impl Fn(u64) -> bool) -> Option<usize> {
+        let bindings = || self.find(protocol, address);
+        let first = bindings().next()?;
+        if bindings().all(|binding| binding.node == first.node) {
+            return Some(first.node);
+        }
+        Some(bindings().find(|binding| is_open(binding.socket)).unwrap_or(first).node)
     }
 
     /// Returns the next of the [`CHOSEN_PORTS`] that is free.
@@ -175,6 +244,66 @@ mod tests {
         addresses.bind(binding(3, "127.0.0.1:80"), |_| false).unwrap();
         assert_eq!(sockets(&addresses, "127.0.0.1:80"), [3, 2]);
         assert_eq!(addresses.find(Protocol::Udp, "127.0.0.1:80".parse().unwrap()).count(), 0);
+    }
+
+    fn two_nodes(are_isolated: bool) -> Addresses {
+        Addresses::new(Hosts { nodes: 0..2, are_isolated })
+    }
+
+    #[test]
+    fn only_isolated_nodes_bind_one_port_of_all_addresses() {
+        for (are_isolated, address, expected) in [
+            (false, "[::]:80", Err(BindError::InUse(0))),
+            (false, "127.77.0.1:81", Ok(())),
+            (true, "[::]:80", Ok(())),
+            (true, "127.0.0.1:80", Ok(())),
+            (true, "127.77.0.2:80", Ok(())),
+            (true, "127.77.0.1:81", Err(BindError::NotLocal)),
+        ] {
+            let mut addresses = two_nodes(are_isolated);
+            addresses.bind(binding(1, "0.0.0.0:80"), |_| true).unwrap();
+            assert_eq!(
+                addresses.bind(Binding { node: 1, ..binding(2, address) }, |_| true),
+                expected,
+                "{address}"
+            );
+            assert_eq!(addresses.bind(binding(3, "127.0.0.1:80"), |_| true), Err(BindError::InUse(0)));
+        }
+    }
+
+    #[test]
+    fn only_an_address_and_a_port_that_no_node_has_lead_outside() {
+        use Protocol::{Tcp, Udp};
+        use Route::{Node, Nowhere, Outside};
+
+        for (protocol, to, shared, isolated) in [
+            (Tcp, "127.77.0.2:81", Node(1), Node(1)),
+            (Udp, "127.77.0.2:81", Nowhere, Node(1)),
+            (Tcp, "127.77.0.3:81", Nowhere, Nowhere),
+            (Tcp, "127.0.0.1:80", Node(1), Node(0)),
+            (Tcp, "127.0.0.2:80", Nowhere, Node(0)),
+            (Tcp, "[::1]:80", Nowhere, Node(0)),
+            (Udp, "127.0.0.1:80", Outside, Node(0)),
+            (Tcp, "127.0.0.1:81", Outside, Node(0)),
+            (Udp, "127.255.255.255:80", Outside, Nowhere),
+            (Tcp, "192.0.2.1:80", Outside, Nowhere),
+        ] {
+            for (are_isolated, expected) in [(false, shared), (true, isolated)] {
+                let mut addresses = two_nodes(are_isolated);
+                addresses.bind(Binding { node: 1, ..binding(1, "127.0.0.1:80") }, |_| true).unwrap();
+                assert_eq!(addresses.route(0, protocol, to.parse().unwrap(), |_| true), expected, "{to}");
+            }
+        }
+    }
+
+    #[test]
+    fn without_isolation_an_address_leads_to_the_node_that_has_bound_it() {
+        let mut addresses = two_nodes(false);
+        addresses.bind(binding(1, "127.77.0.2:80"), |_| true).unwrap();
+        assert_eq!(
+            addresses.route(1, Protocol::Tcp, "127.77.0.2:80".parse().unwrap(), |_| true),
+            Route::Node(0)
+        );
     }
 
     #[test]

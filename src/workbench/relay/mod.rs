@@ -5,6 +5,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod body;
+pub(crate) mod hosts;
 pub(crate) mod streams;
 
 use std::net::SocketAddr;

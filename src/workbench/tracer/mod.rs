@@ -35,7 +35,7 @@ use nix::unistd::Pid;
 
 pub(crate) use self::copy::Original;
 pub(crate) use self::faults::Faults;
-pub(crate) use self::files::connections::are_connected;
+pub(crate) use self::files::connections::{are_connected, uses_ip};
 use self::files::leftovers::Leftovers;
 use self::ids::{Ids, Numbering};
 pub(crate) use self::launch::stub::sleeper;
@@ -52,6 +52,7 @@ use self::ptrace::ticker::Ticker;
 pub(crate) use self::sockets::Sockets;
 use self::time::epoch::Epochs;
 use crate::time::{Duration, Instant};
+use crate::workbench::relay::hosts::Hosts;
 
 /// Up to this number of nodes, a wait for any thread costs less than an additional system call.
 const FEW_NODES: usize = 5;
@@ -95,17 +96,17 @@ pub(crate) struct Conditions {
 }
 
 impl Tracer {
-    pub(crate) fn new(nodes: usize, seed: u64, scope: FilterScope) -> io::Result<Self> {
+    pub(crate) fn new(hosts: Hosts, seed: u64, scope: FilterScope) -> io::Result<Self> {
         let processor = Processor::take();
         Ok(Self {
-            nodes: (0..nodes).map(|_| None).collect(),
+            nodes: (0..hosts.nodes.end).map(|_| None).collect(),
             seed,
             scope,
             now: Instant::START,
             clock: 0,
             epochs: Epochs::new(seed),
             ids: Ids::new(seed),
-            sockets: Sockets::default(),
+            sockets: Sockets::new(hosts),
             leftovers: Leftovers::new(),
             filter: filter(scope),
             checked: (Instant::START, 0),

@@ -143,7 +143,7 @@ impl Address {
     }
 
     fn is_mapped(&self, sockets: &Sockets) -> bool {
-        matches!(*self, Self::Internet(address) if sockets.is_bound(address))
+        matches!(*self, Self::Internet(address) if sockets.is_inside(address))
     }
 }
 
@@ -184,14 +184,17 @@ impl OwnAddresses {
     }
 }
 
+/// Whether one of these processes has a socket that is not a Unix socket.
+pub(crate) fn uses_ip(processes: &[i32]) -> bool {
+    processes.iter().any(|&process| may_use_ip(Pid::from_raw(process)))
+}
+
 /// Whether a process of one node has an open TCP or UDP connection to another node. Each node is a list of process ids.
 pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     let read =
         |processes: &Vec<i32>| OwnAddresses::read(&processes.iter().copied().map(Pid::from_raw).collect());
     // Each read of a table of TCP takes milliseconds.
-    let needs_tables =
-        |processes: &&Vec<i32>| processes.iter().any(|&process| may_use_ip(Pid::from_raw(process)));
-    let nodes: Vec<_> = nodes.iter().filter(needs_tables).map(read).collect();
+    let nodes: Vec<_> = nodes.iter().filter(|processes| uses_ip(processes)).map(read).collect();
     nodes.iter().any(|node| {
         let peers = node.tables.ports(REMOTE_ADDRESS);
         peers.difference(&node.ports).any(|port| nodes.iter().any(|other| other.ports.contains(port)))

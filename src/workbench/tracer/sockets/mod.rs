@@ -28,7 +28,8 @@ use self::mailbox::Post;
 pub(super) use self::stream_state::StreamState;
 use self::table::{Kind, Socket, Table};
 use super::launch::spawns::SPAWNS;
-use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::addresses::{Protocol, Route};
+use crate::workbench::relay::hosts::Hosts;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
 
@@ -36,7 +37,7 @@ use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
 const OUTBOX_MAX: usize = 256 << 20;
 
 /// The sockets of all nodes of a test.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(crate) struct Sockets(Rc<RefCell<Shared>>);
 
 #[derive(Default)]
@@ -59,6 +60,10 @@ pub(super) struct Shared {
 }
 
 impl Sockets {
+    pub(super) fn new(hosts: Hosts) -> Self {
+        Self(Rc::new(RefCell::new(Shared { table: Table::new(hosts), ..Shared::default() })))
+    }
+
     pub(super) fn lock(&self) -> RefMut<'_, Shared> {
         self.0.borrow_mut()
     }
@@ -68,13 +73,12 @@ impl Sockets {
         self.0.borrow().table.is_used
     }
 
-    /// Whether a node has bound this address.
-    pub(super) fn is_bound(&self, address: SocketAddr) -> bool {
+    /// Whether the traffic of nodes to this address stays in the test.
+    pub(super) fn is_inside(&self, address: SocketAddr) -> bool {
         let table = &self.0.borrow().table;
-        let address = sockaddr::destination(address);
-        address.is_some_and(|to| {
-            [Protocol::Tcp, Protocol::Udp].into_iter().any(|kind| table.owner(kind, to).is_some())
-        })
+        // The sender decides only which node it reaches.
+        let stays = |protocol, to| table.route(0, protocol, to) != Route::Outside;
+        sockaddr::destination(address).is_some_and(|to| stays(Protocol::Tcp, to) || stays(Protocol::Udp, to))
     }
 
     /// Notes that a node has run.

@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use nix::libc;
 use nix::unistd::Pid;
 
+use crate::workbench::relay::hosts::localhost;
 use crate::workbench::tracer::arch::uint;
 use crate::workbench::tracer::ptrace::memory;
 
@@ -66,21 +67,12 @@ pub(crate) fn destination(address: SocketAddr) -> Option<SocketAddr> {
     ip.is_loopback().then(|| SocketAddr::new(ip, address.port()))
 }
 
-/// Returns the address from which a socket with this local address sends to a destination.
-pub(crate) const fn source(local: SocketAddr, to: SocketAddr) -> SocketAddr {
-    if local.ip().is_unspecified() { SocketAddr::new(localhost(to.ip()), local.port()) } else { local }
-}
-
 /// The address of a socket that is not bound.
 pub(crate) const fn unspecified(is_v6: bool) -> SocketAddr {
     SocketAddr::new(
         if is_v6 { IpAddr::V6(Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(Ipv4Addr::UNSPECIFIED) },
         0,
     )
-}
-
-const fn localhost(family: IpAddr) -> IpAddr {
-    if family.is_ipv6() { IpAddr::V6(Ipv6Addr::LOCALHOST) } else { IpAddr::V4(Ipv4Addr::LOCALHOST) }
 }
 
 #[cfg(test)]

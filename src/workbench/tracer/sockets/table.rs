@@ -11,11 +11,11 @@ use nix::unistd::Pid;
 
 use super::error::Error;
 use super::mailbox::Mailbox;
-use super::sockaddr::source;
 use super::stream_state::StreamState;
 use crate::workbench::relay::addresses::{
-    Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol,
+    Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol, Route,
 };
+use crate::workbench::relay::hosts::Hosts;
 use crate::workbench::relay::{Datagram, Endpoint, Flow};
 use crate::workbench::text::format::thousands;
 use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
@@ -89,6 +89,10 @@ impl OpenSockets {
 }
 
 impl Table {
+    pub(super) fn new(hosts: Hosts) -> Self {
+        Self { addresses: Addresses::new(hosts), ..Self::default() }
+    }
+
     pub(crate) fn set_threads(&mut self, node: usize, threads: Vec<Pid>) {
         self.sockets.threads.insert(node, threads);
     }
@@ -171,7 +175,8 @@ impl Table {
 
     pub(crate) fn bind(&mut self, binding: Binding) -> Result<(), Error> {
         self.addresses.bind(binding, |inode| self.sockets.contains(inode)).map_err(|error| match error {
-            BindError::InUse => Error::Errno(libc::EADDRINUSE),
+            BindError::InUse(_) => Error::Errno(libc::EADDRINUSE),
+            BindError::NotLocal => Error::Errno(libc::EADDRNOTAVAIL),
             BindError::Full => Error::Limit(format!(
                 "the nodes have bound {} addresses, the maximum",
                 thousands(BINDINGS_MAX)
@@ -179,14 +184,15 @@ impl Table {
         })
     }
 
-    /// The node that has an address, or had it last.
-    pub(crate) fn owner(&self, protocol: Protocol, address: SocketAddr) -> Option<usize> {
-        let bindings = || self.addresses.find(protocol, address);
-        let first = bindings().next()?;
-        if bindings().all(|binding| binding.node == first.node) {
-            return Some(first.node);
-        }
-        Some(bindings().find(|binding| self.sockets.contains(binding.socket)).unwrap_or(first).node)
+    /// Returns where a connection or a datagram of a node goes.
+    pub(crate) fn route(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Route {
+        self.addresses.route(from, protocol, to, |inode| self.sockets.contains(inode))
+    }
+
+    /// Returns the address that the peer of a socket sees. A socket without a port gets one.
+    pub(crate) fn source(&mut self, socket: Endpoint, to: SocketAddr) -> Result<Endpoint, Error> {
+        let address = self.addresses.hosts.source(socket, to.ip()).ok_or(Error::Errno(libc::EINVAL))?;
+        Ok(Endpoint { address: self.with_port(address)?, ..socket })
     }
 
     /// The inode of the open listener at an address.
@@ -209,9 +215,9 @@ impl Table {
         let takes = |inode: &u64| {
             let socket = self.sockets.by_inode.get(inode).filter(|socket| socket.node == to.node);
             socket.is_some_and(|socket| {
-                socket
-                    .peer
-                    .is_none_or(|peer| peer == from.address && source(socket.local, peer) == to.address)
+                let own = Endpoint { node: to.node, address: socket.local };
+                let source = self.addresses.hosts.source(own, from.address.ip());
+                socket.peer.is_none_or(|peer| peer == from.address && source == Some(to.address))
             }) && self.sockets.contains(*inode)
         };
         let inode =

@@ -10,7 +10,7 @@ use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::socket_inode;
+use crate::workbench::tracer::ptrace::procfs::{may_use_ip, socket_inode};
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket};
 use crate::workbench::tracer::sockets::{Error, Mailbox, sockaddr};
@@ -55,6 +55,11 @@ impl Node {
         if self.has_sockets && self.sockets.pump(self.number) {
             self.note_change();
         }
+    }
+
+    /// Whether the node has had a socket of the test, or has another one that is not a Unix socket.
+    pub(crate) fn uses_ip(&self) -> bool {
+        self.has_sockets || self.threads.iter().any(|thread| may_use_ip(thread.tid))
     }
 
     /// Passes the node's processes to the table of sockets.
@@ -161,13 +166,15 @@ impl Node {
     /// `getsockname` and `getpeername`.
     pub(super) fn socket_name(&mut self, index: usize, call: &Call) -> Action {
         let [_fd, addr, length, ..] = call.args();
-        let name = self.with_socket(index, call, |socket| {
-            let address = match (call.number(), socket.peer) {
+        let socket = self.with_socket(index, call, |socket| (socket.local, socket.peer, socket.is_v6));
+        let name = socket.map(|(local, peer, is_v6)| {
+            let own = Endpoint { node: self.number, address: local };
+            let address = match (call.number(), peer) {
                 (libc::SYS_getpeername, peer) => peer?,
-                (_, Some(peer)) => sockaddr::source(socket.local, peer),
-                (_, None) => socket.local,
+                (_, Some(peer)) => self.sockets.lock().table.source(own, peer).ok()?.address,
+                (_, None) => local,
             };
-            Some(sockaddr::encode(address, socket.is_v6))
+            Some(sockaddr::encode(address, is_v6))
         });
         match name {
             Some(Some(name)) => {

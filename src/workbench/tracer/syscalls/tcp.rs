@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use nix::libc;
 
 use super::message::Message;
-use crate::workbench::relay::addresses::{Binding, Protocol};
+use crate::workbench::relay::addresses::{Binding, Protocol, Route};
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
@@ -38,7 +38,7 @@ impl Node {
         Ok(())
     }
 
-    /// Connects to an address of the test. Returns `None` if no node has bound the address.
+    /// Connects to an address of the test. Returns `None` if the address leads outside.
     pub(super) fn connect_stream(
         &mut self,
         index: usize,
@@ -48,7 +48,11 @@ impl Node {
     ) -> Option<Action> {
         let [fd, ..] = call.args();
         self.show_processes();
-        let node = self.sockets.lock().table.owner(Protocol::Tcp, to)?;
+        let node = match self.sockets.lock().table.route(self.number, Protocol::Tcp, to) {
+            Route::Node(node) => node,
+            Route::Nowhere => return Some(Action::error(libc::ECONNREFUSED)),
+            Route::Outside => return None,
+        };
         let result = self.open_stream(index, fd, real, Endpoint { node, address: to });
 
         // Linux has this result also on loopback.
@@ -62,8 +66,7 @@ impl Node {
         shared.table.listener(to).ok_or(Error::Errno(libc::ECONNREFUSED))?;
         let local =
             shared.table.get(real.inode).map_or(sockaddr::unspecified(real.is_v6), |bound| bound.local);
-        let address = shared.table.with_port(sockaddr::source(local, to.address))?;
-        let from = Endpoint { node: self.number, address };
+        let from = shared.table.source(Endpoint { node: self.number, address: local }, to.address)?;
 
         let thread = &mut self.threads[index];
         let inode = thread.replace_by_client(fd, &shared.ends.name()?)?;

@@ -1,13 +1,13 @@
 //! Calls on the UDP [sockets of the test](crate::workbench::tracer::sockets).
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
 use nix::libc;
 use nix::unistd::Pid;
 
 use super::message::{Message, receive_flags};
 
-use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::addresses::{Protocol, Route};
 use crate::workbench::relay::{Datagram, Endpoint};
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
@@ -20,8 +20,6 @@ use crate::workbench::tracer::sockets::{Error, Shared, sockaddr};
 
 /// Maximum bytes of a datagram in IPv4.
 const DATAGRAM_MAX: u64 = 65_507;
-
-const BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
 
 /// Maximum messages of one `sendmmsg` in Linux.
 const MESSAGES_MAX: u32 = 1024;
@@ -49,7 +47,7 @@ impl Node {
 
     fn set_peer(&mut self, index: usize, call: &Call, peer: SocketAddr) -> Result<(), Error> {
         // An address that no program has can become that of a node. A resolver needs the kernel's refusal, or it waits.
-        let is_outside = self.sockets.lock().table.owner(Protocol::Udp, peer).is_none()
+        let is_outside = self.sockets.lock().table.route(self.number, Protocol::Udp, peer) == Route::Outside
             && (peer.port() == sockaddr::DNS_PORT || has_udp_socket(peer));
         let real_peer = if is_outside { peer } else { self.sockets.lock().post.address(peer.ip())? };
         let is_v6 = self.with_socket(index, call, |socket| socket.is_v6) == Some(true);
@@ -92,7 +90,7 @@ impl Node {
             _ => None,
         };
         let Some(peer) = self.with_socket(index, call, outside_peer).flatten() else { return false };
-        if self.sockets.lock().table.owner(Protocol::Udp, peer).is_none() {
+        if self.sockets.lock().table.route(self.number, Protocol::Udp, peer) == Route::Outside {
             return false;
         }
         if let Err(error) = self.set_peer(index, call, peer) {
@@ -139,8 +137,9 @@ impl Node {
                 sockaddr::destination(sockaddr::read(self.threads[index].tid, addr, message.name.length)?)?
             }
         };
-        let node =
-            self.sockets.lock().table.owner(Protocol::Udp, address).filter(|_| address.ip() != BROADCAST)?;
+        let Route::Node(node) = self.sockets.lock().table.route(self.number, Protocol::Udp, address) else {
+            return None;
+        };
         Some(Endpoint { node, address })
     }
 
@@ -156,7 +155,8 @@ impl Node {
         let bytes = message.bytes(tid, DATAGRAM_MAX).ok_or(Error::Errno(libc::EMSGSIZE))?;
         let length = bytes.len() as u32;
         let local = self.with_socket(index, call, |socket| socket.local).ok_or(Error::Errno(libc::EBADF))?;
-        let from = Endpoint { node: self.number, address: sockaddr::source(local, to.address) };
+        let from =
+            self.sockets.lock().table.source(Endpoint { node: self.number, address: local }, to.address)?;
         if from.address.is_ipv4() != to.address.is_ipv4() {
             return Err(Error::Errno(libc::EAFNOSUPPORT));
         }
