@@ -48,8 +48,10 @@ pub(super) fn reduce_and_print(
     let original = kind.and_then(|kind| kind.references.report.as_deref());
     let (references, summary) = match reduction {
         Reduction::Reduced { run, shrunk, took, is_repeatable } => {
-            let saved = regressions::save(output, &shrunk.plan, &failure.signature);
-            let saved = saved.map(|file| file.display().to_string());
+            // Each seed finds a node that does not start.
+            let has_begun = !run.world.history().is_empty();
+            let saved = has_begun.then(|| regressions::save(output, &shrunk.plan, &failure.signature));
+            let saved = saved.flatten().map(|file| file.display().to_string());
             let mut screen = screen(args);
             if let Some(screen) = &mut screen {
                 add_reduction(screen, &failure.plan, &shrunk, &run);

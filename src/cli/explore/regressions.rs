@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::{print_line, print_text};
 use super::output::{Output, Size};
-use crate::cli::faults::check_faults;
+use crate::cli::faults::check_driver;
 use crate::cli::options::{plan_files, read_plan};
 use crate::cli::outcome::replace_file;
 use crate::cli::terminal::print_error;
@@ -43,7 +43,7 @@ pub(super) fn run(
     let args = output.args;
     let (fitting, skipped): (Saved, Saved) = saved
         .into_iter()
-        .partition(|(_, plan)| fits(plan, seeds) && check_faults(&plan.settings, runner.driver()).is_ok());
+        .partition(|(_, plan)| fits(plan, seeds) && check_driver(&plan.settings, runner.driver()).is_ok());
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
@@ -85,10 +85,7 @@ pub(super) fn run(
 
 /// Saves the reduced plan of a user's nodes, and returns its file. An error is only printed: the report has the plan, too.
 pub(super) fn save(output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
-    // Each seed finds a node that does not start.
-    let is_empty =
-        plan.operations.as_ref().is_some_and(Vec::is_empty) && plan.settings.planned_faults.is_empty();
-    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in() && !is_empty)?;
+    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in())?;
     write(folder, plan, finding)
         .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
         .ok()
