@@ -6,10 +6,13 @@ use std::process::Command;
 use std::{env, fs, io};
 
 use super::program::Program;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::relay::hosts::address_of;
 
 /// A note for a test whose program takes random numbers from the processor.
-pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: the program uses std::random_device, RDRAND or RDSEED, whose numbers \
-     do not come from the seed: to repeat a test, use getrandom or /dev/urandom";
+pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: a program of a node contains RDRAND or RDSEED, whose numbers \
+     do not come from the seed: to repeat a test, use getrandom or /dev/urandom; std::random_device is seeded only \
+     if the program has its symbol, so do not strip a program that contains libstdc++";
 
 /// Creates the commands of nodes.
 ///
@@ -20,14 +23,20 @@ pub(super) struct Environment {
     program: Program,
     /// `None` if `/tmp` is not writable.
     link: Option<PathBuf>,
+    /// The value of `MESSENGER_ADDRESSES`. Only isolated nodes have it: a further variable changes what a program
+    /// allocates, and so could change the journal of a released plan.
+    addresses: Option<String>,
 }
 
 impl Environment {
     /// `link` is a path from [`new_link`] that no running test has.
-    pub(super) fn new(program: &Program, link: PathBuf) -> Self {
+    pub(super) fn new(program: &Program, link: PathBuf, settings: &Settings) -> Self {
         let link = create_link(&link, &program.data).is_ok().then_some(link);
         let data = link.as_ref().unwrap_or(&program.data).clone();
-        Self { program: Program { data, ..program.clone() }, link }
+        let entries =
+            settings.node_numbers().map(|node| format!("{}={}", settings.node_name(node), address_of(node)));
+        let addresses = settings.search.isolates_nodes.then(|| entries.collect::<Vec<_>>().join(","));
+        Self { program: Program { data, ..program.clone() }, link, addresses }
     }
 
     pub(super) const fn has_link(&self) -> bool {
@@ -37,6 +46,11 @@ impl Environment {
     /// Creates the data folder of a node, and the command that starts the node.
     pub(super) fn command(&self, node: usize) -> io::Result<Command> {
         let mut command = self.program.command(node)?;
+        if let Some(addresses) = &self.addresses {
+            command
+                .env("MESSENGER_ADDRESS", address_of(node).to_string())
+                .env("MESSENGER_ADDRESSES", addresses);
+        }
 
         // Java nodes have the same process ids in all tests, and would share a file of performance data. In a short
         // test, the second compiler takes more time than it saves.

@@ -1,6 +1,7 @@
 //! Moves the bytes of sockets between the tracer and the network of a test.
 
 use super::flood::Flood;
+use crate::workbench::relay::incidents::OUTSIDE_PEER;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::tracer::Tracer;
 use crate::workbench::world::World;
@@ -10,6 +11,9 @@ const OVERFLOW_NOTE: &str = "a UDP socket is full and drops datagrams; there is 
 /// Gives a node what has arrived for its sockets, and takes what they have sent. Returns whether anything has moved.
 pub(super) fn relay(tracer: &mut Tracer, world: &mut World, flood: &mut Flood, node: usize) -> bool {
     let sockets = &tracer.sockets;
+    if let Some((node, reason)) = sockets.take_outside_ending() {
+        world.end_at_limit(node, OUTSIDE_PEER, reason);
+    }
     if !sockets.are_used() {
         return false;
     }

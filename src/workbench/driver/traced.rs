@@ -112,7 +112,7 @@ pub(crate) fn run_with(
         program,
         seed,
         tracer: Tracer::new(hosts, start_seed.unwrap_or(seed), injection::scope(world))?,
-        environment: Environment::new(program, link),
+        environment: Environment::new(program, link, world.settings()),
         injector: Injector::new(world.settings(), program)?,
         outputs: BTreeMap::new(),
         now: Instant::START,
@@ -138,10 +138,11 @@ pub(crate) fn run_with(
     world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());
-    if test.tracer.nodes.iter().flatten().any(|node| node.uses_hardware_random) {
+    if test.tracer.uses_hardware_random {
         ending.hints.push(HARDWARE_RANDOM_NOTE.to_owned());
     }
     ending.hints.extend(test.tracer.leftovers.note());
+    ending.hints.extend(test.tracer.sockets.notes());
 
     drop(test);
     remove_empty_folders(program, nodes);
@@ -256,7 +257,8 @@ impl Test<'_> {
             return Err(io::Error::other("no link to its data folder can be created in /tmp"));
         }
 
-        let conditions = self.tracer.conditions(node);
+        let command = self.environment.command(node)?;
+        let conditions = self.tracer.conditions(node, &command);
         let original = if let Some(original) = originals.take(&conditions) {
             original
         } else {
@@ -267,7 +269,7 @@ impl Test<'_> {
             original
         };
 
-        self.tracer.copy(node, &self.environment.command(node)?, &original)?;
+        self.tracer.copy(node, &command, &original)?;
         originals.keep(conditions, original);
         if let Some(copy) = &mut self.tracer.nodes[node] {
             self.injector.attach(copy, node, world);

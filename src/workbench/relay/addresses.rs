@@ -1,7 +1,8 @@
 //! The loopback addresses that the nodes of a test have bound, and where an address leads. No other test sees them.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use super::hosts::{Hosts, is_in_network};
@@ -29,6 +30,15 @@ pub(crate) enum Route {
 pub(crate) enum Protocol {
     Tcp,
     Udp,
+}
+
+impl fmt::Display for Protocol {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Tcp => "TCP",
+            Self::Udp => "UDP",
+        })
+    }
 }
 
 /// An address that a node has bound. It stays after its socket is closed, so that it does not lead outside the test.
@@ -64,7 +74,7 @@ pub(crate) enum BindError {
 }
 
 impl Binding {
-    fn covers(&self, ip: IpAddr) -> bool {
+    pub(super) fn covers(&self, ip: IpAddr) -> bool {
         let own = self.address.ip();
         let is_of_family = own.is_ipv4() == ip.is_ipv4() || (own.is_ipv6() && !self.options.is_v6_only);
         own == ip || (own.is_unspecified() && is_of_family)
@@ -172,6 +182,19 @@ impl Addresses {
             None if is_in_network(ip) || is_port_bound => Route::Nowhere,
             None => Route::Outside,
         }
+    }
+
+    /// Whether the traffic of a node to an address reaches a binding, which can be closed.
+    ///
+    /// `127.0.0.1` and `::1` count as one address, because a client of `localhost` tries both.
+    pub(crate) fn is_served(&self, from: usize, protocol: Protocol, to: SocketAddr) -> bool {
+        let is_served = |ip| {
+            let to = SocketAddr::new(ip, to.port());
+            let route = self.route(from, protocol, to, |_| true);
+            self.find(protocol, to).any(|binding| route == Route::Node(binding.node))
+        };
+        let localhost: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        if localhost.contains(&to.ip()) { localhost.into_iter().any(is_served) } else { is_served(to.ip()) }
     }
 
     /// The node that has bound an address, or had it last.

@@ -16,7 +16,7 @@ pub(crate) const fn address_of(node: usize) -> Ipv4Addr {
     Ipv4Addr::from_bits(NETWORK.to_bits() + node as u32 + 1)
 }
 
-pub(super) const fn is_in_network(ip: IpAddr) -> bool {
+pub(crate) const fn is_in_network(ip: IpAddr) -> bool {
     matches!(ip, IpAddr::V4(ip) if ip.to_bits() >> 16 == NETWORK.to_bits() >> 16)
 }
 
@@ -41,7 +41,7 @@ impl Hosts {
     }
 
     /// Whether two nodes compete for their ports.
-    pub(super) const fn share_ports(&self, one: usize, other: usize) -> bool {
+    pub(crate) const fn share_ports(&self, one: usize, other: usize) -> bool {
         !self.are_isolated || one == other
     }
 

@@ -6,6 +6,7 @@
 pub(crate) mod addresses;
 pub(crate) mod body;
 pub(crate) mod hosts;
+pub(crate) mod incidents;
 pub(crate) mod streams;
 
 use std::net::SocketAddr;

@@ -27,6 +27,7 @@ mod threads;
 mod time;
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
@@ -81,6 +82,8 @@ pub(crate) struct Tracer {
     checked: (Instant, u64),
     /// Whether a node has connected or sent to a socket of another node that is not mapped, such as a Unix socket.
     pub(crate) has_connected_nodes: bool,
+    /// Whether a program of any node, also of a killed one, may have taken random numbers from the processor.
+    pub(crate) uses_hardware_random: bool,
     ticker: Ticker,
     _processor: Option<Processor>,
 }
@@ -93,6 +96,8 @@ pub(crate) struct Conditions {
     scope: FilterScope,
     clock: u64,
     numbering: Numbering,
+    /// The environment variables that the test sets.
+    variables: Vec<(OsString, Option<OsString>)>,
 }
 
 impl Tracer {
@@ -111,6 +116,7 @@ impl Tracer {
             filter: filter(scope),
             checked: (Instant::START, 0),
             has_connected_nodes: false,
+            uses_hardware_random: false,
             ticker: Ticker::start()?,
             _processor: processor,
         })
@@ -142,9 +148,11 @@ impl Tracer {
     }
 
     /// The conditions of the next start of a node, at the beginning of a test.
-    pub(crate) fn conditions(&self, number: usize) -> Conditions {
+    pub(crate) fn conditions(&self, number: usize, command: &Command) -> Conditions {
         let Self { seed, scope, clock, .. } = *self;
-        Conditions { number, seed, scope, clock, numbering: self.ids.numbering() }
+        let variables =
+            command.get_envs().map(|(name, value)| (name.into(), value.map(Into::into))).collect();
+        Conditions { number, seed, scope, clock, numbering: self.ids.numbering(), variables }
     }
 
     fn start_of<'a>(&self, number: usize, command: &'a Command, seed: u64) -> Start<'a> {
@@ -175,6 +183,7 @@ impl Tracer {
 
         if let Some(node) = &self.nodes[number] {
             self.clock = node.clock;
+            self.uses_hardware_random |= node.uses_hardware_random;
             if node.has_sockets {
                 node.show_processes();
                 self.sockets.note_turn(number);

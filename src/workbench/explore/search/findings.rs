@@ -132,7 +132,7 @@ impl Findings {
     /// The verdict of a complete search.
     pub(crate) fn verdict(&self) -> Verdict {
         match self.failures.count() {
-            0 if self.unknown.are_too_many(self.seeds) => Verdict::Unknown,
+            0 if self.unknown.are_too_many(self.seeds) || self.unknown.ends_search() => Verdict::Unknown,
             0 => Verdict::Valid,
             _ if self.failures.has_confirmed() => Verdict::Invalid,
             _ => Verdict::Unknown,

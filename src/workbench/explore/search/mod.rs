@@ -169,7 +169,10 @@ impl<'a, O: Observer> Search<'a, O> {
     fn seed(&self, index: u64) -> Option<u64> {
         let Options { first_seed, shard, seeds_max, time_max, keeps_going, .. } = self.options;
         let has_failed = self.state().findings.failures.count() > 0;
-        if (has_failed && !keeps_going) || self.runner.is_stopped() {
+        if (has_failed && !keeps_going)
+            || self.runner.is_stopped()
+            || self.state().findings.unknown.ends_search()
+        {
             return None;
         }
 

@@ -9,11 +9,15 @@ use super::references::References;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::explore::signature::Signature;
+use crate::workbench::relay::incidents::OUTSIDE_PEER;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
 /// Maximum reasons that get a report. Seeds with further reasons are only counted.
 const GROUPS_MAX: usize = 10;
+
+/// The prefix of the name of a limit in a [`cause`].
+const LIMIT: &str = "limit: ";
 
 /// The seeds whose verdict is unknown.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -49,6 +53,10 @@ pub(crate) struct UnknownGroup {
 }
 
 impl UnknownGroup {
+    fn ends_search(&self) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.strip_prefix(LIMIT) == Some(OUTSIDE_PEER))
+    }
+
     fn has_cause_of(&self, other: &Self) -> bool {
         match (&self.cause, &other.cause) {
             (Some(own), Some(other)) => own == other,
@@ -121,7 +129,7 @@ impl UnknownSeeds {
             return false;
         }
 
-        let has_room = self.groups.len() < GROUPS_MAX;
+        let has_room = self.groups.len() < GROUPS_MAX || added.ends_search();
         if has_room {
             self.groups.push(added);
         }
@@ -162,6 +170,11 @@ impl UnknownSeeds {
             .fold(self.count.saturating_sub(self.harmless), |rest, group| rest.saturating_sub(group.count))
     }
 
+    /// Whether the traffic of a seed has reached another program by accident. Further seeds could damage its data.
+    pub(super) fn ends_search(&self) -> bool {
+        self.groups.iter().any(UnknownGroup::ends_search)
+    }
+
     /// Whether all of the search's seeds are unknown, or more than half of them without the harmless ones.
     pub(super) const fn are_too_many(&self, seeds: usize) -> bool {
         self.count >= seeds || self.count.saturating_sub(self.harmless) > seeds / 2
@@ -195,7 +208,7 @@ fn cause(results: &Results) -> String {
     let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
     match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
         Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
-            Some(FailureKind::Limit(name)) => format!("limit: {name}"),
+            Some(FailureKind::Limit(name)) => format!("{LIMIT}{name}"),
             kind => kind.map(|kind| Signature::Failure(kind).to_string()).unwrap_or_default(),
         },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),

@@ -15,6 +15,8 @@ const BYTES_MAX: usize = 4 << 20;
 pub(crate) struct Mailbox {
     /// The real port of the socket.
     pub(crate) port: u16,
+    /// The real address that `connect` has given to a socket of all addresses.
+    pub(crate) ip: Option<IpAddr>,
     datagrams: VecDeque<Datagram>,
     bytes: usize,
     /// Whether the socket has sent to a program outside the test, which can respond.
@@ -25,7 +27,14 @@ pub(crate) struct Mailbox {
 
 impl Mailbox {
     pub(crate) const fn new(port: u16) -> Self {
-        Self { port, datagrams: VecDeque::new(), bytes: 0, has_left_test: false, is_connected_outside: false }
+        Self {
+            port,
+            ip: None,
+            datagrams: VecDeque::new(),
+            bytes: 0,
+            has_left_test: false,
+            is_connected_outside: false,
+        }
     }
 
     pub(super) const fn has_room(&self, datagram: &Datagram) -> bool {
@@ -55,7 +64,7 @@ impl Mailbox {
 
     fn send_first(&self, post: &mut Post) -> Result<(), Error> {
         let Some(Datagram { to, bytes, .. }) = self.datagrams.front() else { return Ok(()) };
-        let ip = to.address.ip();
+        let ip = self.ip.unwrap_or_else(|| to.address.ip());
         post.socket(ip)?.send_to(bytes, (ip, self.port)).map(drop).map_err(Error::of_tracer)
     }
 }

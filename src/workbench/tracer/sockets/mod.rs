@@ -6,6 +6,7 @@
 
 mod ends;
 mod error;
+pub(super) mod listing;
 mod local;
 mod mailbox;
 pub(super) mod sockaddr;
@@ -22,6 +23,7 @@ use std::rc::Rc;
 pub(super) use self::ends::restore_file_limit;
 use self::ends::{Ends, Outcome, Reach};
 pub(super) use self::error::Error;
+use self::listing::Listing;
 use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
@@ -79,6 +81,13 @@ impl Sockets {
         // The sender decides only which node it reaches.
         let stays = |protocol, to| table.route(0, protocol, to) != Route::Outside;
         sockaddr::destination(address).is_some_and(|to| stays(Protocol::Tcp, to) || stays(Protocol::Udp, to))
+    }
+
+    /// Returns a listing as a node sees it. Of the kernel's text, it keeps the node's sockets that are not mapped.
+    pub(super) fn list(&self, node: usize, listing: Listing, real: &str) -> String {
+        let table = &self.0.borrow().table;
+        let (sockets, unmapped) = table.seen_by(node);
+        listing.text(sockets.into_iter(), real, |inode| unmapped.contains(&inode))
     }
 
     /// Notes that a node has run.
@@ -140,6 +149,16 @@ impl Sockets {
         shared.local.pump(node, &mut shared.ends);
         flows.retain(|flow| flow.to.node != node);
         flows
+    }
+
+    /// Takes the node that ends the test because of an outside peer, and the reason as a clause.
+    pub(crate) fn take_outside_ending(&self) -> Option<(usize, String)> {
+        self.lock().table.incidents.ending.take()
+    }
+
+    /// The notes about addresses for the summary of the test.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.lock().table.notes()
     }
 
     /// Takes the limit that ends the test, as a clause.

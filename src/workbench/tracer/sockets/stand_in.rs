@@ -1,5 +1,6 @@
 //! Changes the sockets of a node by calls in its thread. A Unix socket takes the place of a TCP socket.
 
+use std::net::SocketAddr;
 use std::{fs, io};
 
 use nix::libc;
@@ -63,12 +64,17 @@ impl Thread {
 
     /// Returns the real port of a socket.
     pub(crate) fn real_port(&mut self, fd: u64) -> io::Result<u16> {
+        Ok(self.real_address(libc::SYS_getsockname, fd)?.map_or(0, |address| address.port()))
+    }
+
+    /// Returns the kernel's result of `getsockname` or `getpeername`.
+    pub(crate) fn real_address(&mut self, number: i64, fd: u64) -> io::Result<Option<SocketAddr>> {
         const ROOM: u64 = 32;
 
         let scratch = self.call().scratch();
         memory::write_words(self.tid, scratch + ROOM, [ROOM]);
-        self.inject(libc::SYS_getsockname, &[fd, scratch, scratch + ROOM])?;
-        Ok(super::sockaddr::read(self.tid, scratch, ROOM).map_or(0, |address| address.port()))
+        self.inject(number, &[fd, scratch, scratch + ROOM])?;
+        Ok(super::sockaddr::read(self.tid, scratch, ROOM))
     }
 
     pub(crate) fn bind_options(&mut self, fd: u64) -> BindOptions {

@@ -11,11 +11,13 @@ use nix::unistd::Pid;
 
 use super::error::Error;
 use super::mailbox::Mailbox;
+use super::sockaddr::DNS_PORT;
 use super::stream_state::StreamState;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol, Route,
 };
-use crate::workbench::relay::hosts::Hosts;
+use crate::workbench::relay::hosts::{Hosts, is_in_network};
+use crate::workbench::relay::incidents::{BindFailure, Incidents};
 use crate::workbench::relay::{Datagram, Endpoint, Flow};
 use crate::workbench::text::format::thousands;
 use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
@@ -67,6 +69,7 @@ impl Socket {
 pub(crate) struct Table {
     sockets: OpenSockets,
     addresses: Addresses,
+    pub(crate) incidents: Incidents,
     /// Number of sockets after the latest removal of closed ones.
     swept: usize,
     pub(super) is_used: bool,
@@ -99,6 +102,22 @@ impl Table {
 
     pub(crate) fn get(&mut self, inode: u64) -> Option<&mut Socket> {
         self.sockets.by_inode.get_mut(&inode)
+    }
+
+    /// Returns the open sockets of a node's host by their inodes, and the inodes of the node's other sockets.
+    pub(super) fn seen_by(&self, node: usize) -> (BTreeMap<u64, &Socket>, BTreeSet<u64>) {
+        let (mut mapped, mut others) = (BTreeMap::new(), BTreeSet::new());
+        let nodes = self.sockets.threads.iter();
+        for (&owner, threads) in nodes.filter(|&(&owner, _)| self.addresses.hosts.share_ports(node, owner)) {
+            for inode in threads.iter().flat_map(|&tid| socket_inodes(tid)) {
+                if let Some(socket) = self.sockets.by_inode.get(&inode) {
+                    mapped.insert(inode, socket);
+                } else if owner == node {
+                    others.insert(inode);
+                }
+            }
+        }
+        (mapped, others)
     }
 
     pub(crate) fn insert(&mut self, inode: u64, socket: Socket) {
@@ -174,19 +193,54 @@ impl Table {
     }
 
     pub(crate) fn bind(&mut self, binding: Binding) -> Result<(), Error> {
-        self.addresses.bind(binding, |inode| self.sockets.contains(inode)).map_err(|error| match error {
-            BindError::InUse(_) => Error::Errno(libc::EADDRINUSE),
-            BindError::NotLocal => Error::Errno(libc::EADDRNOTAVAIL),
-            BindError::Full => Error::Limit(format!(
-                "the nodes have bound {} addresses, the maximum",
-                thousands(BINDINGS_MAX)
-            )),
-        })
+        let Binding { node, protocol, address, .. } = binding;
+        let (failure, errno) = match self.addresses.bind(binding, |inode| self.sockets.contains(inode)) {
+            Ok(()) => {
+                self.incidents.note_bind(&binding);
+                return Ok(());
+            }
+            Err(BindError::InUse(holder)) if holder == node => (BindFailure::OwnSocket, libc::EADDRINUSE),
+            Err(BindError::InUse(holder)) => (BindFailure::OtherNode(holder), libc::EADDRINUSE),
+            Err(BindError::NotLocal) => (BindFailure::NotLocal, libc::EADDRNOTAVAIL),
+            Err(BindError::Full) => {
+                let max = thousands(BINDINGS_MAX);
+                return Err(Error::Limit(format!("the nodes have bound {max} addresses, the maximum")));
+            }
+        };
+        self.incidents.note_failed_bind(Endpoint { node, address }, protocol, failure);
+        Err(Error::Errno(errno))
     }
 
     /// Returns where a connection or a datagram of a node goes.
     pub(crate) fn route(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Route {
         self.addresses.route(from, protocol, to, |inode| self.sockets.contains(inode))
+    }
+
+    /// Like [`route`](Self::route), for a call that connects or sends. Notes a destination that no node has bound.
+    ///
+    /// Fails if `--isolate` refuses another machine or a name server. A resolver needs an error, or it waits.
+    pub(crate) fn approach(
+        &mut self,
+        from: usize,
+        protocol: Protocol,
+        to: SocketAddr,
+    ) -> Result<Route, Error> {
+        let route = self.route(from, protocol, to);
+        if route == Route::Outside || self.addresses.is_served(from, protocol, to) {
+            return Ok(route);
+        }
+
+        // Some programs look up their host name at the start, but work without a response.
+        let is_lookup = to.port() == DNS_PORT && !is_in_network(to.ip());
+        if !is_lookup {
+            self.incidents.note_miss(from, protocol, to);
+        }
+        if is_lookup || !to.ip().is_loopback() { Err(Error::Errno(libc::ENETUNREACH)) } else { Ok(route) }
+    }
+
+    /// The notes about addresses for the summary of the test.
+    pub(super) fn notes(&self) -> Vec<String> {
+        self.incidents.notes(&self.addresses)
     }
 
     /// Returns the address that the peer of a socket sees. A socket without a port gets one.

@@ -6,6 +6,7 @@ use nix::libc;
 
 use crate::workbench::relay::Endpoint;
 use crate::workbench::relay::addresses::{Binding, Protocol};
+use crate::workbench::relay::incidents::BindFailure;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::node::Node;
@@ -84,14 +85,13 @@ impl Node {
         result.map_or_else(|error| Action::error(self.sockets.lock().errno(error)), Action::Return)
     }
 
-    /// Returns the address of a `bind`, if it includes a loopback address.
+    /// Returns the address of a `bind`, if it is one of the internet.
     fn local_address(&self, index: usize, call: &Call) -> Option<SocketAddr> {
         let [_fd, addr, length, ..] = call.args();
         sockaddr::read(self.threads[index].tid, addr, length)
-            .filter(|&address| sockaddr::destination(address).is_some())
     }
 
-    pub(super) fn binds_loopback(&mut self, index: usize, call: &Call) -> bool {
+    pub(super) fn binds_ip(&mut self, index: usize, call: &Call) -> bool {
         self.local_address(index, call).is_some()
     }
 
@@ -101,12 +101,26 @@ impl Node {
             return Action::error(libc::EINVAL);
         }
         match (self.local_address(index, call), Real::examine(self.threads[index].tid, int(fd))) {
+            (Some(address), Some(_)) if sockaddr::destination(address).is_none() => Action::Observe(*call),
             (Some(address), Some(real)) if real.is_v6 || address.is_ipv4() => {
                 let result = self.map(index, fd, real, address);
                 self.conclude(result.map(|()| 0))
             }
             _ => Action::Make,
         }
+    }
+
+    /// Handles the exit of a `bind` to an address of the machine.
+    pub(super) fn finish_bind(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        if result < 0
+            && let Some(address) = self.local_address(index, call)
+            && let Some(real) = Real::examine(self.threads[index].tid, int(call.args()[0]))
+        {
+            let (socket, failure) =
+                (Endpoint { node: self.number, address }, BindFailure::Machine(-result as i32));
+            self.sockets.lock().table.incidents.note_failed_bind(socket, real.protocol, failure);
+        }
+        Action::Return(result)
     }
 
     /// Gives a socket an address of the test.

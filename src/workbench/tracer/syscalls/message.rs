@@ -103,6 +103,15 @@ impl Message {
     }
 }
 
+/// The flags of a call that sends.
+pub(super) const fn send_flags(call: &Call) -> i32 {
+    match (call.number(), call.args()) {
+        (libc::SYS_sendmsg, [_, _, flags, ..])
+        | (libc::SYS_sendto | libc::SYS_sendmmsg, [_, _, _, flags, ..]) => int(flags),
+        _ => 0,
+    }
+}
+
 /// The flags of a call that receives.
 pub(super) const fn receive_flags(call: &Call) -> i32 {
     match (call.number(), call.args()) {

@@ -28,7 +28,8 @@ impl Node {
         }
     }
 
-    pub(super) fn finish_connect(&mut self, _: usize, _: &Call, result: i64) -> Action {
+    pub(super) fn finish_connect(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        self.note_outside_peer(index, call);
         if result == 0 {
             self.reach = Reach::Machine;
         }

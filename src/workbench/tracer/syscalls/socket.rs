@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use nix::libc;
 
 use super::message::{Direction, receive_flags};
-use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::addresses::{Protocol, Route};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
@@ -20,7 +20,7 @@ impl Node {
     pub(super) fn connect(&mut self, index: usize, call: &Call) -> Action {
         let [socket, address, length, ..] = call.args();
         let address = sockaddr::read(self.threads[index].tid, address, length);
-        if let Some(action) = self.connect_mapped(index, call, address.and_then(sockaddr::destination)) {
+        if let Some(action) = self.connect_mapped(index, call, address) {
             return action;
         }
 
@@ -36,8 +36,8 @@ impl Node {
         }
     }
 
-    /// Returns `None` if the kernel has to make the call. `to` is the destination if that is a loopback address.
-    fn connect_mapped(&mut self, index: usize, call: &Call, to: Option<SocketAddr>) -> Option<Action> {
+    /// Returns `None` if the kernel has to make the call.
+    fn connect_mapped(&mut self, index: usize, call: &Call, address: Option<SocketAddr>) -> Option<Action> {
         let [fd, ..] = call.args();
         let is_replaced = self
             .with_socket(index, call, |socket| matches!(socket.kind, Kind::Listener(_) | Kind::Stream(_)));
@@ -45,6 +45,12 @@ impl Node {
             return Some(Action::error(libc::EISCONN));
         }
         let real = Real::examine(self.threads[index].tid, int(fd))?;
+        let to = address.and_then(sockaddr::destination);
+        let route =
+            to.or(address).map(|to| self.sockets.lock().table.approach(self.number, real.protocol, to));
+        if let Some(Err(error)) = route {
+            return Some(self.conclude(Err(error)));
+        }
         let Some(to) = to else {
             let local = self.with_socket(index, call, |socket| {
                 socket.peer = None;
@@ -67,6 +73,20 @@ impl Node {
             Protocol::Tcp => self
                 .connect_stream(index, call, real, to)
                 .or_else(|| self.unmap(index, fd, real).then(|| self.disable_delay(index, fd))),
+        }
+    }
+
+    /// Notes the peer of a `connect` that the kernel has made, if a program outside the test has accepted it.
+    pub(super) fn note_outside_peer(&mut self, index: usize, call: &Call) {
+        let [fd, address, length, ..] = call.args();
+        let thread = &mut self.threads[index];
+        // On loopback, the handshake ends within the call, also if its result is `EINPROGRESS`.
+        if let Some(to) = sockaddr::read(thread.tid, address, length).and_then(sockaddr::destination)
+            && self.sockets.lock().table.route(self.number, Protocol::Tcp, to) == Route::Outside
+            && Real::examine(thread.tid, int(fd)).is_some_and(|real| real.protocol == Protocol::Tcp)
+            && thread.real_address(libc::SYS_getpeername, fd).is_ok()
+        {
+            self.sockets.lock().table.incidents.note_peer(self.number, Protocol::Tcp, to);
         }
     }
 
@@ -120,10 +140,19 @@ impl Node {
             return action;
         }
         if self.threads[index].progress.is_repeated {
-            Action::Make
-        } else {
-            self.disable_delay(index, socket)
+            return Action::Make;
         }
+
+        // A port that the kernel chose would be one of the machine, to which the address of the node does not lead.
+        let real =
+            Real::examine(self.threads[index].tid, int(socket)).filter(|real| real.protocol == Protocol::Tcp);
+        if let Some(real) = real
+            && self.threads[index].real_port(socket).is_ok_and(|port| port == 0)
+            && let Err(error) = self.map(index, socket, real, sockaddr::unspecified(real.is_v6))
+        {
+            return self.conclude(Err(error));
+        }
+        self.disable_delay(index, socket)
     }
 
     /// Sets `TCP_NODELAY` before a call. Without it, a small write can wait for a timer that runs in real time.

@@ -70,7 +70,7 @@ const STREAMS: &[Syscall] = &[
     always(libc::SYS_sendmsg, Node::transfer).exit(Node::finish_transfer).waits("sendmsg", Output),
     always(libc::SYS_sendmmsg, block).waits("sendmmsg", Output),
     always(libc::SYS_connect, Node::connect).exit(Node::finish_connect).waits("connect", Input),
-    always(libc::SYS_bind, Node::bind).only_if(Node::binds_loopback).never_stalls(),
+    always(libc::SYS_bind, Node::bind).exit(Node::finish_bind).only_if(Node::binds_ip).never_stalls(),
     always(libc::SYS_listen, Node::listen),
     always(libc::SYS_accept, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),
     always(libc::SYS_accept4, Node::accept).exit(Node::finish_accept).waits("accept", Shared("a connection")),

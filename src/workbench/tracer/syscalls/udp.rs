@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::message::{Message, receive_flags};
+use super::message::{Message, receive_flags, send_flags};
 
 use crate::workbench::relay::addresses::{Protocol, Route};
+use crate::workbench::relay::hosts::localhost;
 use crate::workbench::relay::{Datagram, Endpoint};
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
@@ -46,6 +47,7 @@ impl Node {
     }
 
     fn set_peer(&mut self, index: usize, call: &Call, peer: SocketAddr) -> Result<(), Error> {
+        self.source_of(index, call, peer)?;
         // An address that no program has can become that of a node. A resolver needs the kernel's refusal, or it waits.
         let is_outside = self.sockets.lock().table.route(self.number, Protocol::Udp, peer) == Route::Outside
             && (peer.port() == sockaddr::DNS_PORT || has_udp_socket(peer));
@@ -57,6 +59,7 @@ impl Node {
         self.with_socket(index, call, |socket| {
             socket.peer = Some(peer);
             if let Kind::Datagram(mailbox) = &mut socket.kind {
+                mailbox.ip = socket.local.ip().is_unspecified().then(|| localhost(peer.ip()));
                 mailbox.is_connected_outside = is_outside;
                 mailbox.has_left_test |= is_outside;
             }
@@ -77,13 +80,13 @@ impl Node {
         let port = self.bind_mailbox(index, fd, real, local)?.port;
         self.with_socket(index, call, |socket| {
             if let Kind::Datagram(mailbox) = &mut socket.kind {
-                (mailbox.port, mailbox.is_connected_outside) = (port, false);
+                (mailbox.port, mailbox.ip, mailbox.is_connected_outside) = (port, None, false);
             }
         });
         Ok(0)
     }
 
-    /// Connects a socket anew if a node has bound the address of its peer by now. Returns whether it has made a call.
+    /// Connects a socket anew if the address of its peer belongs to the test by now. Returns whether it has made a call.
     pub(super) fn follow_peer(&mut self, index: usize, call: &Call) -> bool {
         let outside_peer = |socket: &mut Socket| match &socket.kind {
             Kind::Datagram(mailbox) if mailbox.is_connected_outside => socket.peer,
@@ -100,69 +103,101 @@ impl Node {
         true
     }
 
-    /// Takes the datagrams of a call, up to the first one that leaves the test. Returns `None` if that is the first of all.
+    /// Sends the first datagrams of a call that all stay in the test, or all leave it. Returns `None` if the call needs no change.
     pub(super) fn send_datagrams(&mut self, index: usize, call: &Call) -> Option<Action> {
-        let [fd, _, count, ..] = call.args();
+        let [fd, messages, count, flags, ..] = call.args();
         let tid = self.threads[index].tid;
-        let first = Message::read(tid, call, 0);
-        let Some(to) = self.receiver_of(index, call, &first) else {
-            self.with_socket(index, call, |socket| {
-                if let Kind::Datagram(mailbox) = &mut socket.kind {
-                    mailbox.has_left_test = true;
-                }
-            });
-            return None;
-        };
-
-        let real = Real::examine(tid, int(fd)).filter(|real| real.protocol == Protocol::Udp)?;
-        let result =
-            self.map_unbound(index, call, real).and_then(|()| self.send_datagram(index, call, &first, to));
-        if call.number() != libc::SYS_sendmmsg || result.is_err() {
-            return Some(self.conclude(result));
+        let first = self.destination_of(index, call, 0)?;
+        let real = Real::examine(tid, int(fd))?;
+        if real.protocol == Protocol::Tcp {
+            // The kernel would connect.
+            return (send_flags(call) & libc::MSG_FASTOPEN != 0).then(|| Action::error(libc::EOPNOTSUPP));
         }
 
-        let further = (1..uint(count).min(MESSAGES_MAX)).take_while(|&number| {
-            let message = Message::read(tid, call, number.into());
-            self.receiver_of(index, call, &message)
-                .is_some_and(|to| self.send_datagram(index, call, &message, to).is_ok())
-        });
+        let is_batch = call.number() == libc::SYS_sendmmsg;
+        let count = if is_batch { uint(count).min(MESSAGES_MAX).into() } else { 1 };
+        if self.leaves_test(index, call, first) {
+            let leaves = |&number: &u64| {
+                self.destination_of(index, call, number).is_none_or(|to| self.leaves_test(index, call, to))
+            };
+            let leaving = 1 + (1..count).take_while(leaves).count() as u64;
+            return (leaving < count)
+                .then(|| Action::block(&call.with_args(&[fd, messages, leaving, flags])));
+        }
+
+        let result = self.send_datagram(index, call, real, 0);
+        if !is_batch || result.is_err() {
+            return Some(self.conclude(result));
+        }
+        let further = (1..count).take_while(|&number| self.send_datagram(index, call, real, number).is_ok());
         Some(Action::Return(1 + further.count() as i64))
     }
 
-    /// The receiver of a message, if it is a node.
-    fn receiver_of(&self, index: usize, call: &Call, message: &Message) -> Option<Endpoint> {
-        let address = match message.name.addr {
-            0 => self.with_socket(index, call, |socket| socket.peer)??,
-            addr => {
-                sockaddr::destination(sockaddr::read(self.threads[index].tid, addr, message.name.length)?)?
-            }
-        };
-        let Route::Node(node) = self.sockets.lock().table.route(self.number, Protocol::Udp, address) else {
-            return None;
-        };
-        Some(Endpoint { node, address })
+    /// The destination of the message with this index, if it is an address of the internet.
+    fn destination_of(&self, index: usize, call: &Call, number: u64) -> Option<SocketAddr> {
+        let tid = self.threads[index].tid;
+        let name = Message::read(tid, call, number).name;
+        if name.addr == 0 {
+            return self.with_socket(index, call, |socket| socket.peer)?;
+        }
+        sockaddr::read(tid, name.addr, name.length).map(|to| sockaddr::destination(to).unwrap_or(to))
     }
 
-    /// Returns the number of bytes.
-    fn send_datagram(
-        &self,
-        index: usize,
-        call: &Call,
-        message: &Message,
-        to: Endpoint,
-    ) -> Result<i64, Error> {
+    /// Whether the kernel has to send a datagram. Notes its peer, if there is one.
+    fn leaves_test(&self, index: usize, call: &Call, to: SocketAddr) -> bool {
+        if self.sockets.lock().table.route(self.number, Protocol::Udp, to) != Route::Outside {
+            return false;
+        }
+        // A socket that has connected to an address without a program really sends to the tracer.
+        let is_diverted = self.with_socket(index, call, |socket| {
+            let Kind::Datagram(mailbox) = &mut socket.kind else { return false };
+            mailbox.has_left_test = true;
+            socket.peer == Some(to) && !mailbox.is_connected_outside
+        });
+        let has_name = Message::read(self.threads[index].tid, call, 0).name.addr != 0;
+
+        let incidents = &mut self.sockets.lock().table.incidents;
+        let is_new = !incidents.has_peer(Protocol::Udp, to) && (has_name || is_diverted != Some(true));
+        if is_new && (!to.ip().is_loopback() || has_udp_socket(to)) {
+            incidents.note_peer(self.number, Protocol::Udp, to);
+        }
+        true
+    }
+
+    /// The address from which a socket of the test sends to a destination.
+    fn source_of(&self, index: usize, call: &Call, to: SocketAddr) -> Result<Endpoint, Error> {
+        let address =
+            self.with_socket(index, call, |socket| socket.local).ok_or(Error::Errno(libc::EBADF))?;
+        self.sockets.lock().table.source(Endpoint { node: self.number, address }, to)
+    }
+
+    /// Sends the message with this index, and returns its number of bytes. Fails if it would leave the test.
+    fn send_datagram(&mut self, index: usize, call: &Call, real: Real, number: u64) -> Result<i64, Error> {
         let tid = self.threads[index].tid;
+        let address = self.destination_of(index, call, number).ok_or(Error::Errno(libc::EDESTADDRREQ))?;
+        let route = self.sockets.lock().table.approach(self.number, Protocol::Udp, address)?;
+        let message = Message::read(tid, call, number);
         let bytes = message.bytes(tid, DATAGRAM_MAX).ok_or(Error::Errno(libc::EMSGSIZE))?;
         let length = bytes.len() as u32;
-        let local = self.with_socket(index, call, |socket| socket.local).ok_or(Error::Errno(libc::EBADF))?;
-        let from =
-            self.sockets.lock().table.source(Endpoint { node: self.number, address: local }, to.address)?;
-        if from.address.is_ipv4() != to.address.is_ipv4() {
-            return Err(Error::Errno(libc::EAFNOSUPPORT));
-        }
 
-        self.show_processes();
-        self.sockets.lock().send(Datagram { from, to, bytes })?;
+        match route {
+            Route::Node(node) => {
+                self.map_unbound(index, call, real)?;
+                let from = self.source_of(index, call, address)?;
+                if from.address.is_ipv4() != address.is_ipv4() {
+                    return Err(Error::Errno(libc::EAFNOSUPPORT));
+                }
+                self.show_processes();
+                self.sockets.lock().send(Datagram { from, to: Endpoint { node, address }, bytes })?;
+            }
+            Route::Nowhere if self.is_mapped(index, call) => {}
+            // A port of the test would change the later ones in the journal of a released plan. This fails after the first time.
+            Route::Nowhere => {
+                let any_port = sockaddr::encode(sockaddr::unspecified(real.is_v6), real.is_v6);
+                let _ = self.threads[index].inject_with_address(libc::SYS_bind, call.args()[0], &any_port);
+            }
+            Route::Outside => return Err(Error::Errno(libc::ENETUNREACH)),
+        }
         if let Some(addr) = message.length_at {
             memory::write(tid, addr, &length.to_ne_bytes());
         }
