@@ -5,6 +5,9 @@
 //!
 //! Each limit has two sides. Work that ends must not take much longer than in real time, or a correct node misses a
 //! timeout. A loop that never ends must not cost more CPU time than in real time.
+//!
+//! The number of calls repeats with the seed, and CPU time does not. So a node that has only made many calls keeps the
+//! first limits of CPU time.
 
 use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
 
@@ -36,13 +39,18 @@ const SLOW_READS: u32 = 1_000;
 
 /// The work of a node.
 #[derive(Clone, Copy, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Effort {
     /// Number of calls since time advanced or a thread was held at a limit.
     calls: u32,
     /// CPU time in the same interval, in nanoseconds. Ticks measure it.
+    ///
+    /// A limit of calls takes only a [`DELAY`] off it, so that a loop with slow calls reaches [`INSTANT_MAX`].
     processor_time: u64,
     /// How often a thread was held at a limit, since all threads last waited on their own for a [`DELAY`].
     delays: u32,
+    /// Whether one of these limits was a limit of CPU time, so that the lower limits of CPU time apply.
+    is_computing: bool,
     /// Whether a thread spins or is held at a limit.
     is_busy: bool,
     /// When all threads first waited on their own after the latest delay.
@@ -60,13 +68,16 @@ impl Effort {
         // A shorter wait does not end a loop: a garbage collector suspends busy threads for a moment.
         if self.rests_since.is_some_and(|since| now >= since + DELAY) {
             self.delays = 0;
+            self.is_computing = false;
         }
         self.reset_counts();
     }
 
     const fn reset_counts(&mut self) {
         self.calls = 0;
-        self.processor_time = 0;
+        if self.is_computing || !self.is_limited() {
+            self.processor_time = 0;
+        }
     }
 
     /// Notes that all threads wait on their own.
@@ -86,6 +97,7 @@ impl Effort {
 
     /// Notes that a thread has computed for too long without a call.
     pub(super) const fn note_computing(&mut self) {
+        self.is_computing = self.has_started;
         if !self.has_started {
             self.slow_reads = SLOW_READS;
         }
@@ -105,12 +117,12 @@ impl Effort {
     /// Counts a call. At a limit, returns the time for which its thread has to be held.
     pub(crate) const fn count_call(&mut self) -> Option<u64> {
         self.calls = self.calls.saturating_add(1);
-        let is_at_limit = if self.is_limited() {
-            self.calls > FURTHER_CALLS_MAX || self.processor_time > DELAY
-        } else {
-            self.calls > CALLS_MAX || self.processor_time > INSTANT_MAX
-        };
-        if is_at_limit { Some(self.delay()) } else { None }
+        if self.processor_time > if self.is_computing { DELAY } else { INSTANT_MAX } {
+            self.is_computing = self.has_started;
+            return Some(self.delay());
+        }
+        let calls_max = if self.is_limited() { FURTHER_CALLS_MAX } else { CALLS_MAX };
+        if self.calls > calls_max { Some(self.delay()) } else { None }
     }
 
     pub(super) const fn count_output(&mut self, bytes: usize) {
@@ -123,23 +135,24 @@ impl Effort {
 
     /// The CPU time that a thread may use between two stops, in nanoseconds.
     pub(super) const fn busy_max(&self) -> u64 {
-        if self.is_endless() {
+        if !self.is_computing {
+            BUSY_MAX
+        } else if self.is_endless() {
             ENDLESS_MAX
-        } else if self.is_limited() {
+        } else {
             // The first tick only starts the measurement.
             DELAY / 2
-        } else {
-            BUSY_MAX
         }
     }
 
     /// Notes that a thread is held at a limit. Returns the time for which it is held.
     pub(crate) const fn delay(&mut self) -> u64 {
-        self.reset_counts();
         self.rests_since = None;
         if self.has_started {
             self.delays = self.delays.saturating_add(1);
         }
+        self.processor_time = self.processor_time.saturating_sub(DELAY);
+        self.reset_counts();
         if self.is_endless() { ENDLESS_DELAY } else { DELAY }
     }
 
@@ -147,8 +160,50 @@ impl Effort {
         self.delays > FINITE_DELAYS
     }
 
-    /// Whether the started node has reached a limit since it last rested for a [`DELAY`], so that the lower limits apply.
+    /// Whether the started node has reached a limit since it last rested for a [`DELAY`], so that it may make fewer calls.
     const fn is_limited(&self) -> bool {
         self.delays > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the effort of a node that has just reached the first limit of calls.
+    fn after_many_calls() -> Effort {
+        let mut effort = Effort { has_started: true, ..Effort::default() };
+        while effort.count_call().is_none() {}
+        effort
+    }
+
+    /// Makes calls that take this CPU time each. Returns the number of calls up to the next limit.
+    fn calls_to_limit(effort: &mut Effort, nanos: u64) -> u32 {
+        effort.begin_instant(0);
+        let is_held = |_: &u32| {
+            effort.count_processor_time(nanos);
+            effort.count_call().is_some()
+        };
+        (1..u32::MAX).find(is_held).unwrap()
+    }
+
+    #[test]
+    fn short_computations_do_not_move_the_limit_of_calls() {
+        let mut effort = after_many_calls();
+        assert_eq!(calls_to_limit(&mut effort, 4 * MILLISECOND), FURTHER_CALLS_MAX + 1);
+        for _ in 0..2 * FINITE_DELAYS {
+            assert_eq!(calls_to_limit(&mut effort, DELAY / 1_000), FURTHER_CALLS_MAX + 1);
+        }
+        assert_eq!(effort.busy_max(), BUSY_MAX);
+    }
+
+    #[test]
+    fn a_loop_with_slow_calls_gets_the_lower_limits_until_it_rests() {
+        let mut effort = after_many_calls();
+        assert_eq!([(); 3].map(|()| calls_to_limit(&mut effort, 4 * MILLISECOND)), [501, 252, 3]);
+
+        effort.rest(0);
+        effort.begin_instant(DELAY);
+        assert_eq!(effort.busy_max(), BUSY_MAX);
     }
 }
