@@ -128,19 +128,35 @@ fn a_go_node_with_garbage_repeats_its_seed_with_stalls() {
 #[test]
 #[cfg(target_arch = "x86_64")]
 #[ignore = "slow"]
-fn random_numbers_of_the_processor_get_a_note() {
+fn random_numbers_of_the_processor_are_seeded_or_get_a_note() {
     let Some(compiler) = installed(&["g++"]) else { return };
     let folder = folder("hardware-random");
     let node = folder.join("node");
-    for (flags, has_note) in
-        [("-DDEVICE", true), ("-DDEVICE -static", true), ("-DINSTRUCTION -mrdrnd", true), ("-static", false)]
-    {
+    for (flags, has_note) in [
+        ("-DDEVICE", false),
+        ("-DDEVICE -DLARGE -no-pie -fno-plt", false),
+        ("-DDEVICE -static", false),
+        ("-DDEVICE -static -s", true),
+        ("-DINSTRUCTION -DLARGE -mrdrnd", true),
+        ("-static", false),
+    ] {
         let mut build = Command::new(&compiler);
         build.args(flags.split(' ')).arg("-o").arg(&node).arg(format!("{NODES}/random.cpp"));
         assert!(build.status().unwrap().success());
 
-        let stdout =
-            valid(test(&folder, &["--sim"], &[node.to_str().unwrap(), MESSENGER, "node", "unique-ids"]));
-        assert_eq!(stdout.contains("RDRAND"), has_note, "{flags}: {stdout}");
+        let number = |seed| {
+            let mut command =
+                messenger(&["test", "-w", "echo", "--sim", "--node-count", "1", "--seed", seed]);
+            command.args(["--time-limit", "1", "--bin", "sh", "--", "-c", r#"./node "$0" node echo; exit"#]);
+            command.arg(MESSENGER).current_dir(&folder);
+            let stdout = valid(command);
+            assert_eq!(stdout.contains("RDRAND"), has_note, "{flags}: {stdout}");
+            fs::read_to_string(folder.join("store/latest/node-logs/n0.log")).unwrap()
+        };
+        let first = number("1");
+        if flags.contains("DEVICE") && !has_note {
+            assert_eq!(number("1"), first, "{flags}");
+            assert_ne!(number("2"), first, "{flags}");
+        }
     }
 }

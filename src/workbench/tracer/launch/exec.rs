@@ -5,7 +5,7 @@ use std::io;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::hardware_random;
+use super::hardware_random::{self, Numbers};
 use super::stack::Stack;
 use crate::workbench::tracer::go::collector;
 use crate::workbench::tracer::node::Node;
@@ -22,8 +22,6 @@ impl Node {
         self.threads[index] = Thread::new(tid, tid, parent);
         self.timers.remove(tid, |id| matches!(id, TimerId::Posix(_)));
         self.pages.retain(|page| page.process != tid);
-
-        self.uses_hardware_random |= hardware_random::is_used_by(tid);
 
         let mut stack = Stack::read(tid)?;
         let mut vdso = None;
@@ -44,6 +42,7 @@ impl Node {
         if self.threads[index].is_go {
             self.threads[index].go_semaphore = collector::find_semaphore(tid, start);
         }
+        let vdso_addr = vdso.as_ref().map(|vdso| vdso.value);
         if let Some(vdso) = vdso {
             if let Some(addr) = map_clock_page(tid, vdso.value) {
                 self.pages.push(ClockPage::new(tid, addr));
@@ -54,6 +53,7 @@ impl Node {
             }
         }
         self.show_time(index);
+        self.uses_hardware_random |= hardware_random::seed(tid, start, vdso_addr) == Numbers::Unseeded;
 
         if self.threads[index].is_go { stack.pad_for_go() } else { stack.align() }
     }
