@@ -7,6 +7,7 @@ use std::{io, mem};
 use fastrand::Rng;
 
 use super::disk::Disk;
+use super::files::shared_memory::SharedMemory;
 use super::ptrace::memory::MICROSECOND;
 use super::time::boot::Boot;
 use crate::time::Instant;
@@ -24,6 +25,7 @@ pub(crate) struct Faults {
     /// Whether the present processes have mapped a file of the data folder that they may write.
     pub(super) has_mapped_file: bool,
     pub(super) boot: Boot,
+    pub(super) shared_memory: SharedMemory,
     /// The random numbers of faults are apart from the node's, so a fault changes none of these.
     rng: Rng,
     /// Whether the test has stalls.
@@ -73,6 +75,7 @@ impl Faults {
     /// Undoes a part of what the killed node has not synced, and boots its machine.
     pub(crate) fn lose_power(&mut self, loss: Loss, now: Instant) -> Option<DiskEffect> {
         self.boot = self.boot.next(now.as_micros() * MICROSECOND);
+        self.shared_memory = SharedMemory::default();
         Some(self.disk.as_mut()?.lose_power(loss, &mut self.rng))
     }
 

@@ -6,8 +6,6 @@ use std::process::{Command, ExitStatus};
 
 use fastrand::Rng;
 use nix::libc;
-use nix::sys::ptrace;
-use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::faults::Faults;
@@ -19,7 +17,6 @@ use super::files::pipes::Pipes;
 use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
 use super::launch::launch;
-use super::ptrace::stop::{Stop, new_child, wait};
 use super::sockets::{Sockets, restore_file_limit};
 use super::threads::effort::Effort;
 use super::threads::thread::{Resume, State, Thread};
@@ -44,12 +41,14 @@ pub(crate) struct Node {
     pub(crate) status: Option<ExitStatus>,
     /// A feature that the node used, but the tracer does not support.
     pub(crate) unsupported: Option<String>,
-    /// Whether a program of the node takes random numbers from the processor.
-    pub(crate) uses_hardware_random: bool,
+    /// Whether a program of the node may take random numbers from the processor.
+    pub(super) uses_hardware_random: bool,
     pub(crate) reach: Reach,
     pub(crate) is_paused: bool,
     /// The threads, in the order of their starts.
     pub(super) threads: Vec<Thread>,
+    /// Whether the node has started a further process.
+    pub(super) has_forked: bool,
     /// Threads that stopped before their parent reported them.
     pub(super) early: Vec<Pid>,
     pub(super) ready: VecDeque<Pid>,
@@ -121,7 +120,7 @@ impl Node {
         let (mut child, main) = launch(start.command, filter)?;
         let mut node = Self::new(main, Pipes::take(&mut child)?, start)?;
         restore_file_limit(main);
-        node.ids.add(main);
+        node.ids.add(node.number, main);
         node.begin_program(main)?;
         node.make_ready(0, Resume::Continue);
         Ok(node)
@@ -145,6 +144,7 @@ impl Node {
             reach: Reach::Memory,
             is_paused: false,
             threads: vec![Thread::new(main, main, main)],
+            has_forked: false,
             early: Vec::new(),
             ready: VecDeque::new(),
             changes: 1,
@@ -202,28 +202,6 @@ impl Node {
     /// Ends the wait of a held thread, as its deadline does.
     pub(super) fn end_wait(&mut self, index: usize) {
         self.make_ready(index, self.threads[index].expiry);
-    }
-}
-
-impl Drop for Node {
-    /// Kills all processes of the node.
-    fn drop(&mut self) {
-        // A process reports the exit of its first thread last.
-        while let Some(Thread { tid, process, .. }) = self.threads.pop() {
-            let _ = kill(process, Signal::SIGKILL);
-            while let Ok((_, stop)) = wait(Some(tid)) {
-                match stop {
-                    Stop::Ended(_) => break,
-                    Stop::Child { .. } => {
-                        if let Ok(child) = new_child(tid) {
-                            self.threads.push(Thread::new(child, child, process));
-                        }
-                    }
-                    _ => {}
-                }
-                let _ = ptrace::cont(tid, None);
-            }
-        }
     }
 }
 

@@ -108,7 +108,7 @@ impl Original {
         // The other threads need the scratch memory, and the main thread removes it.
         for (index, saved) in self.threads.iter().enumerate().rev() {
             let caller = main.in_thread(node.threads[index].tid);
-            node.ids.add_as(caller.tid, saved.id);
+            node.ids.add_as(node.number, caller.tid, saved.id);
             saved.restore_context(&caller)?;
             if index == 0 {
                 main.unmap_scratch()?;

@@ -8,4 +8,5 @@ pub(super) mod leftovers;
 mod outside;
 pub(super) mod paths;
 pub(super) mod pipes;
+pub(super) mod shared_memory;
 pub(super) mod times;

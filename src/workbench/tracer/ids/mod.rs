@@ -35,10 +35,18 @@ const FILES_MAX: usize = 10_000;
 #[derive(Clone)]
 pub(super) struct Ids(Rc<RefCell<Table>>);
 
+/// The process or thread that has a virtual id.
+#[derive(Clone, Copy)]
+struct Entry {
+    tid: Pid,
+    /// The number of its node, until that node is killed.
+    node: Option<usize>,
+}
+
 #[derive(Default)]
 struct Table {
     next: i32,
-    real: HashMap<i32, Pid>,
+    real: HashMap<i32, Entry>,
     visible: HashMap<Pid, i32>,
     /// The keys of `real`. The first one is examined next when the table is full.
     queue: VecDeque<i32>,
@@ -75,20 +83,20 @@ impl Ids {
         Self(Rc::new(RefCell::new(Table { next: FIRST + offset as i32, ..Table::default() })))
     }
 
-    /// Gives a new process or thread the next id.
-    pub(super) fn add(&self, tid: Pid) {
+    /// Gives a new process or thread of a node the next id.
+    pub(super) fn add(&self, node: usize, tid: Pid) {
         let id = self.0.borrow_mut().take_free_id();
-        self.add_as(tid, id);
+        self.add_as(node, tid, id);
     }
 
     /// Gives a process or thread an id. It takes the place of the id's earlier owner.
-    pub(super) fn add_as(&self, tid: Pid, id: i32) {
+    pub(super) fn add_as(&self, node: usize, tid: Pid, id: i32) {
         let mut table = self.0.borrow_mut();
         if let Some(earlier) = table.visible.insert(tid, id) {
             table.real.remove(&earlier);
         }
-        if let Some(earlier) = table.real.insert(id, tid) {
-            table.visible.remove(&earlier);
+        if let Some(earlier) = table.real.insert(id, Entry { tid, node: Some(node) }) {
+            table.visible.remove(&earlier.tid);
         }
         table.queue.push_back(id);
 
@@ -97,6 +105,13 @@ impl Ids {
             if table.queue.len() > KNOWN_MAX {
                 table.forget_if_ended();
             }
+        }
+    }
+
+    /// Lets the ids of a killed node stand for nothing. The kernel can keep its processes as zombies.
+    pub(super) fn revoke(&self, node: usize) {
+        for entry in self.0.borrow_mut().real.values_mut().filter(|entry| entry.node == Some(node)) {
+            entry.node = None;
         }
     }
 
@@ -160,7 +175,8 @@ impl Ids {
     pub(super) fn owner(&self, id: i32) -> Option<Owner> {
         let table = self.0.borrow();
         if id >= FIRST {
-            return table.real.get(&id).copied().map(Owner::Traced);
+            let entry = table.real.get(&id)?;
+            return entry.node.map(|_| Owner::Traced(entry.tid));
         }
         let index = usize::try_from(id.checked_sub(REAL_MAX + 1)?).ok()?;
         table.outsiders.get(index).copied().map(Owner::Outsider)
@@ -180,7 +196,7 @@ impl Table {
 
     fn forget_if_ended(&mut self) {
         let Some(id) = self.queue.pop_front() else { return };
-        let Some(&tid) = self.real.get(&id) else { return };
+        let Some(&Entry { tid, .. }) = self.real.get(&id) else { return };
         if state_letter(tid) == b'X' {
             self.real.remove(&id);
             self.visible.remove(&tid);
@@ -245,27 +261,39 @@ mod tests {
     #[test]
     fn ids_wrap_around_and_skip_those_in_use() {
         let ids = Ids::new(0);
-        ids.add(Pid::from_raw(10));
+        ids.add(0, Pid::from_raw(10));
         ids.0.borrow_mut().next = LAST;
-        ids.add(Pid::from_raw(11));
-        ids.add(Pid::from_raw(12));
+        ids.add(0, Pid::from_raw(11));
+        ids.add(0, Pid::from_raw(12));
         assert_eq!([10, 11, 12].map(|real| ids.visible(real)), [FIRST, LAST, FIRST + 1]);
     }
 
     #[test]
     fn a_reused_real_id_gets_another_virtual_id() {
         let ids = Ids::new(0);
-        ids.add(Pid::from_raw(10));
-        ids.add(Pid::from_raw(10));
+        ids.add(0, Pid::from_raw(10));
+        ids.add(0, Pid::from_raw(10));
         assert_eq!((ids.owner(FIRST), ids.visible(10)), (None, FIRST + 1));
+    }
+
+    #[test]
+    fn only_the_ids_of_a_killed_node_stand_for_nothing() {
+        let ids = Ids::new(0);
+        ids.add(0, Pid::from_raw(10));
+        ids.add(1, Pid::from_raw(11));
+        ids.revoke(0);
+        assert_eq!(
+            [FIRST, FIRST + 1].map(|id| ids.owner(id)),
+            [None, Some(Owner::Traced(Pid::from_raw(11)))]
+        );
     }
 
     #[test]
     fn a_full_table_keeps_running_processes() {
         let ids = Ids::new(0);
-        ids.add(Pid::this());
+        ids.add(0, Pid::this());
         for ended in 1..KNOWN_MAX as i32 + 10 {
-            ids.add(Pid::from_raw(REAL_MAX + ended));
+            ids.add(0, Pid::from_raw(REAL_MAX + ended));
         }
         assert_eq!(ids.0.borrow().real.len(), KNOWN_MAX);
         assert_eq!(ids.owner(FIRST), Some(Owner::Traced(Pid::this())));

@@ -103,8 +103,26 @@ fn find_program(program: &OsStr, folders: &OsStr) -> io::Result<PathBuf> {
     Err(io::Error::from_raw_os_error(errno))
 }
 
-/// Attaches to the stub, and sets the properties that the program inherits.
-fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
+/// Makes a system call with each of these arguments in a new stub, and ignores the results.
+///
+/// This is for calls that have no safe function.
+pub(super) fn run_in_stub(number: i64, calls: impl Iterator<Item = [u64; 3]>) -> io::Result<()> {
+    let _spawning = spawns::SPAWNS.begin();
+    let mut child =
+        stub::command()?.arg0("messenger").arg("calls").stdin(Stdio::piped()).process_group(0).spawn()?;
+    let tid = Pid::from_raw(child.id().cast_signed());
+    let result = attach(tid).map(|entry| {
+        for args in calls {
+            let _ = run_call(tid, entry, number, &args);
+        }
+    });
+    child.kill()?;
+    child.wait()?;
+    result
+}
+
+/// Attaches to the stub, and stops it after its `read`. Returns the registers at the entry of that call.
+fn attach(tid: Pid) -> io::Result<Call> {
     ptrace::seize(tid, TRACE_OPTIONS)?;
     ptrace::interrupt(tid)?;
     let entry = run_to_read(tid)?;
@@ -112,6 +130,12 @@ fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
     let [fd, buffer, ..] = entry.args();
     entry.with_args(&[fd, buffer, 0]).write(tid)?;
     run_to_edge(tid)?;
+    Ok(entry)
+}
+
+/// Attaches to the stub, and sets the properties that the program inherits.
+fn set_up(tid: Pid, filter: &[[u8; 8]]) -> io::Result<()> {
+    let entry = attach(tid)?;
 
     // Docker refuses this call by default. Without it, only programs that sort objects by address differ between runs.
     let _ = run_call(tid, entry, libc::SYS_personality, &[to_arg(libc::ADDR_NO_RANDOMIZE)]);

@@ -1,6 +1,7 @@
 //! Calls that change a file or folder. Afterwards, its [times](crate::workbench::tracer::files::times) are the node's.
 
-use std::fs;
+use std::fs::{self, Metadata};
+use std::io::ErrorKind;
 use std::path::Path;
 
 use nix::libc::{self, AT_FDCWD};
@@ -29,10 +30,15 @@ pub(super) enum Changed {
     PathAt(usize),
 }
 
+/// Whether a call of `open` or `openat` has one of these flags.
+fn has_any(call: &Call, any: &[i32]) -> bool {
+    let ((libc::SYS_openat, [_, _, flags, ..]) | (_, [_, flags, ..])) = (call.number(), call.args());
+    any.iter().any(|&flag| int(flags) & flag == flag)
+}
+
 /// Whether a call of `open` or `openat` can create or truncate a file.
 fn may_change(call: &Call) -> bool {
-    let ((libc::SYS_openat, [_, _, flags, ..]) | (_, [_, flags, ..])) = (call.number(), call.args());
-    CHANGING_FLAGS.iter().any(|&flag| int(flags) & flag == flag)
+    has_any(call, &CHANGING_FLAGS)
 }
 
 /// Whether a change of this file has no effect on other tests, apart from the time that an import takes.
@@ -41,32 +47,36 @@ fn is_harmless(path: &Path) -> bool {
 }
 
 impl Node {
-    /// Notes the old files that a call is about to open for a change, or to rename. Afterwards their age is lost.
-    pub(super) fn note_leftovers(&self, index: usize, call: &Call) {
-        let note = |folder, path| self.note_if_left(&paths::resolve(self.threads[index].tid, folder, path));
-        match (call.number(), call.args()) {
-            (arch::SYS_CREAT, [path, ..]) => note(AT_FDCWD, path),
-            (arch::SYS_OPEN, [path, ..]) if may_change(call) => note(AT_FDCWD, path),
-            (libc::SYS_openat, [folder, path, ..]) if may_change(call) => note(int(folder), path),
-            (arch::SYS_RENAME, [old, new, ..]) => {
-                note(AT_FDCWD, old);
-                note(AT_FDCWD, new);
-            }
+    /// Examines the files that a call is about to open for a change, or to rename. Afterwards their age is lost.
+    pub(super) fn note_leftovers(&mut self, index: usize, call: &Call) {
+        let tid = self.threads[index].tid;
+        let paths: &[_] = match (call.number(), call.args()) {
+            (arch::SYS_CREAT, [path, ..]) => &[(AT_FDCWD, path)],
+            (arch::SYS_OPEN, [path, ..]) if may_change(call) => &[(AT_FDCWD, path)],
+            (libc::SYS_openat, [folder, path, ..]) if may_change(call) => &[(int(folder), path)],
+            (arch::SYS_RENAME, [old, new, ..]) => &[(AT_FDCWD, old), (AT_FDCWD, new)],
             (arch::SYS_RENAMEAT | libc::SYS_renameat2, [old_folder, old, new_folder, new, ..]) => {
-                note(int(old_folder), old);
-                note(int(new_folder), new);
+                &[(int(old_folder), old), (int(new_folder), new)]
             }
-            _ => {}
+            _ => &[],
+        };
+        for &(folder, path) in paths {
+            let path = paths::resolve(tid, folder, path);
+            match fs::metadata(&path) {
+                Ok(file) => self.note_if_left(&path, &file),
+                Err(error) => {
+                    self.threads[index].progress.opens_new_path = error.kind() == ErrorKind::NotFound
+                }
+            }
         }
     }
 
-    fn note_if_left(&self, path: &Path) {
-        if let Ok(file) = fs::metadata(path)
-            && self.leftovers.is_old(&file)
+    fn note_if_left(&self, path: &Path, file: &Metadata) {
+        if self.leftovers.is_old(file)
             && let Ok(path) = path.canonicalize()
             && !self.faults.is_in_folder(&path)
             && !is_harmless(&path)
-            && (self.effort.has_started || !self.file_times.is_built(&path, &file))
+            && (self.effort.has_started || !self.file_times.is_built(&path, file))
         {
             self.leftovers.insert(path);
         }
@@ -88,8 +98,12 @@ impl Node {
         if let Ok(fd @ 0..) = i32::try_from(result)
             && may_change(call)
         {
-            let name = file_name(tid, fd);
-            if self.correct_times(&paths::of_descriptor(tid, fd))
+            let (name, open_file) = (file_name(tid, fd), paths::of_descriptor(tid, fd));
+            let was_missing = self.threads[index].progress.opens_new_path && has_any(call, &[libc::O_CREAT]);
+            if was_missing || has_any(call, &[libc::O_CREAT | libc::O_EXCL, libc::O_TMPFILE]) {
+                self.faults.shared_memory.note_file(&name, &open_file);
+            }
+            if self.correct_times(&open_file)
                 && let Some(folder) = name.parent()
             {
                 self.correct_times(folder);

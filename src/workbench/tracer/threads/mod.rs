@@ -4,6 +4,7 @@ mod awaited;
 mod blocked;
 pub(super) mod busy;
 pub(super) mod effort;
+mod kill;
 mod schedule;
 mod stops;
 pub(super) mod thread;

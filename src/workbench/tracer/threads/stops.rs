@@ -102,6 +102,7 @@ impl Node {
             run_to_edge(tid)?;
             self.show_pipe_inode(index, call, inode);
         }
+        self.note_new_segment(index, call)?;
         // The stop has cancelled the interrupt.
         if is_interrupted {
             ptrace::interrupt(tid)?;
@@ -116,7 +117,7 @@ impl Node {
         let child = new_child(tid)?;
         let args = CloneArgs::read(tid)?;
         self.await_first_stop(child)?;
-        self.ids.add(child);
+        self.ids.add(self.number, child);
 
         let mut thread = if args.has(libc::CLONE_THREAD) {
             Thread::new(child, process, parent)
@@ -125,6 +126,7 @@ impl Node {
                 self.pages.push(page.inherited(child));
             }
             self.lookups.inherit(process, child);
+            self.has_forked = true;
             Thread::new(child, child, process)
         };
         if args.has(libc::CLONE_CHILD_CLEARTID) {

@@ -123,6 +123,8 @@ pub(crate) struct Progress {
     pub(crate) transferred: u64,
     /// Whether the call writes to a regular file.
     pub(crate) writes_file: bool,
+    /// Whether the call opens a path that had no file at its entry.
+    pub(crate) opens_new_path: bool,
     /// The file whose text has to be replaced after the call.
     pub(crate) made_up: Option<MadeUp>,
     pub(crate) disk_call: Option<Unfinished>,
