@@ -65,8 +65,21 @@ pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) ->
     Ok(kinds)
 }
 
-/// Refuses faults that the driver cannot inject.
-pub(super) fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
+/// Refuses the settings that a driver cannot apply: isolation, and some faults.
+pub(super) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
+    match driver {
+        Driver::RealTime if settings.search.isolates_nodes => Err(invalid(
+            "--isolate, or `isolate` in a plan, needs virtual time, but this test is in real time: add --sim",
+        )),
+        Driver::Simulated if settings.search.isolates_nodes => Err(invalid(
+            "--isolate, or `isolate` in a plan, changes sockets, and simulated nodes have none: test a program with \
+             --bin",
+        )),
+        _ => check_faults(settings, driver),
+    }
+}
+
+fn check_faults(settings: &Settings, driver: Driver) -> io::Result<()> {
     let is_armed =
         driver == Driver::RealTime && settings.planned_faults.iter().any(|fault| fault.action.is_armed());
     let fault = match settings.find_fault(|kind| !driver.can_inject(kind)) {

@@ -45,9 +45,9 @@ use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
 
 /// The sources of differences between two runs of a program.
-const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (std::random_device, RDRAND, \
-     RDSEED), the path of the data folder, files outside that folder, threads that compute for long without a system \
-     call, and addresses in Docker";
+const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED, \
+     std::random_device in a shared library), the path of the data folder, files outside that folder, threads that \
+     compute for long without a system call, and addresses in Docker";
 
 pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
@@ -67,7 +67,8 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
 
     // The files are also written after an error.
     let started = Clock::now();
-    let tested = tested(&args, own);
+    let is_isolated = plan.as_ref().map_or(args.load.isolate, |plan| plan.settings.search.isolates_nodes);
+    let tested = tested(&args, own, is_isolated);
     let driver = tested.as_ref().map(Tested::driver).ok();
     let conclusion = tested.and_then(|tested| explore(&args, tested, plan, &mut findings));
     // A failure is certain, also if a signal has ended the search.
@@ -98,13 +99,13 @@ struct Conclusion {
     reason: String,
 }
 
-fn tested<'a>(args: &'a ExploreArgs, own: OwnNode<'a>) -> io::Result<Tested<'a>> {
+fn tested<'a>(args: &'a ExploreArgs, own: OwnNode<'a>, is_isolated: bool) -> io::Result<Tested<'a>> {
     let tested = Tested {
         bin: args.bin.as_deref(),
         own,
         args: &args.args,
         workload: args.load.workload,
-        is_virtual: args.bin.is_none() || is_virtual(args)?,
+        is_virtual: args.bin.is_none() || is_virtual(args, is_isolated)?,
         shows_stderr: args.logging.log_stderr,
     };
     tested.check().map(|()| tested)
@@ -233,13 +234,16 @@ fn junit_outcome(conclusion: &io::Result<Conclusion>) -> CaseOutcome {
 }
 
 /// Decides whether tests of a program run in virtual time.
-fn is_virtual(args: &ExploreArgs) -> io::Result<bool> {
+fn is_virtual(args: &ExploreArgs, is_isolated: bool) -> io::Result<bool> {
     if args.real_time || (args.load.has_maximum_rate() && !args.sim) {
         return Ok(false);
     }
 
     match traced::check() {
         Ok(()) => Ok(true),
+        Err(reason) if is_isolated => {
+            Err(invalid(format!("--isolate needs virtual time, which is not available: {reason}")))
+        }
         Err(reason) if args.sim || args.check_determinism => {
             Err(invalid(format!("virtual time is not available: {reason}")))
         }

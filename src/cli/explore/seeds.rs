@@ -3,7 +3,7 @@
 use std::io;
 
 use super::args::ExploreArgs;
-use crate::cli::faults::check_faults;
+use crate::cli::faults::check_driver;
 use crate::cli::nodes::check_fault_nodes;
 use crate::cli::options::Concurrency;
 use crate::cli::terminal::invalid;
@@ -31,7 +31,7 @@ pub(super) fn from_options(args: &ExploreArgs, driver: Driver, plan: Option<Plan
         Some(plan) => (plan.settings, NOTHING_DRAWN, plan.operations),
         None => (fixed_settings(args, driver)?, drawn_settings(args, driver), None),
     };
-    check_faults(&fixed, driver)?;
+    check_driver(&fixed, driver)?;
     fixed.logging = args.logging.messages();
     // The search needs no journal for simulated nodes: a test runs again for its report.
     fixed.journal_size = if driver.has_processes() { Settings::default().journal_size } else { 0 };

@@ -55,7 +55,7 @@ pub(crate) struct GradeArgs {
     /// Tests that each task has to pass, each with the next seed [default: 1; with --sim, the task's number or 3]
     #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..=SEEDS_MAX))]
     pub(super) seeds: Option<u64>,
-    /// Maximum real time for one test [default: 600 plus 30 times its time limit]
+    /// Maximum real time for one test [default: 600 plus 30 times its time limit and --init-timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub(super) test_timeout: Option<Duration>,
     /// Maximum time for an expected response in a conversation

@@ -10,7 +10,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use super::args::{GradeArgs, SEEDS_MAX};
 use crate::cli::command_line::one_line;
 use crate::cli::exercise::DEFAULT_SEEDS;
-use crate::cli::faults::check_faults;
+use crate::cli::faults::check_driver;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
 use crate::cli::options::{LoadArgs, WorkloadArgs, read_plan, workloads};
 use crate::cli::own_node::OwnNode;
@@ -24,7 +24,7 @@ use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 use crate::workbench::world::plan::Plan;
 
-/// By default, a test can take this real time plus [`TIMEOUT_FACTOR`] times its time limit.
+/// By default, a test can take this real time plus [`TIMEOUT_FACTOR`] times its time limit and its `--init-timeout`.
 const TIMEOUT_BASE: Duration = Duration::from_secs(600);
 const TIMEOUT_FACTOR: u32 = 30;
 
@@ -62,7 +62,8 @@ impl Test {
         }
 
         let settings = world.settings().clone();
-        let default_timeout = TIMEOUT_BASE + Duration::from(settings.time_limit) * TIMEOUT_FACTOR;
+        let planned = settings.time_limit + settings.search.init_timeout.unwrap_or_default();
+        let default_timeout = TIMEOUT_BASE + Duration::from(planned) * TIMEOUT_FACTOR;
         Ok(Self {
             flags,
             workload: world.workload(),
@@ -77,7 +78,7 @@ impl Test {
     /// Checks that the test can run with the nodes and the kind of time that the command line selects.
     pub(super) fn check_nodes(&self, args: &GradeArgs, own: OwnNode<'_>) -> io::Result<()> {
         let driver = Driver::new(self.is_virtual, args.bin.is_some());
-        check_faults(&self.settings, driver)?;
+        check_driver(&self.settings, driver)?;
         options::<LoadArgs>(&self.matches)?.settings(driver)?;
 
         let nodes: NodesArgs = options(&self.matches)?;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::TestArgs;
 use super::runner::run_all;
-use crate::cli::faults::check_faults;
+use crate::cli::faults::check_driver;
 use crate::cli::interrupt::check_signal;
 use crate::cli::options::{plan_file, plan_files, read_plan};
 use crate::cli::own_node::OwnNode;
@@ -65,7 +65,7 @@ fn checked_files(folder: &Path, args: &TestArgs, own: OwnNode<'_>) -> io::Result
         )));
     }
     for file in &files {
-        check_faults(&read_plan(file, own.workloads)?.settings, args.driver()).map_err(with_path(file))?;
+        check_driver(&read_plan(file, own.workloads)?.settings, args.driver()).map_err(with_path(file))?;
     }
     Ok(files)
 }

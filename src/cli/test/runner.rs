@@ -10,7 +10,7 @@ use super::replay::{self, Origin};
 use crate::cli::brief;
 use crate::cli::command_line::{self, after_build};
 use crate::cli::exercise::unmet_requirement;
-use crate::cli::faults::check_faults;
+use crate::cli::faults::check_driver;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
 use crate::cli::own_node::OwnNode;
@@ -53,7 +53,7 @@ pub(super) fn run_all(args: &TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) 
     if let Some(plan) = &args.plan {
         replay::check(plan, origin.as_ref(), &tested, args.last)?;
     }
-    check_faults(&first.settings, tested.driver())?;
+    check_driver(&first.settings, tested.driver())?;
     first.settings.check().map_err(|error| invalid(error.to_string()))?;
     tested.check()?;
 
