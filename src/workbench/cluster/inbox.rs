@@ -10,6 +10,7 @@ use super::{Cluster, Node, PendingInit};
 use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, Dropped};
+use crate::workbench::text::format::millis;
 
 /// Additional time for the response to `init` if the node lacks CPU time.
 const INIT_EXTENSION_MAX: Duration = Duration::from_secs(20);
@@ -121,14 +122,15 @@ impl<E> Cluster<E> {
         if *is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
         } else {
-            self.fail_for_timeout(node, "init", waited);
+            let extension = Duration::from_secs((waited - self.init_timeout).as_micros() / 1_000_000);
+            self.fail_for_timeout(node, "init", self.init_timeout + extension);
         }
     }
 
     /// Ends the test because a node did not respond to a request. The verdict is unknown if the node lacks processor
     /// time.
     pub(crate) fn fail_for_timeout(&mut self, node: usize, request: &'static str, waited: Duration) {
-        let seconds = waited.as_micros() / 1_000_000;
+        let seconds = millis(waited) / 1e3;
         let reason = format!("it did not answer `{request}` within {seconds} seconds");
         if self.nodes[node].is_slow {
             let reason =

@@ -7,6 +7,11 @@ use crate::workbench::world::World;
 /// Time without `init_ok` after which there is a hint.
 const AFTER: Duration = Duration::from_secs(2);
 
+/// Whether a node that started this long ago should have responded to `init`, and has not.
+pub(super) fn is_late(world: &World, node: usize, elapsed: Duration) -> bool {
+    world.awaits_init(node) && elapsed >= AFTER.min(world.settings().init_timeout())
+}
+
 /// Counts what a node wrote to stdout.
 #[derive(Default)]
 pub(super) struct Written {
@@ -26,7 +31,7 @@ impl Written {
 
     /// Describes what a node did instead of responding to `init`. `unread` is the number of unread bytes in its stdin.
     pub(super) fn hint(&self, world: &World, node: usize, elapsed: Duration, unread: u64) -> Option<String> {
-        if !world.awaits_init(node) || elapsed < AFTER {
+        if !is_late(world, node, elapsed) {
             return None;
         }
 
@@ -38,6 +43,7 @@ impl Written {
         };
 
         let wrote = match (self.whole_lines, self.bytes_after) {
+            (0, 0) if world.waits().starting_servers.contains(&node) => return None,
             (0, 0) if unread > 0 => "and wrote nothing: does it read a line at a time?".to_owned(),
             (0, 0) => "and wrote nothing: does it flush its stdout after each message, and does it respond before its \
                        stdin ends?"

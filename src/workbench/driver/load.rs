@@ -52,6 +52,15 @@ pub(super) fn members(groups: &[u32]) -> impl Iterator<Item = (usize, PathBuf)> 
     })
 }
 
+/// Returns the ids of the processes of each group.
+pub(super) fn member_ids(groups: &[u32]) -> Vec<Vec<i32>> {
+    let mut ids = vec![Vec::new(); groups.len()];
+    for (index, path) in members(groups) {
+        ids[index].extend(path.file_name().and_then(|id| id.to_str()?.parse::<i32>().ok()));
+    }
+    ids
+}
+
 /// The group of a process.
 pub(super) fn group(process: &Path) -> Option<u32> {
     stat_field(process, 2)

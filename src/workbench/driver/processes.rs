@@ -14,7 +14,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook_mio::v1_0::Signals;
 
 use super::LINE_MAX;
-use super::init_hint::Written;
+use super::init_hint::{Written, is_late};
 use super::load::{self, Load};
 pub use super::program::Program;
 use super::running::Running;
@@ -26,7 +26,7 @@ use crate::wire::lines::LineBuffer;
 use crate::workbench::environment::fault::Group;
 use crate::workbench::environment::nemesis::ProcessCommand;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
-use crate::workbench::tracer::are_connected;
+use crate::workbench::tracer::{are_connected, uses_ip};
 use crate::workbench::world::World;
 use crate::workbench::world::waits::Stall;
 
@@ -95,12 +95,16 @@ pub struct Ending {
 /// Runs a test in real time. `each_turn` is called after each turn, with the time.
 ///
 /// # Errors
-/// If a node cannot be started at the beginning. A later error ends the test and is in [`Ending::cut_short`].
+/// If the plan isolates its nodes, or a node cannot be started at the beginning. A later error ends the test and is in
+/// [`Ending::cut_short`].
 pub fn run(
     world: &mut World,
     program: &Program,
     mut each_turn: impl FnMut(&World, Instant),
 ) -> io::Result<Ending> {
+    if world.settings().search.isolates_nodes {
+        return Err(io::Error::other("a plan with `isolate` needs virtual time"));
+    }
     let nodes = world.settings().node_numbers();
     world.event_log().shows_stderr = program.shows_stderr;
     let mut processes = Processes::start(program, nodes.clone())?;
@@ -340,11 +344,7 @@ impl<'a> Processes<'a> {
         }
 
         let groups: Vec<u32> = self.by_node.iter().flatten().map(|process| process.child.group()).collect();
-        let mut nodes = vec![Vec::new(); groups.len()];
-        for (index, path) in load::members(&groups) {
-            nodes[index].extend(path.file_name().and_then(|id| id.to_str()?.parse::<i32>().ok()));
-        }
-        world.waits_mut().has_connected_nodes = are_connected(&nodes);
+        world.waits_mut().has_connected_nodes = are_connected(&load::member_ids(&groups));
     }
 
     /// Notes the nodes that have waited for a processor during much of their time.
@@ -507,11 +507,15 @@ impl Process {
         }
     }
 
-    fn init_hint(&self, world: &World) -> Option<String> {
+    fn init_hint(&self, world: &mut World) -> Option<String> {
+        let elapsed = self.started.elapsed().into();
+        if is_late(world, self.node, elapsed) && uses_ip(&load::member_ids(&[self.child.group()]).concat()) {
+            world.waits_mut().starting_servers.insert(self.node);
+        }
         if !self.is_idle {
             return None;
         }
-        self.written.hint(world, self.node, self.started.elapsed().into(), self.unread())
+        self.written.hint(world, self.node, elapsed, self.unread())
     }
 
     fn has_unread_input(&self, world: &World) -> bool {
@@ -564,5 +568,10 @@ pub(super) fn describe_exit(status: Option<ExitStatus>) -> String {
 /// Other systems do not list their sockets in `/proc`.
 #[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 const fn are_connected(_: &[Vec<i32>]) -> bool {
+    false
+}
+
+#[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
+const fn uses_ip(_: &[i32]) -> bool {
     false
 }

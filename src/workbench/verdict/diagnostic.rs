@@ -141,6 +141,8 @@ impl Results {
             // The line that broke the protocol can be the missing response.
             name = failure_name(&breach.kind);
             diagnostic.causes = self.first_protocol_error(breach);
+        } else if name == "no-init" && world.waits().starting_servers.contains(node) {
+            name = "slow-init";
         }
         self.explain_debugger(&mut diagnostic.causes);
         diagnostic.causes.extend(self.first_cause());
@@ -336,6 +338,7 @@ mod tests {
             .chain(failures.iter().map(failure_name));
         for name in names.chain([
             "swapped",
+            "slow-init",
             "isolated",
             "lost",
             "lost-without-fault",

@@ -5,6 +5,7 @@ use super::reason::{self, Purpose, Reason};
 use super::{Results, effects, faults, requirement, silence};
 use crate::time::Instant;
 use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::FailureKind;
 use crate::workbench::text::format::counted;
 use crate::workbench::workload::UnknownCause;
 use crate::workbench::world::World;
@@ -151,8 +152,13 @@ impl Results {
         if let Some(excuse) = silence::excuse(world, silence::stuck_since(world)) {
             failure.verdict = Verdict::Unknown;
             failure.reason = format!("{}, but {excuse}", failure.reason);
-        } else if let Some(threads) = self.threads.get(&node) {
+            return;
+        }
+        if let Some(threads) = self.threads.get(&node) {
             failure.reason = format!("{}; {threads}", failure.reason);
+        }
+        if failure.kind == FailureKind::Timeout("init") {
+            failure.reason.push_str("; --init-timeout allows more time");
         }
     }
 

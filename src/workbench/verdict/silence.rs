@@ -46,8 +46,10 @@ fn remote_excuse(node: usize) -> String {
 
 /// Returns the time since which a wait can be the cause of the failure of a [stuck node](stuck_node).
 pub(super) fn stuck_since(world: &World) -> Instant {
-    /// The time for the response to `init`.
-    const TIMEOUT: Duration = Duration::from_secs(10);
+    /// The time that counts for a node that has responded to `init`.
+    const STUCK_TIME: Duration = Duration::from_secs(10);
 
-    Instant::from_micros(world.now().as_micros().saturating_sub(TIMEOUT.as_micros()))
+    let is_starting = stuck_node(world).is_some_and(|node| world.awaits_init(node));
+    let span = if is_starting { world.settings().init_timeout() } else { STUCK_TIME };
+    Instant::from_micros(world.now().as_micros().saturating_sub(span.as_micros()))
 }

@@ -14,6 +14,8 @@ pub(crate) struct Waits {
     pub(crate) real_time: Option<RealTimeWait>,
     /// Whether a node has connected to a socket of another node.
     pub(crate) has_connected_nodes: bool,
+    /// The nodes that were seen with TCP or UDP sockets while their response to `init` was late.
+    pub(crate) starting_servers: BTreeSet<usize>,
     /// Whether a node has changed a file outside its data folder, or has used a socket with an address.
     pub(crate) reaches_machine: bool,
     /// What nodes have changed outside their data folders under a name with a process id.

@@ -21,6 +21,8 @@ impl Clients {
         }
 
         match self.phase {
+            // The recovery covers only the default time for `init`, so it begins after longer restarts.
+            Phase::Ending if cluster.pending_inits > 0 && self.settings.search.init_timeout.is_some() => {}
             Phase::Ending if self.workload.final_phase().is_some() => {
                 self.phase = Phase::Recovering;
                 cluster.schedule(cluster.now + self.recovery(), ClientEvent::Recovered);

@@ -206,7 +206,12 @@ impl Clients {
     ) -> Result<(), ProtocolError> {
         match message {
             // A restarted node needs the setup request again.
-            ToClient::Ready(node) if self.phase != Phase::Starting => self.send_setup(cluster, node),
+            ToClient::Ready(node) if self.phase != Phase::Starting => {
+                self.send_setup(cluster, node);
+                if self.phase == Phase::Ending {
+                    self.end_phase_if_idle(cluster);
+                }
+            }
             ToClient::Ready(_) if cluster.pending_inits > 0 => {}
             ToClient::Ready(_) => self.pause_after_init(cluster),
             ToClient::Response(response) => return self.handle_response(cluster, &response),

@@ -6,8 +6,8 @@ use crate::workbench::cluster::{ProtocolError, ProtocolErrorKind, Response, Resp
 use crate::workbench::history::{ErrorKind, Outcome};
 use crate::workbench::workload::{CallFailure, MalformedReply, Rpc, Step};
 
-/// Maximum time from the start of the nodes to their responses to the setup request, if they lack CPU time.
-const SLOW_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for the response to the setup request if the node lacks CPU time, after the time for `init`.
+const SLOW_SETUP_TIMEOUT: Duration = Duration::from_secs(50);
 
 impl Clients {
     /// Sends a request of an operation and starts its timeout.
@@ -41,10 +41,12 @@ impl Clients {
         let Some(setup) = &self.setup else { return };
         let Some(&node) = self.unprepared.first() else { return };
 
-        if cluster.nodes[node].is_slow && cluster.now < Instant::START + SLOW_SETUP_TIMEOUT {
+        let deadline = Instant::START + self.settings.init_timeout() + SLOW_SETUP_TIMEOUT;
+        if cluster.nodes[node].is_slow && cluster.now < deadline {
             cluster.schedule(cluster.now + self.timeout, ClientEvent::SetupTimeout);
         } else {
-            cluster.fail_for_timeout(node, setup.rpc.request, self.timeout);
+            let waited = Duration::from_secs(self.timeout.as_micros() / 1_000_000);
+            cluster.fail_for_timeout(node, setup.rpc.request, waited);
         }
     }
 
