@@ -11,6 +11,7 @@ use rustix::time::{Itimerspec, TimerfdTimerFlags, timerfd_settime};
 use smallvec::SmallVec;
 
 use crate::workbench::tracer::ptrace::procfs::{file_name, is_nonblocking};
+use crate::workbench::tracer::sockets::listing::Listing;
 
 /// Descriptors that the tracer may need for each node, with a margin for tests that run side by side.
 const PER_NODE: u64 = 32;
@@ -67,6 +68,7 @@ pub(crate) enum MadeUp {
     BootId,
     /// `/proc/uptime`.
     Uptime,
+    Sockets(Listing),
 }
 
 /// What can end the wait of a blocked call. It saves repetitions of the call that could not succeed.
@@ -136,7 +138,9 @@ impl Descriptors {
                 name if name.starts_with("/proc") && (name.ends_with("stat") || name.ends_with("status")) => {
                     File::Status
                 }
-                name if name.has_root() => File::Regular,
+                name if name.has_root() => {
+                    Listing::of_file(&name).map_or(File::Regular, |file| File::MadeUp(MadeUp::Sockets(file)))
+                }
                 _ => File::Stream { is_nonblocking: is_nonblocking() },
             },
             _ => File::Stream { is_nonblocking: is_nonblocking() },

@@ -37,11 +37,16 @@ impl Node {
     /// Handles any call that reads one of these files. The kernel reads a text first, and so keeps the file's position.
     pub(super) fn read_made_up(&mut self, index: usize, call: &Call, file: MadeUp) -> Action {
         let tid = self.threads[index].tid;
-        if file == MadeUp::Random {
-            return Action::Return(buffers(tid, call).into_iter().map(|buffer| self.fill(tid, buffer)).sum());
+        match file {
+            MadeUp::Random => {
+                Action::Return(buffers(tid, call).into_iter().map(|buffer| self.fill(tid, buffer)).sum())
+            }
+            MadeUp::Sockets(listing) => self.read_listing(index, call, listing),
+            MadeUp::Uuid | MadeUp::BootId | MadeUp::Uptime => {
+                self.threads[index].progress.made_up = Some(file);
+                Action::Observe(*call)
+            }
         }
-        self.threads[index].progress.made_up = Some(file);
-        Action::Observe(*call)
     }
 
     /// Replaces the text that a call has read, if its file is made up.
@@ -52,21 +57,14 @@ impl Node {
             Some(MadeUp::Uuid) => uuid(self.rng.u128(..)),
             Some(MadeUp::BootId) => uuid(self.faults.boot.id),
             Some(MadeUp::Uptime) => uptime(self.epochs.monotonic_at(self.clock)),
-            Some(MadeUp::Random) | None => return Action::Return(result),
+            Some(MadeUp::Random | MadeUp::Sockets(_)) | None => return Action::Return(result),
         };
 
         let [fd, ..] = call.args();
         let start =
             offset(call).unwrap_or_else(|| OpenFile::read(tid, int(fd)).position.saturating_sub(length));
-        let mut rest = text.as_bytes().get(start as usize..).unwrap_or_default();
-        let mut written = 0;
-        for buffer in buffers(tid, call) {
-            let (part, later) = rest.split_at(rest.len().min(buffer.length as usize));
-            memory::write(tid, buffer.addr, part);
-            written += part.len();
-            rest = later;
-        }
-        Action::Return(written as i64)
+        let rest = text.as_bytes().get(start as usize..).unwrap_or_default();
+        Action::Return(write_text(tid, &buffers(tid, call), rest) as i64)
     }
 
     /// Fills a buffer with random bytes. Returns their number.
@@ -78,8 +76,19 @@ impl Node {
     }
 }
 
+/// Writes as much of a text as the buffers take. Returns the number of bytes.
+pub(super) fn write_text(tid: Pid, buffers: &[Buffer], text: &[u8]) -> usize {
+    let mut rest = text;
+    for buffer in buffers {
+        let (part, later) = rest.split_at(rest.len().min(buffer.length as usize));
+        memory::write(tid, buffer.addr, part);
+        rest = later;
+    }
+    text.len() - rest.len()
+}
+
 /// The buffers that a call reads into.
-fn buffers(tid: Pid, call: &Call) -> Vec<Buffer> {
+pub(super) fn buffers(tid: Pid, call: &Call) -> Vec<Buffer> {
     let [_fd, addr, length, ..] = call.args();
     match call.number() {
         libc::SYS_read | libc::SYS_pread64 => vec![Buffer { addr, length }],
@@ -88,7 +97,7 @@ fn buffers(tid: Pid, call: &Call) -> Vec<Buffer> {
 }
 
 /// The offset at which a call reads, unless it reads at the position of its file.
-fn offset(call: &Call) -> Option<u64> {
+pub(super) fn offset(call: &Call) -> Option<u64> {
     let [_fd, _addr, _length, offset, ..] = call.args();
     let has_offset = matches!(call.number(), libc::SYS_pread64 | libc::SYS_preadv | libc::SYS_preadv2);
     (has_offset && offset.cast_signed() != -1).then_some(offset)

@@ -10,6 +10,7 @@ mod file;
 mod futex;
 mod io;
 mod ipc;
+mod listing;
 mod made_up;
 mod mapped;
 mod message;

@@ -5,6 +5,7 @@
 use nix::libc;
 use nix::unistd::Pid;
 
+use super::listing::requests_listing;
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::node::Node;
@@ -18,6 +19,9 @@ impl Node {
     /// `write`, `writev`, `sendto`, `sendmsg`, `recvfrom` and `recvmsg`.
     pub(super) fn transfer(&mut self, index: usize, call: &Call) -> Action {
         let thread = &self.threads[index];
+        if requests_listing(thread.tid, call) {
+            return Action::error(libc::EOPNOTSUPP);
+        }
         let call = match thread.progress.transferred {
             0 => *call,
             done => {

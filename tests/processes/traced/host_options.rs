@@ -1,0 +1,162 @@
+//! `--isolate` and `--init-timeout` in commands and plans, and the sockets that a node finds in `/proc/net`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::support::{folder, installed, python, run_in};
+
+const NODE: &str = include_str!("../../nodes/traced/host_options.py");
+const ECHO: &str = "-w echo --time-limit 1 --bin ./node.py";
+
+fn with_node(name: &str) -> Option<PathBuf> {
+    let folder = folder(&format!("host-options-{name}"));
+    python(&folder.join("node.py"), &format!("#!/usr/bin/env python3\n{NODE}"))?;
+    Some(folder)
+}
+
+/// Runs a test with this exit status. Returns its output.
+#[track_caller]
+fn test(folder: &Path, nodes: usize, words: &str, status: i32) -> String {
+    run_in(folder, &format!("test {ECHO} --seed 1 --node-count {nodes} {words}"), status)
+}
+
+fn latest_plan(folder: &Path) -> Value {
+    serde_json::from_slice(&fs::read(folder.join("store/latest/plan.json")).unwrap()).unwrap()
+}
+
+/// The results that n0 has written in the latest test.
+fn results(folder: &Path) -> Vec<String> {
+    let log = fs::read_to_string(folder.join("store/latest/node-logs/n0.log")).unwrap();
+    log.lines().filter_map(|line| line.strip_prefix("result ")).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_late_response_to_init_names_the_flag_that_allows_it() {
+    let Some(folder) = with_node("late") else { return };
+    let output = test(&folder, 1, "--sim -- sleep 12", 255);
+    let reason = output.lines().find(|line| line.contains("`init` within 10 seconds")).expect(&output);
+    assert!(reason.ends_with("; --init-timeout allows more time"), "{output}");
+    assert!(output.contains("does it flush"), "{output}");
+    assert_eq!(latest_plan(&folder).get("init_timeout"), None);
+
+    test(&folder, 1, "--sim --init-timeout 13 -- sleep 12", 0);
+    assert_eq!(latest_plan(&folder)["init_timeout"], "13s");
+    run_in(&folder, "test --sim --plan store/latest --bin ./node.py -- sleep 12", 0);
+
+    let output = test(&folder, 1, "--sim --init-timeout 0.5 -- sleep 1", 255);
+    assert!(output.contains("`init` within 0.5 seconds"), "{output}");
+    assert!(test(&folder, 1, "--init-timeout 0", 254).contains("expected seconds from 0.001"));
+}
+
+#[test]
+fn a_node_with_sockets_gets_no_hint_about_its_stdout() {
+    let Some(folder) = with_node("server") else { return };
+    let output = test(&folder, 1, "--sim -- serve 12", 255);
+    assert!(output.contains("--init-timeout") && !output.contains("flush"), "{output}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_timeout_of_init_applies_in_real_time() {
+    let Some(folder) = with_node("real-time") else { return };
+    let output = test(&folder, 1, "--init-timeout 4 -- serve 8", 255);
+    assert!(output.contains("--init-timeout") && !output.contains("flush"), "{output}");
+}
+
+#[test]
+fn a_test_waits_for_a_slow_restart() {
+    let Some(folder) = with_node("restart") else { return };
+    let plan = json!({
+        "workload": "echo", "nodes": 1, "time_limit": "3s", "init_timeout": "300s", "faults": ["kill n0 at 1s for 1s"]
+    });
+    fs::write(folder.join("plan.json"), plan.to_string()).unwrap();
+    run_in(&folder, "test --sim --plan plan.json --bin ./node.py -- sleep 200", 0);
+}
+
+#[test]
+fn only_a_plan_with_one_of_the_settings_needs_version_2_for_them() {
+    let Some(folder) = with_node("versions") else { return };
+    for (fields, version) in [("", 1), (r#","isolate":true"#, 2), (r#","init_timeout":"20s""#, 2)] {
+        let plan = format!(r#"{{"workload":"echo","nodes":1,"time_limit":"1s"{fields}}}"#);
+        fs::write(folder.join("plan.json"), plan).unwrap();
+        run_in(&folder, "test --sim --plan plan.json --bin ./node.py -- sleep 0", 0);
+        let written = latest_plan(&folder);
+        assert_eq!(written["version"], version);
+        assert_eq!(written.get("isolate").is_some(), fields.contains("isolate"));
+    }
+}
+
+#[test]
+fn isolation_needs_a_program_in_virtual_time() {
+    let Some(folder) = with_node("refused") else { return };
+    fs::write(folder.join("plan.json"), r#"{"workload":"echo","isolate":true}"#).unwrap();
+    for (words, error) in [
+        ("test --isolate --bin ./node.py", "needs virtual time"),
+        ("test --plan plan.json --bin ./node.py", "needs virtual time"),
+        ("explore -w echo --isolate --real-time --bin ./node.py", "needs virtual time"),
+        ("explore -w echo --isolate --rate max --bin ./node.py", "needs virtual time"),
+        ("test --isolate --sim", "test a program with --bin"),
+        ("explore --plan plan.json", "test a program with --bin"),
+    ] {
+        let output = run_in(&folder, words, 254);
+        assert!(output.contains(error), "{words}: {output}");
+    }
+}
+
+#[test]
+fn the_key_isolate_also_applies_to_a_task() {
+    let Some(folder) = with_node("project") else { return };
+    fs::write(folder.join("messenger.toml"), "bin = \"./node.py\"\nisolate = true\n").unwrap();
+    run_in(&folder, "test --sim --task 1 --seed 1 --time-limit 1 -- sleep 0", 0);
+    assert_eq!(latest_plan(&folder)["isolate"], true);
+}
+
+#[test]
+fn a_search_skips_the_saved_plans_without_its_isolation_or_its_time_for_init() {
+    let Some(folder) = with_node("saved") else { return };
+    fs::create_dir(folder.join("saved")).unwrap();
+    for (name, is_isolated, timeout) in
+        [("fits", true, "20s"), ("shared", false, "20s"), ("short", true, "15s")]
+    {
+        let plan = json!({
+            "workload": "echo", "nodes": 1, "time_limit": "1s", "isolate": is_isolated, "init_timeout": timeout
+        });
+        fs::write(folder.join(format!("saved/{name}.json")), plan.to_string()).unwrap();
+    }
+    let options = "--node-count 1 --seeds 1 --jobs 1 --regressions saved --isolate --init-timeout 20";
+    let output = run_in(&folder, &format!("explore {ECHO} {options} -- sleep 12"), 0);
+    assert!(output.contains("saved failures: 1 ran, 2 skipped"), "{output}");
+}
+
+#[test]
+fn the_tables_of_proc_net_have_the_rows_of_the_real_kernel() {
+    let Some(folder) = with_node("tables") else { return };
+    test(&folder, 1, "-- tables", 0);
+    let real = results(&folder);
+    assert_eq!(real.len(), 9, "{real:?}");
+    test(&folder, 1, "--sim -- tables", 0);
+    assert_eq!(results(&folder), real);
+}
+
+#[test]
+fn a_long_table_can_be_read_in_parts_and_again() {
+    let Some(folder) = with_node("long") else { return };
+    test(&folder, 1, "--sim -- long_table", 0);
+    assert_eq!(results(&folder), ["101 True"]);
+}
+
+#[test]
+fn an_isolated_node_finds_only_its_own_ports() {
+    let Some(folder) = with_node("ports") else { return };
+    for command in ["", " ss -Hltn"] {
+        if !command.is_empty() && installed(&["ss"]).is_none() {
+            return;
+        }
+        test(&folder, 2, &format!("--sim -- own_port{command}"), 0);
+        assert_eq!(results(&folder), ["0.0.0.0:80 0.0.0.0:81"]);
+        test(&folder, 2, &format!("--sim --isolate -- own_port{command}"), 0);
+        assert_eq!(results(&folder), ["0.0.0.0:80"]);
+    }
+}
