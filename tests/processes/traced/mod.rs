@@ -1,5 +1,6 @@
 //! Programs in virtual time. The tracer needs Linux on x86-64 or ARM64.
 
+mod addresses;
 mod daily_work;
 mod defaults;
 mod failures;

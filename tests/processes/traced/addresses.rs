@@ -1,0 +1,181 @@
+//! The addresses of nodes, and peers outside the test.
+
+use std::fs;
+use std::net::{TcpListener, UdpSocket};
+
+use crate::support::{interpreter, messenger, numbered_folder, run_text};
+
+const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/addresses.py");
+
+/// A program outside the test, with one port for TCP and UDP.
+struct Server {
+    listener: TcpListener,
+    socket: UdpSocket,
+    port: u16,
+}
+
+impl Server {
+    fn new(host: &str) -> Self {
+        let server = (0..100).find_map(|_| {
+            let listener = TcpListener::bind((host, 0)).ok()?;
+            let port = listener.local_addr().ok()?.port();
+            Some(Self { listener, socket: UdpSocket::bind((host, port)).ok()?, port })
+        });
+        server.expect("a port is free")
+    }
+
+    fn was_reached(&self) -> bool {
+        self.listener.set_nonblocking(true).unwrap();
+        self.socket.set_nonblocking(true).unwrap();
+        self.listener.accept().is_ok() || self.socket.recv(&mut [0]).is_ok()
+    }
+}
+
+struct Tested {
+    status: i32,
+    output: String,
+    /// The results that each node has written.
+    results: Vec<Vec<String>>,
+}
+
+/// Runs a scenario on two nodes. The output has `PORT` in place of the port.
+fn run(command: &str, port: u16, scenario: &str) -> Option<Tested> {
+    let (store, port) = (numbered_folder(), port.to_string());
+    let options = "-w echo --sim --node-count 2 --time-limit 1 --rate 5 --latency 10";
+    let mut command = messenger(&command.split(' ').chain(options.split(' ')).collect::<Vec<_>>());
+    command.arg("--store").arg(&store).args(["--bin", interpreter()?, "--", "-S", NODE, &port]);
+    command.args(scenario.split(' '));
+    let (status, stdout, stderr) = run_text(command, b"");
+
+    let results = |node| {
+        let log = fs::read_to_string(store.join(format!("latest/node-logs/n{node}.log"))).unwrap_or_default();
+        log.lines().filter_map(|line| line.strip_prefix("result ")).map(str::to_owned).collect()
+    };
+    let output = (stdout + &stderr).replace(&format!(":{port}"), ":PORT");
+    Some(Tested { status: status.unwrap(), output, results: (0..2).map(results).collect() })
+}
+
+/// Runs a valid test beside a server that has its port, and that it does not reach.
+#[track_caller]
+fn run_valid(flags: &str, scenario: &str) -> Option<Tested> {
+    let server = Server::new("127.0.0.1");
+    let tested = run(&format!("test --seed 1{flags}"), server.port, scenario)?;
+    assert!(tested.status == 0 && !server.was_reached(), "{scenario}: {}", tested.output);
+    Some(tested)
+}
+
+#[test]
+fn only_isolated_nodes_have_the_addresses_in_their_environment() {
+    let Some(tested) = run_valid(" --isolate", "environment") else { return };
+    assert_eq!(tested.results[1], ["127.77.0.2 n0=127.77.0.1,n1=127.77.0.2"]);
+    assert_eq!(run_valid("", "environment").unwrap().results[1], ["None None"]);
+}
+
+#[test]
+fn isolated_nodes_listen_on_one_port_and_connect_from_their_addresses() {
+    for (host, prefix) in [("0.0.0.0", ""), ("::", "::ffff:")] {
+        let Some(tested) = run_valid(" --isolate", &format!("streams {host}")) else { return };
+        let expected = [
+            format!("127.77.0.2 127.77.0.1 {prefix}127.77.0.1 {prefix}127.77.0.2"),
+            format!("127.77.0.2 127.77.0.2 {prefix}127.77.0.2 {prefix}127.77.0.2"),
+            format!("127.0.0.1 127.0.0.1 {prefix}127.0.0.1 {prefix}127.0.0.1"),
+        ];
+        assert_eq!(tested.results[1], expected);
+    }
+}
+
+#[test]
+fn isolated_nodes_send_datagrams_and_responses_from_their_addresses() {
+    for (host, prefix) in [("0.0.0.0", ""), ("::", "::ffff:")] {
+        let Some(tested) = run_valid(" --isolate", &format!("datagrams {host}")) else { return };
+        let expected = [
+            format!("{prefix}127.77.0.2 {prefix}127.77.0.1 {prefix}127.77.0.1 10"),
+            format!("{prefix}127.0.0.1 {prefix}127.0.0.1 {prefix}127.0.0.1 11"),
+        ];
+        assert_eq!(tested.results[1], expected);
+    }
+}
+
+#[test]
+fn an_isolated_node_has_only_the_addresses_of_a_host() {
+    let Some(tested) = run_valid(" --isolate", "foreign") else { return };
+    assert_eq!(tested.results[1], ["EADDRNOTAVAIL", "EINVAL"]);
+    let note = "n1 could not bind 127.77.0.1:PORT (TCP): with --isolate, its address is 127.77.0.2";
+    assert!(tested.output.contains(note), "{}", tested.output);
+}
+
+#[test]
+fn a_socket_that_listens_without_an_address_has_a_port_of_its_node() {
+    let Some(tested) = run_valid("", "unbound_listener") else { return };
+    assert_eq!(tested.results, [["ok"], ["ok"]]);
+}
+
+#[test]
+fn failed_binds_have_few_notes_that_name_the_other_node() {
+    let Some(Tested { output, .. }) = run_valid("", "probe") else { return };
+    let note = "n1 could not bind 0.0.0.0:PORT (TCP): n0 has that port; with --isolate";
+    assert!(output.contains(note) && output.contains("not listed: 17 failed binds"), "{output}");
+    assert_eq!(output.matches("could not bind").count(), 3);
+}
+
+#[test]
+fn the_address_of_a_node_does_not_lead_outside_before_the_node_binds_it() {
+    for protocol in ["tcp", "udp"] {
+        let server = Server::new("127.77.0.2");
+        let scenario = format!("reach {protocol} 127.77.0.2 0.0.0.0");
+        let Some(Tested { status, output, .. }) = run("test --seed 1", server.port, &scenario) else {
+            return;
+        };
+        assert!(status == 0 && !server.was_reached() && !output.contains(":PORT"), "{output}");
+    }
+}
+
+#[test]
+fn a_datagram_for_a_node_does_not_leave_the_test_with_one_for_an_outside_peer() {
+    let server = Server::new("127.77.0.2");
+    let _peer = UdpSocket::bind(("127.0.67.2", server.port)).unwrap();
+    let Some(tested) = run("test --seed 1", server.port, "batch") else { return };
+    assert_eq!((&tested.results[0][..], server.was_reached()), (&["1".to_owned()][..], false));
+}
+
+#[test]
+fn an_outside_peer_has_a_note_and_isolation_refuses_it() {
+    for (protocol, name) in [("tcp", "TCP"), ("udp", "UDP")] {
+        let (server, scenario) = (Server::new("127.0.0.1"), format!("reach {protocol} 127.0.0.1"));
+        let Some(Tested { status, output, .. }) = run("test --seed 1", server.port, &scenario) else {
+            return;
+        };
+        let note = format!("n0 reached 127.0.0.1:PORT ({name}), a program outside the test");
+        assert!(status == 0 && server.was_reached() && output.contains(&note), "{output}");
+
+        let Tested { output, .. } = run_valid(" --isolate", &scenario).unwrap();
+        assert!(output.contains(&format!("n0 could not reach 127.0.0.1:PORT ({name})")), "{output}");
+    }
+}
+
+#[test]
+fn a_bind_at_the_address_of_an_outside_peer_is_unknown_and_ends_a_search() {
+    let server = Server::new("127.0.0.1");
+    for (command, protocol, count) in
+        [("test --seed 1", "udp", ""), ("explore --seeds 5 --jobs 1", "tcp", "1 of 1 seeds are unknown")]
+    {
+        let scenario = format!("reach {protocol} 127.0.0.1 0.0.0.0");
+        let Some(Tested { status, output, .. }) = run(command, server.port, &scenario) else { return };
+        let reason = "after n0 had reached a program outside the test at 127.0.0.1:PORT";
+        assert!(
+            status == 2 && [reason, "use --isolate", count].iter().all(|text| output.contains(text)),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn an_attempt_that_reaches_no_program_is_no_outside_peer() {
+    for protocol in ["tcp", "udp"] {
+        // No other test uses this address, so the port stays free.
+        let port = Server::new("127.0.67.1").port;
+        let scenario = format!("reach {protocol} 127.0.67.1 127.0.67.1");
+        let Some(Tested { status, output, .. }) = run("test --seed 1", port, &scenario) else { return };
+        assert!(status == 0 && !output.contains(":PORT"), "{output}");
+    }
+}
