@@ -46,6 +46,8 @@ pub(crate) enum FailureKind {
     UnreadInbox,
     /// The test reached the limit with this name, such as one of memory, CPU time or disk space. The node may be correct.
     Limit(&'static str),
+    /// Traffic for a node may have reached a program outside the test. The node may be correct.
+    OutsidePeer,
 }
 
 impl FailureKind {
@@ -66,7 +68,7 @@ impl FailureKind {
 
     pub(crate) const fn verdict(&self) -> Verdict {
         match self {
-            Self::Limit(_) => Verdict::Unknown,
+            Self::Limit(_) | Self::OutsidePeer => Verdict::Unknown,
             _ => Verdict::Invalid,
         }
     }

@@ -1,8 +1,10 @@
 //! Moves the bytes of sockets between the tracer and the network of a test.
 
 use super::flood::Flood;
-use crate::workbench::relay::incidents::OUTSIDE_PEER;
+use crate::time::Instant;
+use crate::workbench::relay::connection::Expiry;
 use crate::workbench::relay::streams::Taken;
+use crate::workbench::relay::{Control, Parcel, Segment};
 use crate::workbench::tracer::Tracer;
 use crate::workbench::world::World;
 
@@ -12,7 +14,7 @@ const OVERFLOW_NOTE: &str = "a UDP socket is full and drops datagrams; there is 
 pub(super) fn relay(tracer: &mut Tracer, world: &mut World, flood: &mut Flood, node: usize) -> bool {
     let sockets = &tracer.sockets;
     if let Some((node, reason)) = sockets.take_outside_ending() {
-        world.end_at_limit(node, OUTSIDE_PEER, reason);
+        world.end_for_outside_peer(node, reason);
     }
     if !sockets.are_used() {
         return false;
@@ -23,7 +25,16 @@ pub(super) fn relay(tracer: &mut Tracer, world: &mut World, flood: &mut Flood, n
     for parcel in sockets.collect(node, |flow| network.room(flow)) {
         has_moved = true;
         flood.count_parcel(node, parcel.kind());
+        if let Parcel::Segment(flow, Segment::Reset) = parcel {
+            network.abandon_flow(flow);
+        }
         network.send_parcel(parcel);
+    }
+    for (flow, control) in network.take_controls(node) {
+        has_moved = true;
+        if let Some(response) = sockets.deliver_control(flow, control) {
+            network.send_parcel(response);
+        }
     }
     network.deliver_segments(node, |flow, segment| {
         let taken = sockets.deliver(flow, segment);
@@ -46,4 +57,24 @@ pub(super) fn relay(tracer: &mut Tracer, world: &mut World, flood: &mut Flood, n
         tracer.wake(node);
     }
     has_moved
+}
+
+/// Passes the time to the connections of all nodes, and handles their timers.
+pub(super) fn expire_timers(tracer: &mut Tracer, world: &mut World, now: Instant) {
+    let network = world.network();
+    for (flow, expiry) in tracer.sockets.handle_timeout(now, |flow, has_peer| network.path(flow, has_peer)) {
+        match expiry {
+            Expiry::Retransmit => network.send_parcel(Parcel::Control(flow, Control::Request)),
+            Expiry::ProvokeReset => network.send_parcel(Parcel::Segment(flow.reversed(), Segment::Reset)),
+            Expiry::TimeOut | Expiry::Abort => {
+                let note = format!("connection {} to n{} timed out", flow.connection, flow.to.node);
+                network.journal.events.note(now, Some(flow.from.node), &note);
+                network.abandon_flow(flow);
+                if expiry == Expiry::Abort {
+                    network.send_parcel(Parcel::Control(flow, Control::Abort));
+                }
+                tracer.wake(flow.from.node);
+            }
+        }
+    }
 }

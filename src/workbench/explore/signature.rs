@@ -110,6 +110,7 @@ fn write_failure(kind: &FailureKind, f: &mut fmt::Formatter<'_>) -> fmt::Result 
         FailureKind::Timeout(request) => write!(f, "no response to `{request}`"),
         FailureKind::UnreadInbox => f.write_str("stdin is not read"),
         FailureKind::Limit(_) => f.write_str("limit of the test"),
+        FailureKind::OutsidePeer => f.write_str("outside peer"),
     }
 }
 

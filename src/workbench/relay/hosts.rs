@@ -12,8 +12,9 @@ use super::Endpoint;
 const NETWORK: Ipv4Addr = Ipv4Addr::new(127, 77, 0, 0);
 
 /// Returns the address of a node: `127.77.0.1` for n0, and `127.77.1.0` for n255.
-pub(crate) const fn address_of(node: usize) -> Ipv4Addr {
-    Ipv4Addr::from_bits(NETWORK.to_bits() + node as u32 + 1)
+pub(crate) fn address_of(node: usize) -> Ipv4Addr {
+    let number = u16::try_from(node + 1).expect("the numbers of nodes are below 2,000");
+    Ipv4Addr::from_bits(NETWORK.to_bits() + u32::from(number))
 }
 
 pub(crate) const fn is_in_network(ip: IpAddr) -> bool {

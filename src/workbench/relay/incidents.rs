@@ -9,9 +9,6 @@ use super::addresses::{Addresses, Binding, Protocol};
 use super::hosts::address_of;
 use crate::workbench::text::format::{counted, thousands};
 
-/// The name of the limit that ends a test whose traffic for a node has reached another program.
-pub(crate) const OUTSIDE_PEER: &str = "outside peer";
-
 /// Maximum entries of each table.
 const ENTRIES_MAX: usize = 1024;
 
@@ -192,7 +189,7 @@ mod tests {
     #[test]
     fn an_outside_peer_beyond_the_limit_ends_the_test() {
         let mut incidents = Incidents::default();
-        for port in (0..ENTRIES_MAX as u16).chain([0]) {
+        for port in (0..).take(ENTRIES_MAX).chain([0]) {
             incidents.note_peer(0, Protocol::Tcp, ([127, 0, 0, 1], port).into());
         }
         assert_eq!(incidents.ending, None);

@@ -269,6 +269,7 @@ const fn failure_noun(kind: &FailureKind) -> &'static str {
         FailureKind::Timeout(_) => "no response",
         FailureKind::UnreadInbox => "unread stdin",
         FailureKind::Limit(_) => "limit reached",
+        FailureKind::OutsidePeer => "outside peer",
     }
 }
 
@@ -293,6 +294,7 @@ const fn failure_name(kind: &FailureKind) -> &'static str {
         FailureKind::Timeout(_) => "no-init",
         FailureKind::UnreadInbox => "unread-stdin",
         FailureKind::Limit(_) => "limit",
+        FailureKind::OutsidePeer => "outside-peer",
     }
 }
 
@@ -330,6 +332,7 @@ mod tests {
             FailureKind::Timeout("init"),
             FailureKind::UnreadInbox,
             FailureKind::Limit(""),
+            FailureKind::OutsidePeer,
         ];
 
         let names = reasons

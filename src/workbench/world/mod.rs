@@ -275,6 +275,11 @@ impl World {
         self.cluster.fail(node, FailureKind::Limit(name), reason, None);
     }
 
+    /// Ends the test as unknown because traffic for a node may have reached a program outside the test.
+    pub(crate) fn end_for_outside_peer(&mut self, node: usize, reason: String) {
+        self.cluster.fail(node, FailureKind::OutsidePeer, reason, None);
+    }
+
     /// What the tracer has seen of the waits of nodes.
     pub(crate) const fn waits(&self) -> &Waits {
         &self.waits

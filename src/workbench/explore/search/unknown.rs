@@ -9,15 +9,11 @@ use super::references::References;
 use crate::workbench::checker::Verdict;
 use crate::workbench::cluster::FailureKind;
 use crate::workbench::explore::signature::Signature;
-use crate::workbench::relay::incidents::OUTSIDE_PEER;
 use crate::workbench::verdict::{Reason, Results};
 use crate::workbench::world::{World, is_served};
 
 /// Maximum reasons that get a report. Seeds with further reasons are only counted.
 const GROUPS_MAX: usize = 10;
-
-/// The prefix of the name of a limit in a [`cause`].
-const LIMIT: &str = "limit: ";
 
 /// The seeds whose verdict is unknown.
 #[derive(Clone, Default, Deserialize, Serialize)]
@@ -54,7 +50,7 @@ pub(crate) struct UnknownGroup {
 
 impl UnknownGroup {
     fn ends_search(&self) -> bool {
-        self.cause.as_ref().is_some_and(|cause| cause.strip_prefix(LIMIT) == Some(OUTSIDE_PEER))
+        self.cause == Some(Signature::Failure(&FailureKind::OutsidePeer).to_string())
     }
 
     fn has_cause_of(&self, other: &Self) -> bool {
@@ -208,7 +204,7 @@ fn cause(results: &Results) -> String {
     let is_limit = |reason: &&Reason| matches!(reason, Reason::RealTime | Reason::PowerLossNotApplied);
     match results.reasons.iter().find(is_limit).or(results.reasons.first()) {
         Some(Reason::Ended(_)) => match results.failure.as_ref().map(|failure| &failure.kind) {
-            Some(FailureKind::Limit(name)) => format!("{LIMIT}{name}"),
+            Some(FailureKind::Limit(name)) => format!("limit: {name}"),
             kind => kind.map(|kind| Signature::Failure(kind).to_string()).unwrap_or_default(),
         },
         Some(Reason::Unsupported(kind)) => format!("{kind} is not supported"),
