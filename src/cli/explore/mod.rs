@@ -45,9 +45,9 @@ use crate::workbench::traced;
 use crate::workbench::world::plan::Plan;
 
 /// The sources of differences between two runs of a program.
-const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED, \
-     std::random_device in a shared library), the path of the data folder, files outside that folder, threads that \
-     compute for long without a system call, and addresses in Docker";
+const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED), the \
+     path of the data folder, files outside that folder, threads that compute for long without a system call, and \
+     addresses in Docker";
 
 pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);

@@ -134,7 +134,7 @@ fn random_numbers_of_the_processor_are_seeded_or_get_a_note() {
     let node = folder.join("node");
     for (flags, has_note) in [
         ("-DDEVICE", false),
-        ("-DDEVICE -DLARGE -no-pie -fno-plt", false),
+        ("-DDEVICE -DLARGE -static-libstdc++", false),
         ("-DDEVICE -static", false),
         ("-DDEVICE -static -s", true),
         ("-DINSTRUCTION -DLARGE -mrdrnd", true),

@@ -5,7 +5,7 @@ use std::io;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::hardware_random::{self, Numbers};
+use super::hardware_random::{self, Use};
 use super::stack::Stack;
 use crate::workbench::tracer::go::collector;
 use crate::workbench::tracer::node::Node;
@@ -42,7 +42,6 @@ impl Node {
         if self.threads[index].is_go {
             self.threads[index].go_semaphore = collector::find_semaphore(tid, start);
         }
-        let vdso_addr = vdso.as_ref().map(|vdso| vdso.value);
         if let Some(vdso) = vdso {
             if let Some(addr) = map_clock_page(tid, vdso.value) {
                 self.pages.push(ClockPage::new(tid, addr));
@@ -53,7 +52,11 @@ impl Node {
             }
         }
         self.show_time(index);
-        self.uses_hardware_random |= hardware_random::seed(tid, start, vdso_addr) == Numbers::Unseeded;
+        match hardware_random::use_by(tid) {
+            Use::None => {}
+            Use::Device(distance) => self.replace_random_device(tid, start.wrapping_add(distance)),
+            Use::Other => self.uses_hardware_random = true,
+        }
 
         if self.threads[index].is_go { stack.pad_for_go() } else { stack.align() }
     }

@@ -5,6 +5,7 @@
 
 mod exec;
 mod hardware_random;
+mod random_device;
 pub(super) mod spawns;
 mod stack;
 pub(super) mod stub;

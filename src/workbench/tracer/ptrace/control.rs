@@ -41,7 +41,12 @@ impl Thread {
     /// Lets the thread run from where it is stopped.
     pub(crate) fn resume(&mut self) -> io::Result<()> {
         self.progress.is_repeated = false;
-        Ok(ptrace::cont(self.tid, None)?)
+        self.run()
+    }
+
+    /// The same, but it keeps the state of the thread's call.
+    pub(crate) fn run(&self) -> io::Result<()> {
+        Ok(if self.loads_libstdcxx { ptrace::syscall(self.tid, None) } else { ptrace::cont(self.tid, None) }?)
     }
 
     /// Returns from the call with this result. A call that has not been made is skipped.

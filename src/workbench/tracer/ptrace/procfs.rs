@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::libc;
 use nix::unistd::Pid;
@@ -41,6 +41,11 @@ pub(crate) fn processor_time(tid: Pid) -> u64 {
 /// The name of an open file, such as `/dev/urandom` or `pipe:[123]`.
 pub(crate) fn file_name(tid: Pid, fd: i32) -> PathBuf {
     fs::read_link(format!("/proc/{tid}/fd/{fd}")).unwrap_or_default()
+}
+
+/// The inode in the [name](file_name) of a pipe.
+pub(crate) fn pipe_inode(name: &Path) -> Option<u64> {
+    name.to_str()?.strip_prefix("pipe:[")?.strip_suffix(']')?.parse().ok()
 }
 
 /// The open descriptors of a thread, in order.

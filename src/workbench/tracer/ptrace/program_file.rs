@@ -1,8 +1,9 @@
-//! Examines the file of a process's program, once for each file.
+//! Examines the file of a program or library, once for each file.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::Mutex;
 
 use nix::unistd::Pid;
@@ -33,8 +34,12 @@ impl<T: Copy + Default> Examiner<T> {
 
     /// Returns the result for the program of a process, or the default if its file is too large or not readable.
     pub(crate) fn result(&self, process: Pid) -> T {
-        let path = format!("/proc/{process}/exe");
-        let Some(file) = fs::metadata(&path).ok().filter(|file| file.len() <= self.bytes_max) else {
+        self.result_for(format!("/proc/{process}/exe").as_ref())
+    }
+
+    /// The same for any file.
+    pub(crate) fn result_for(&self, path: &Path) -> T {
+        let Some(file) = fs::metadata(path).ok().filter(|file| file.len() <= self.bytes_max) else {
             return T::default();
         };
 
@@ -45,6 +50,6 @@ impl<T: Copy + Default> Examiner<T> {
         let id = FileId { device: file.dev(), inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) };
         *known
             .entry(id)
-            .or_insert_with(|| fs::read(&path).map(|bytes| (self.examine)(&bytes)).unwrap_or_default())
+            .or_insert_with(|| fs::read(path).map(|bytes| (self.examine)(&bytes)).unwrap_or_default())
     }
 }

@@ -8,12 +8,14 @@ mod disk;
 mod disk_call;
 mod file;
 mod futex;
+mod handover;
 mod io;
 mod ipc;
 mod listing;
 mod made_up;
 mod mapped;
 mod message;
+mod options;
 mod path;
 mod poll;
 mod process;
@@ -33,15 +35,13 @@ mod udp;
 mod unseen;
 mod usage;
 
-use nix::sys::ptrace;
-
 use self::syscall::Awaited;
 use super::action::Action;
 use super::arch::Call;
 use super::files::descriptors::Watch;
 use super::node::Node;
-use super::ptrace::control::restart_code;
-use super::threads::thread::{ExitStop, NEVER, Position, Resume, Wait};
+use super::ptrace::control::{EINTR, ERESTARTNOHAND, ERESTARTSYS, restart_code};
+use super::threads::thread::{ExitStop, NEVER, NO_SOCKET_TIMEOUT, Position, Resume, Wait};
 
 impl Node {
     /// Handles a thread that is about to make a traced system call.
@@ -53,7 +53,7 @@ impl Node {
         thread.progress.untraced = None;
         thread.progress.exit = None;
 
-        if self.expire_own_timerfds(index) || self.trace_lookups(index) {
+        if self.expire_own_timerfds(index) || self.trace_lookups(index) || self.catch_up(index) {
             return self.threads[index].rewind();
         }
         if self.threads[index].progress.is_repeated {
@@ -102,8 +102,8 @@ impl Node {
     fn handle_untraced_call(&mut self, index: usize, call: &Call) -> std::io::Result<()> {
         let thread = &mut self.threads[index];
         if thread.progress.untraced.take() != Some(call.number()) {
-            // The call has ended on its own.
-            return Ok(ptrace::cont(thread.tid, None)?);
+            // The call has ended on its own, or the thread stops at each call.
+            return self.follow_loader(index, call);
         }
 
         thread.begin_call(*call);
@@ -165,6 +165,11 @@ impl Node {
             Action::Try { call, deadline, timed_out } => {
                 thread.deadline = kept_deadline.unwrap_or(deadline);
                 thread.make(&call, ExitStop::Try { timed_out })?;
+            }
+            Action::Block { timed_out } => {
+                thread.deadline = kept_deadline.unwrap_or(NEVER);
+                let code = if thread.deadline == NO_SOCKET_TIMEOUT { ERESTARTSYS } else { ERESTARTNOHAND };
+                self.block(index, EINTR, code, timed_out)?;
             }
             Action::Return(result) => thread.finish(result)?,
             Action::Yield(result) => self.make_ready(index, Resume::Return(result)),

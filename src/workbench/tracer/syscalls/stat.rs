@@ -1,6 +1,7 @@
 //! Calls that return the status of a file. The tracer replaces the inode number of a pipe.
 
 use std::mem::offset_of;
+use std::path::PathBuf;
 
 use nix::libc;
 
@@ -9,7 +10,7 @@ use crate::workbench::tracer::arch::{self, Call, int};
 use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::file_name;
+use crate::workbench::tracer::ptrace::procfs::{file_name, pipe_inode};
 
 /// The offset of `stx_ino` in a `struct statx`.
 const STATX_INODE: u64 = 32;
@@ -76,19 +77,23 @@ impl Node {
     }
 
     /// Returns the real inode of a pipe, if this is a call for its status.
-    pub(crate) fn examined_pipe(&self, index: usize, call: &Call) -> Option<u64> {
+    fn examined_pipe(&self, index: usize, call: &Call) -> Option<u64> {
+        pipe_inode(&self.examined_name(index, call)?)
+    }
+
+    /// Returns the name of an open file, if this is a call for its status.
+    pub(crate) fn examined_name(&self, index: usize, call: &Call) -> Option<PathBuf> {
         let (tid, stat) = (self.threads[index].tid, Stat::of(call)?);
         let path = if stat.path == 0 { Vec::new() } else { paths::read::<PIPE_PATH_MAX>(tid, stat.path)? };
-        let name = match str::from_utf8(&path).ok()? {
-            "" if stat.may_lack_path => file_name(tid, stat.fd),
-            "/dev/stdin" => file_name(tid, libc::STDIN_FILENO),
+        match str::from_utf8(&path).ok()? {
+            "" if stat.may_lack_path => Some(file_name(tid, stat.fd)),
+            "/dev/stdin" => Some(file_name(tid, libc::STDIN_FILENO)),
             path if path.starts_with("/dev/") || path.starts_with("/proc/") => {
                 let real = paths::replace_ids(path, |id| self.real_id(id));
-                std::fs::read_link(paths::of_thread(tid, stat.fd, real.as_ref())).ok()?
+                std::fs::read_link(paths::of_thread(tid, stat.fd, real.as_ref())).ok()
             }
-            _ => return None,
-        };
-        name.to_str()?.strip_prefix("pipe:[")?.strip_suffix(']')?.parse().ok()
+            _ => None,
+        }
     }
 
     /// Replaces the real inode of a pipe in the result of a call. The status of a link to the pipe stays.

@@ -12,7 +12,7 @@ use super::thread::{Resume, State, Thread};
 use crate::workbench::tracer::arch::{CLONE_CHILD_TID, CLONE_TLS, Call, int, to_arg};
 use crate::workbench::tracer::node::{Node, ignore_killed};
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::state_letter;
+use crate::workbench::tracer::ptrace::procfs::{pipe_inode, state_letter};
 use crate::workbench::tracer::ptrace::stop::{Stop, new_child, run_to_edge, wait};
 use crate::workbench::tracer::signals::Receiver;
 use crate::workbench::tracer::syscalls::table;
@@ -98,16 +98,19 @@ impl Node {
         }
         let is_interrupted = activity.interrupted.is_some();
 
-        if let Some(inode) = self.examined_pipe(index, call) {
-            run_to_edge(tid)?;
-            self.show_pipe_inode(index, call, inode);
+        if let Some(name) = self.examined_name(index, call) {
+            self.note_library(index, &name);
+            if let Some(inode) = pipe_inode(&name) {
+                run_to_edge(tid)?;
+                self.show_pipe_inode(index, call, inode);
+            }
         }
         self.note_new_segment(index, call)?;
         // The stop has cancelled the interrupt.
         if is_interrupted {
             ptrace::interrupt(tid)?;
         }
-        ptrace::cont(tid, None)?;
+        self.threads[index].run()?;
         Ok(true)
     }
 

@@ -40,6 +40,8 @@ pub(crate) struct Thread {
     pub(crate) go_semaphore: Option<u64>,
     /// Whether the thread is the [monitor](crate::workbench::tracer::go::monitor) of a Go program.
     pub(crate) is_monitor: bool,
+    /// Whether the thread may be about to map libstdc++. Then it stops at the entry and exit of each call.
+    pub(crate) loads_libstdcxx: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -121,6 +123,8 @@ pub(crate) struct Progress {
     pub(crate) restart_code: Option<i64>,
     /// Bytes that earlier attempts have sent or received.
     pub(crate) transferred: u64,
+    /// Whether the call is a `connect` that has begun a handshake.
+    pub(crate) begins_handshake: bool,
     /// Whether the call writes to a regular file.
     pub(crate) writes_file: bool,
     /// Whether the call opens a path that had no file at its entry.
@@ -199,6 +203,7 @@ impl Thread {
             is_go: false,
             go_semaphore: None,
             is_monitor: false,
+            loads_libstdcxx: false,
         }
     }
 

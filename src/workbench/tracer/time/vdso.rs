@@ -8,8 +8,7 @@ use std::os::unix::fs::FileExt as _;
 use nix::libc;
 use nix::sys::ptrace;
 use nix::unistd::Pid;
-use object::elf::FileHeader64;
-use object::read::elf::{ElfFile64, FileHeader as _};
+use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object as _, ObjectSymbol as _};
 
 use super::epoch::{Clock, Epochs};
@@ -121,17 +120,6 @@ pub(crate) fn map_clock_page(tid: Pid, vdso_addr: u64) -> Option<u64> {
         vdso.write(function + arch::PAGE_OPERAND, &page.to_ne_bytes())?;
     }
     Some(page)
-}
-
-/// Returns an address for a few bytes of further code in a vDSO that [`map_clock_page`] has changed.
-///
-/// The new functions replace the first section headers, and this code replaces the last one.
-pub(crate) fn spare_addr(tid: Pid, vdso_addr: u64, bytes: usize) -> Option<u64> {
-    let mut start = vec![0; size_of::<FileHeader64<LittleEndian>>()];
-    memory::read(tid, vdso_addr, &mut start);
-    let header = FileHeader64::<LittleEndian>::parse(&*start).ok()?;
-    let table_bytes = u64::from(header.e_shnum(LittleEndian)) * u64::from(header.e_shentsize(LittleEndian));
-    Some(vdso_addr + header.e_shoff(LittleEndian) + table_bytes.checked_sub(bytes as u64)?)
 }
 
 /// Maps a page into a process that is in `execve`, and keeps the processor's clock trapped. Returns the page's address.
