@@ -65,7 +65,7 @@ impl Node {
             match fs::metadata(&path) {
                 Ok(file) => self.note_if_left(&path, &file),
                 Err(error) => {
-                    self.threads[index].progress.opens_new_path = error.kind() == ErrorKind::NotFound
+                    self.threads[index].progress.opens_new_path = error.kind() == ErrorKind::NotFound;
                 }
             }
         }

@@ -112,6 +112,7 @@ pub(crate) struct FutexWait {
 
 /// The state of a call that takes several stops.
 #[derive(Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Progress {
     /// Whether the thread's next call is a repetition of this one.
     pub(crate) is_repeated: bool,
