@@ -3,7 +3,7 @@
 
 use crate::time::Instant;
 use crate::timer::Wheel;
-use crate::workbench::relay::{Datagram, Flow};
+use crate::workbench::relay::{Control, Datagram, Flow};
 
 pub(super) type Agenda<E> = Wheel<Event<E>>;
 
@@ -16,6 +16,8 @@ pub(super) enum Event<E> {
     Arrival(usize),
     /// A segment of this flow is due.
     Segment(Box<Flow>),
+    /// The control segment with this number in the journal arrives.
+    Control(Box<(u64, Flow, Control)>),
     /// The datagram with this number in the journal arrives.
     Datagram(Box<(u64, Datagram)>),
     /// A node has not responded to `init` in time.

@@ -198,6 +198,7 @@ impl<E> Cluster<E> {
                 Event::Fault(source) => self.toggle_fault(source),
                 Event::Arrival(packet) => self.arrive(packet),
                 Event::Segment(flow) => self.advance_flow(*flow),
+                Event::Control(arrival) => self.handle_control(arrival.0, arrival.1, arrival.2),
                 Event::Datagram(arrival) => self.handle_datagram(arrival.0, arrival.1),
                 Event::InitTimeout(node) => self.handle_init_timeout(node),
                 Event::Restart(node) => self.restart(node),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::workbench::relay::Datagram;
 use crate::workbench::relay::streams::Streams;
+use crate::workbench::relay::{Control, Datagram, Flow};
 
 /// What the sockets of nodes have sent, and no socket has taken.
 #[derive(Debug, Default)]
@@ -12,6 +12,7 @@ pub(super) struct SocketTraffic {
     /// Memory of the datagrams in transit.
     pub(super) datagram_bytes: usize,
     pub(super) arrived: Vec<Datagram>,
+    pub(super) arrived_controls: Vec<(Flow, Control)>,
     /// The links for which a note says that their sender blocks.
     pub(super) blocked_links: BTreeSet<[usize; 2]>,
 }

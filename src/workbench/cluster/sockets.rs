@@ -8,8 +8,9 @@ use super::failure::FailureKind;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
+use crate::workbench::relay::connection::Path;
 use crate::workbench::relay::streams::{Delay, Streams, Taken, Wire};
-use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
+use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
 
 const fn link(flow: Flow) -> [Address; 2] {
     [Address::Node(flow.from.node), Address::Node(flow.to.node)]
@@ -23,6 +24,12 @@ impl<E> Cluster<E> {
             Parcel::Segment(flow, segment) => {
                 self.with_streams(|streams, cluster| streams.send(cluster.now, flow, id, segment, cluster));
             }
+            Parcel::Control(flow, control) => match self.transmit(flow) {
+                Some(latency) => {
+                    self.agenda.insert(self.now + latency, Event::Control(Box::new((id, flow, control))));
+                }
+                None => self.drop_on_link(id, Dropped::Loss, Address::Node(sender), Address::Node(receiver)),
+            },
             Parcel::Datagram(datagram) => self.send_datagram(id, &datagram),
         }
 
@@ -51,23 +58,84 @@ impl<E> Cluster<E> {
 
     /// Offers a node the segments that have arrived, and resets the connections for which it has no socket.
     pub(crate) fn deliver_segments(&mut self, node: usize, take: impl FnMut(Flow, &Segment) -> Taken) {
-        for flow in self.sockets.streams.deliver(node, take) {
+        if !self.has_power(node) {
+            return;
+        }
+        for flow in self.sockets.streams.deliver(self.now, node, take) {
             self.send_parcel(Parcel::Segment(flow.reversed(), Segment::Reset));
         }
+    }
+
+    pub(crate) fn take_controls(&mut self, node: usize) -> Vec<(Flow, Control)> {
+        self.sockets.arrived_controls.extract_if(.., |(flow, _)| flow.to.node == node).collect()
     }
 
     pub(crate) fn take_datagrams(&mut self, node: usize) -> Vec<Datagram> {
         self.sockets.arrived.extract_if(.., |datagram| datagram.to.node == node).collect()
     }
 
-    /// Ends the flows of a node that was killed. After a power loss, only the next bytes of a peer cause a reset.
-    pub(crate) fn reset_flows(&mut self, node: usize, flows: Vec<Flow>) {
-        let has_lost_power = self.last_kill(node).is_some_and(|kill| {
-            let Window { fault, to, .. } = self.nemesis.windows[kill];
-            fault.needs_files() && to.is_none_or(|to| to == self.now)
+    /// Describes the network for a timer of the socket that sends a flow.
+    pub(crate) fn path(&self, flow: Flow, has_peer_socket: bool) -> Path {
+        let streams = &self.sockets.streams;
+        let latency = |flow: Flow| self.network.probe(self.now, flow.from.node, flow.to.node);
+        let latencies = latency(flow).zip(latency(flow.reversed())).filter(|_| self.has_power(flow.to.node));
+        Path {
+            unacknowledged_since: streams.unacknowledged_since(flow),
+            stalled_since: streams.stalled_since(flow),
+            round_trip: latencies.map(|(there, back)| there + back),
+            is_peer_gone: !has_peer_socket && !streams.has_segments(flow.reversed()),
+        }
+    }
+
+    /// Drops the segments of a flow that wait for a retransmission, because their sender has given up.
+    pub(crate) fn abandon_flow(&mut self, flow: Flow) {
+        let cause = if self.network.is_blocked(flow.from.node, flow.to.node) {
+            Dropped::Partition
+        } else if self.has_power(flow.to.node) {
+            Dropped::Loss
+        } else {
+            Dropped::DeadReceiver
+        };
+        self.with_streams(|streams, cluster| {
+            for id in streams.abandon(flow, cluster) {
+                let fault = match cause {
+                    Dropped::DeadReceiver => cluster.last_kill(flow.to.node),
+                    _ => cluster.journal.delaying_fault(id),
+                };
+                cluster.journal.dropped_at(cluster.now, id, cause, fault);
+            }
         });
-        for flow in flows.into_iter().filter(|_| !has_lost_power) {
-            self.send_parcel(Parcel::Segment(flow, Segment::Reset));
+    }
+
+    /// Ends the flows of a node that was killed. After a power loss, it sends no reset and retransmits nothing.
+    pub(crate) fn reset_flows(&mut self, node: usize, flows: Vec<Flow>) {
+        if self.last_power_loss(node).is_some_and(|window| window.to.is_none_or(|to| to == self.now)) {
+            let own: Vec<_> = self.sockets.streams.flows().filter(|flow| flow.from.node == node).collect();
+            for flow in own {
+                self.abandon_flow(flow);
+            }
+        } else {
+            for flow in flows {
+                self.send_parcel(Parcel::Segment(flow, Segment::Reset));
+            }
+        }
+    }
+
+    /// The last kill of a node, if it was a power loss.
+    fn last_power_loss(&self, node: usize) -> Option<&Window> {
+        Some(&self.nemesis.windows[self.last_kill(node)?]).filter(|window| window.fault.needs_files())
+    }
+
+    /// Whether the kernel of a node's host responds. It does so also while the node is killed or paused.
+    fn has_power(&self, node: usize) -> bool {
+        !self.nodes[node].is_dead || self.last_power_loss(node).is_none_or(|window| window.to.is_some())
+    }
+
+    pub(super) fn handle_control(&mut self, id: u64, flow: Flow, control: Control) {
+        let [sender, receiver] = link(flow);
+        if !(self.is_cut(flow) && self.drop_on_arrival(id, sender, flow.to.node)) {
+            self.journal.received(self.now, sender, receiver, id);
+            self.sockets.arrived_controls.push((flow, control));
         }
     }
 
@@ -76,7 +144,7 @@ impl<E> Cluster<E> {
         self.with_streams(|streams, cluster| streams.advance(cluster.now, flow, cluster));
     }
 
-    /// Lets the segments arrive that a partition has held.
+    /// Lets the segments arrive that a partition or a power loss has held.
     pub(super) fn advance_flows(&mut self) {
         self.with_streams(|streams, cluster| streams.advance_all(cluster.now, cluster));
     }
@@ -117,7 +185,7 @@ impl<E> Wire for Cluster<E> {
     }
 
     fn is_cut(&self, flow: Flow) -> bool {
-        self.network.is_blocked(flow.from.node, flow.to.node)
+        self.network.is_blocked(flow.from.node, flow.to.node) || !self.has_power(flow.to.node)
     }
 
     fn schedule(&mut self, flow: Flow, at: Instant) {

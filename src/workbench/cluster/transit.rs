@@ -58,7 +58,7 @@ impl<E> Cluster<E> {
     }
 
     /// Records that a partition or a loss has dropped a message.
-    fn drop_on_link(&mut self, id: u64, cause: Dropped, sender: Address, receiver: Address) {
+    pub(super) fn drop_on_link(&mut self, id: u64, cause: Dropped, sender: Address, receiver: Address) {
         let fault = self.charge_fault(cause, sender, receiver);
         self.journal.dropped_at(self.now, id, cause, fault);
     }

@@ -16,7 +16,7 @@ pub(crate) use super::originals::Originals;
 use super::processes::{Ending, describe_exit, remove_empty_folders};
 use super::program::Program;
 use super::simulation::node_seed;
-use super::sockets::relay;
+use super::sockets::{expire_timers, relay};
 use super::stderr::Stderr;
 use crate::time::Instant;
 use crate::wire::lines::{LineBuffer, NextLine};
@@ -284,6 +284,7 @@ impl Test<'_> {
                 self.apply(command, world)?;
             }
 
+            expire_timers(&mut self.tracer, world, self.now);
             if let Some(node) = self.settle(world)? {
                 world.note_polling(node, self.now);
             }
@@ -291,9 +292,9 @@ impl Test<'_> {
                 break;
             }
 
-            let Some(due) = self.tracer.next_due().into_iter().chain(world.poll_timeout()).min() else {
-                break;
-            };
+            let deadlines =
+                [self.tracer.next_due(), self.tracer.sockets.poll_timeout(), world.poll_timeout()];
+            let Some(due) = deadlines.into_iter().flatten().min() else { break };
             if self.tracer.needs_check_before(due) {
                 continue;
             }

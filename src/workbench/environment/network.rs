@@ -265,6 +265,16 @@ impl Network {
         Delivery { copies, fate: decisions }
     }
 
+    /// Returns the latency of a packet that is no message, or `None` if it is dropped. It changes no later decision.
+    pub(crate) fn probe(&self, now: Instant, sender: usize, receiver: usize) -> Option<Duration> {
+        // No message has such a high number.
+        let number = !now.as_micros();
+        let decisions = Decisions::new(self.seed, Address::Node(sender), Address::Node(receiver), number);
+        let mut copies = smallvec![self.latency.quantile(decisions.uniform(Decision::Latency))];
+        self.disturb(sender, receiver, decisions, &mut copies);
+        copies.first().copied().filter(|_| !self.is_blocked(sender, receiver))
+    }
+
     /// Whether a fault other than a partition is active.
     pub(crate) const fn is_disturbed(&self) -> bool {
         !self.disturbances.is_empty()

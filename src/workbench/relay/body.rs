@@ -1,6 +1,6 @@
 //! The bodies with which segments and datagrams stand in the journal.
 
-use super::{Parcel, Segment};
+use super::{Control, Datagram, Parcel, Segment};
 use crate::json::write::WriteJson as _;
 
 /// Maximum bytes of a chunk or datagram that its body shows.
@@ -10,25 +10,35 @@ impl Parcel {
     /// The `type` of the body.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
-            Self::Segment(_, Segment::Open) => "tcp:open",
+            Self::Control(_, Control::Request | Control::Acceptance) | Self::Segment(_, Segment::Open) => {
+                "tcp:open"
+            }
             Self::Segment(_, Segment::Data(_)) => "tcp:data",
             Self::Segment(_, Segment::Close) => "tcp:close",
-            Self::Segment(_, Segment::Reset) => "tcp:reset",
+            Self::Control(_, Control::Refusal | Control::Abort) | Self::Segment(_, Segment::Reset) => {
+                "tcp:reset"
+            }
             Self::Datagram(_) => "udp:data",
         }
     }
 
     /// Returns a text such as `{"type":"tcp:data","connection":3,"from":"…","to":"…","bytes":6,"text":"PING\r\n"}`.
     pub(crate) fn body(&self) -> String {
-        let (connection, bytes) = match self {
-            Self::Segment(flow, Segment::Data(bytes)) => (Some(flow.connection), Some(bytes)),
-            Self::Segment(flow, _) => (Some(flow.connection), None),
-            Self::Datagram(datagram) => (None, Some(&datagram.bytes)),
+        let connection = match self {
+            Self::Segment(flow, _) | Self::Control(flow, _) => {
+                format!(r#","connection":{}"#, flow.connection)
+            }
+            Self::Datagram(_) => String::new(),
         };
-        let connection = connection.map(|number| format!(r#","connection":{number}"#)).unwrap_or_default();
-        let content = bytes
-            .map(|bytes| format!(r#","bytes":{},"text":{}"#, bytes.len(), shown(bytes)))
-            .unwrap_or_default();
+        let content = match self {
+            Self::Segment(_, Segment::Data(bytes)) | Self::Datagram(Datagram { bytes, .. }) => {
+                format!(r#","bytes":{},"text":{}"#, bytes.len(), shown(bytes))
+            }
+            Self::Control(_, Control::Request) => r#","step":"SYN""#.to_owned(),
+            Self::Control(_, Control::Acceptance) => r#","step":"SYN-ACK""#.to_owned(),
+            Self::Segment(_, Segment::Open) => r#","step":"ACK""#.to_owned(),
+            Self::Segment(..) | Self::Control(..) => String::new(),
+        };
 
         let [from, to] = self.endpoints().map(|endpoint| endpoint.address);
         format!(r#"{{"type":"{}"{connection},"from":"{from}","to":"{to}"{content}}}"#, self.kind())
@@ -65,7 +75,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::workbench::relay::{Datagram, Endpoint, Flow};
+    use crate::workbench::relay::{Endpoint, Flow};
 
     fn endpoints() -> [Endpoint; 2] {
         ["127.0.0.1:61000", "[::1]:80"].map(|address| Endpoint { node: 0, address: address.parse().unwrap() })
@@ -89,8 +99,11 @@ mod tests {
         let [from, to] = endpoints();
         let segments = [Segment::Open, Segment::Data(vec![1]), Segment::Close, Segment::Reset];
         let segments = segments.map(|segment| Parcel::Segment(Flow { connection: 0, from, to }, segment));
-        for parcel in segments.into_iter().chain([Parcel::Datagram(Datagram { from, to, bytes: Vec::new() })])
-        {
+        let controls = [Control::Request, Control::Acceptance, Control::Refusal, Control::Abort];
+        let controls = controls.map(|control| Parcel::Control(Flow { connection: 0, from, to }, control));
+        let datagram = Parcel::Datagram(Datagram { from, to, bytes: Vec::new() });
+        for parcel in segments.into_iter().chain(controls).chain([datagram]) {
+            serde_json::from_str::<Value>(&parcel.body()).unwrap();
             assert!(is_socket_body(&parcel.body()), "{parcel:?}");
         }
         assert!(!is_socket_body(r#"{"type":"tcp","text":"tcp:data"}"#));

@@ -5,6 +5,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod body;
+pub(crate) mod connection;
 pub(crate) mod hosts;
 pub(crate) mod incidents;
 pub(crate) mod streams;
@@ -36,7 +37,7 @@ impl Flow {
 /// A part of a [`Flow`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Segment {
-    /// The first segment of a client.
+    /// The first segment of a client: its acknowledgement that ends the handshake.
     Open,
     /// A chunk: bytes that the sender wrote in one turn.
     Data(Vec<u8>),
@@ -53,6 +54,19 @@ impl Segment {
             Self::Open | Self::Close | Self::Reset => &[],
         }
     }
+}
+
+/// A segment that is sent once, outside the order of its [`Flow`]. A partition or a loss drops it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Control {
+    /// A client's SYN.
+    Request,
+    /// The SYN with which a listener responds.
+    Acceptance,
+    /// The reset with which a host responds if nothing listens.
+    Refusal,
+    /// The reset of a socket whose keepalives have expired.
+    Abort,
 }
 
 #[derive(Clone, Debug)]
@@ -73,6 +87,7 @@ impl Datagram {
 #[derive(Debug)]
 pub(crate) enum Parcel {
     Segment(Flow, Segment),
+    Control(Flow, Control),
     Datagram(Datagram),
 }
 
@@ -80,7 +95,8 @@ impl Parcel {
     /// The sender and the receiver.
     pub(crate) const fn endpoints(&self) -> [Endpoint; 2] {
         match *self {
-            Self::Segment(Flow { from, to, .. }, _) | Self::Datagram(Datagram { from, to, .. }) => [from, to],
+            Self::Segment(flow, _) | Self::Control(flow, _) => [flow.from, flow.to],
+            Self::Datagram(Datagram { from, to, .. }) => [from, to],
         }
     }
 }

@@ -12,6 +12,8 @@ pub(super) enum Action {
     /// Make the call with these arguments, without waiting, and handle its result. While the call would block, hold the
     /// thread. After the deadline, the result is `timed_out`.
     Try { call: Call, deadline: u64, timed_out: i64 },
+    /// Hold the thread as if its call on a socket had blocked. After the socket's timeout, the result is `timed_out`.
+    Block { timed_out: i64 },
     /// Return this result. A call that has not been made is skipped.
     Return(i64),
     /// Return this result after the turns of the other threads.

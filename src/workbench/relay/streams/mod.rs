@@ -26,7 +26,7 @@ const RETRANSMISSION_DELAY: Duration = Duration::from_millis(200);
 pub(crate) trait Wire {
     /// Sends a segment once. Returns its latency, or `None` if it is lost.
     fn transmit(&mut self, flow: Flow) -> Option<Duration>;
-    /// Whether a partition holds the segments that are due.
+    /// Whether the segments that are due have to wait: for the end of a partition, or for the receiver's power.
     fn is_cut(&self, flow: Flow) -> bool;
     /// Requests a call of [`Streams::advance`].
     fn schedule(&mut self, flow: Flow, at: Instant);
@@ -58,12 +58,16 @@ pub(crate) struct Streams {
     queues: BTreeMap<Flow, Queue>,
     /// The flows with a segment that has arrived.
     waiting: BTreeSet<Flow>,
+    /// The flows whose way back is cut, and when the first segment was sent that has arrived in spite of that.
+    unacknowledged: BTreeMap<Flow, Instant>,
     bytes: usize,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
     arrived: VecDeque<Segment>,
+    /// When the receiver last took bytes, if it had no room for all.
+    stalled_since: Option<Instant>,
     in_transit: VecDeque<Transit>,
     bytes: usize,
 }
@@ -73,6 +77,7 @@ struct Transit {
     /// The number of the segment in the journal.
     id: u64,
     segment: Segment,
+    sent: Instant,
     /// When the segment arrives, or is sent again if it is lost.
     due: Instant,
     is_lost: bool,
@@ -97,6 +102,42 @@ impl Streams {
         window.saturating_sub(self.queues.get(&flow).map_or(0, |queue| queue.bytes))
     }
 
+    /// The flows that have segments.
+    pub(crate) fn flows(&self) -> impl Iterator<Item = Flow> {
+        self.queues.keys().copied()
+    }
+
+    pub(crate) fn has_segments(&self, flow: Flow) -> bool {
+        self.queues.contains_key(&flow)
+    }
+
+    /// When the oldest segment was sent for which the sender has no acknowledgement.
+    pub(crate) fn unacknowledged_since(&self, flow: Flow) -> Option<Instant> {
+        let in_transit = || Some(self.queues.get(&flow)?.in_transit.front()?.sent);
+        self.unacknowledged.get(&flow).copied().or_else(in_transit)
+    }
+
+    /// Since when the receiver has taken nothing of the bytes that have arrived.
+    pub(crate) fn stalled_since(&self, flow: Flow) -> Option<Instant> {
+        self.queues.get(&flow)?.stalled_since
+    }
+
+    /// Removes the segments that need a retransmission, and all later ones. Returns their numbers.
+    pub(crate) fn abandon(&mut self, flow: Flow, wire: &impl Wire) -> Vec<u64> {
+        self.unacknowledged.remove(&flow);
+        let Some(queue) = self.queues.get_mut(&flow) else { return Vec::new() };
+        let is_kept = |transit: &&Transit| !transit.is_lost && !wire.is_cut(flow);
+        let dropped = queue.in_transit.split_off(queue.in_transit.iter().take_while(is_kept).count());
+
+        let bytes: usize = dropped.iter().map(|transit| size(&transit.segment)).sum();
+        queue.bytes -= bytes;
+        self.bytes -= bytes;
+        if queue.bytes == 0 {
+            self.queues.remove(&flow);
+        }
+        dropped.iter().map(|transit| transit.id).collect()
+    }
+
     pub(crate) fn send(&mut self, now: Instant, flow: Flow, id: u64, segment: Segment, wire: &mut impl Wire) {
         let queue = self.queues.entry(flow).or_default();
         queue.bytes += size(&segment);
@@ -107,7 +148,8 @@ impl Streams {
         if latency.is_none() {
             wire.note_delay(flow, id, Delay::Loss);
         }
-        queue.in_transit.push_back(Transit { id, segment, due, is_lost: latency.is_none(), is_held: false });
+        let is_lost = latency.is_none();
+        queue.in_transit.push_back(Transit { id, segment, sent: now, due, is_lost, is_held: false });
         wire.schedule(flow, due);
     }
 
@@ -123,6 +165,9 @@ impl Streams {
                 return queue.retransmit(now, flow, wire);
             }
             wire.note_arrival(flow, first.id);
+            if wire.is_cut(flow.reversed()) {
+                self.unacknowledged.entry(flow).or_insert(first.sent);
+            }
             queue.arrived.extend(queue.in_transit.pop_front().map(|transit| transit.segment));
             self.waiting.insert(flow);
         }
@@ -130,6 +175,7 @@ impl Streams {
 
     /// Like [`advance`](Self::advance), for a change of the faults.
     pub(crate) fn advance_all(&mut self, now: Instant, wire: &mut impl Wire) {
+        self.unacknowledged.retain(|&flow, _| wire.is_cut(flow) || wire.is_cut(flow.reversed()));
         for flow in self.queues.keys().copied().collect::<Vec<_>>() {
             self.advance(now, flow, wire);
         }
@@ -138,6 +184,7 @@ impl Streams {
     /// Offers a node the segments that have arrived. Returns the flows that it has refused, and whose sender needs a reset.
     pub(crate) fn deliver(
         &mut self,
+        now: Instant,
         node: usize,
         mut take: impl FnMut(Flow, &Segment) -> Taken,
     ) -> Vec<Flow> {
@@ -145,7 +192,7 @@ impl Streams {
         for flow in self.waiting.iter().copied().filter(|flow| flow.to.node == node).collect::<Vec<_>>() {
             let queue = self.queues.get_mut(&flow).expect("a waiting flow has segments");
             self.bytes -= queue.bytes;
-            if queue.deliver(|segment| take(flow, segment)).is_err() {
+            if queue.deliver(now, |segment| take(flow, segment)).is_err() {
                 refused.push(flow);
             }
             self.bytes += queue.bytes;
@@ -186,15 +233,17 @@ impl Queue {
         wire.schedule(flow, due);
     }
 
-    fn deliver(&mut self, mut take: impl FnMut(&Segment) -> Taken) -> Result<(), Refused> {
+    fn deliver(&mut self, now: Instant, mut take: impl FnMut(&Segment) -> Taken) -> Result<(), Refused> {
         let mut result = Ok(());
         while let Some(mut segment) = self.arrived.pop_front() {
             self.bytes -= size(&segment);
+            let stalled_since = self.stalled_since.take();
             match (take(&segment), &mut segment) {
                 // A reset does not wait for a receiver that reads nothing.
                 (Taken::Bytes(count), Segment::Data(bytes))
                     if self.arrived.back() != Some(&Segment::Reset) =>
                 {
+                    self.stalled_since = stalled_since.filter(|_| count == 0).or(Some(now));
                     bytes.drain(..count);
                     self.bytes += size(&segment);
                     self.arrived.push_front(segment);

@@ -8,6 +8,8 @@ struct TestWire {
     rng: Rng,
     loss: f64,
     is_cut: bool,
+    /// Whether only the way back, from n1 to n0, is cut.
+    is_cut_back: bool,
     timers: BTreeSet<(Instant, Flow)>,
     delays: Vec<(u64, Delay)>,
     arrivals: Vec<u64>,
@@ -18,8 +20,8 @@ impl Wire for TestWire {
         (self.rng.f64() >= self.loss).then(|| Duration::from_micros(self.rng.u64(1..20_000)))
     }
 
-    fn is_cut(&self, _: Flow) -> bool {
-        self.is_cut
+    fn is_cut(&self, flow: Flow) -> bool {
+        self.is_cut || (self.is_cut_back && flow.to.node == 0)
     }
 
     fn schedule(&mut self, flow: Flow, at: Instant) {
@@ -48,6 +50,7 @@ impl Test {
             rng: Rng::with_seed(seed),
             loss: 0.0,
             is_cut: false,
+            is_cut_back: false,
             timers: BTreeSet::new(),
             delays: Vec::new(),
             arrivals: Vec::new(),
@@ -76,7 +79,7 @@ impl Test {
     /// Returns what a receiver with this much room takes.
     fn read(&mut self, mut room: usize) -> Vec<u8> {
         let mut read = Vec::new();
-        self.streams.deliver(1, |_, segment| {
+        self.streams.deliver(self.now, 1, |_, segment| {
             let count = segment.bytes().len().min(room);
             room -= count;
             read.extend(&segment.bytes()[..count]);
@@ -186,7 +189,7 @@ fn a_reset_passes_bytes_that_the_receiver_does_not_take() {
     test.wait(20);
 
     let mut offered = Vec::new();
-    test.streams.deliver(1, |_, segment| {
+    test.streams.deliver(test.now, 1, |_, segment| {
         offered.push(segment.clone());
         if *segment == Segment::Reset { Taken::All } else { Taken::Bytes(1) }
     });
@@ -203,6 +206,53 @@ fn only_a_refused_opening_or_chunk_needs_a_reset() {
         test.send(flow(connection), segment);
     }
     test.wait(20);
-    assert_eq!(test.streams.deliver(0, |_, _| Taken::Refused), []);
-    assert_eq!(test.streams.deliver(1, |_, _| Taken::Refused), [flow(0), flow(1)]);
+    assert_eq!(test.streams.deliver(test.now, 0, |_, _| Taken::Refused), []);
+    assert_eq!(test.streams.deliver(test.now, 1, |_, _| Taken::Refused), [flow(0), flow(1)]);
+}
+
+#[test]
+fn an_acknowledgement_needs_both_directions() {
+    for is_cut_back in [false, true] {
+        let mut test = Test::new(0);
+        (test.wire.is_cut, test.wire.is_cut_back) = (!is_cut_back, is_cut_back);
+        for _ in 0..2 {
+            test.send(flow(0), Segment::Data(vec![1]));
+            test.wait(100);
+        }
+        assert_eq!(test.streams.unacknowledged_since(flow(0)), Some(Instant::START));
+
+        test.wire.is_cut_back = false;
+        test.set_cut(false);
+        assert_eq!(test.streams.unacknowledged_since(flow(0)), None);
+    }
+}
+
+#[test]
+fn a_stall_counts_from_the_last_bytes_that_the_receiver_took() {
+    let mut test = Test::new(0);
+    test.send(flow(0), Segment::Data(vec![1, 2, 3]));
+    for (room, millis) in [(0, Some(100)), (0, Some(100)), (1, Some(300)), (2, None)] {
+        test.wait(100);
+        test.read(room);
+        let expected = millis.map(|millis| Instant::START + Duration::from_millis(millis));
+        assert_eq!(test.streams.stalled_since(flow(0)), expected);
+    }
+}
+
+#[test]
+fn an_abandoned_flow_keeps_only_the_segments_that_need_no_retransmission() {
+    for (is_cut, dropped, read) in [(false, &[1, 2][..], &[0][..]), (true, &[0, 1, 2], &[])] {
+        let mut test = Test::new(0);
+        for (byte, loss) in [(0, 0.0), (1, 1.0), (2, 0.0)] {
+            test.wire.loss = loss;
+            test.send(flow(0), Segment::Data(vec![byte]));
+        }
+        test.set_cut(is_cut);
+        assert_eq!(test.streams.abandon(flow(0), &test.wire), dropped);
+
+        test.set_cut(false);
+        test.wait(1_000);
+        assert_eq!(test.read(9), read);
+        assert_eq!((test.streams.bytes(), test.streams.flows().count()), (0, 0));
+    }
 }

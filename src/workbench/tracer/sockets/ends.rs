@@ -1,5 +1,6 @@
 //! The tracer's ends of the connections of nodes.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
@@ -16,8 +17,9 @@ use rustix::net::{self, AddressFamily, SendFlags, Shutdown, SocketAddrUnix, Sock
 use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
 use super::error::Error;
-use super::stand_in::{self, BACKLOG, BUFFER_BYTES};
-use super::stream_state::StreamState;
+use super::stand_in::{self, BACKLOG, BUFFER_BYTES, PLUG_BYTES};
+use crate::time::Instant;
+use crate::workbench::relay::connection::{Connection, Expiry, Path};
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Flow, Segment};
 
@@ -26,20 +28,23 @@ const FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
 /// The limit of open files with which this process has started. It is set when the limit is raised.
 static FILE_LIMIT: OnceLock<Rlimit> = OnceLock::new();
 
+/// The state machine of a connection. The socket of a node and the tracer's end share it.
+pub(crate) type Stream = Rc<RefCell<Connection>>;
+
 #[derive(Default)]
 pub(crate) struct Ends {
+    /// The time of the test.
+    pub(crate) now: Instant,
     /// Each end has the flow from its node.
     by_flow: BTreeMap<Flow, End>,
     /// The socket to which nodes connect, and its name.
     listener: Option<(OwnedFd, String)>,
     connections: u64,
-    /// For each node, the number of connections at its latest kill.
-    at_kill: BTreeMap<usize, u64>,
 }
 
 struct End {
     socket: OwnedFd,
-    state: Rc<StreamState>,
+    stream: Stream,
     /// Whether the node writes no more.
     has_closed: bool,
 }
@@ -72,34 +77,79 @@ impl Ends {
     }
 
     /// Takes the connection that a process has just made.
-    pub(crate) fn accept(&mut self, flow: Flow, process: Pid) -> Result<Rc<StreamState>, Error> {
+    pub(crate) fn accept(&mut self, process: Pid) -> Result<OwnedFd, Error> {
         let (listener, _) = self.listener.as_ref().expect("the process has its name");
         loop {
             let socket = net::accept_with(listener, FLAGS).map_err(Error::of_tracer)?;
             // Each program of the machine can connect to the name.
             if socket_peercred(&socket).is_ok_and(|peer| peer.pid.as_raw_pid() == process.as_raw()) {
-                return self.insert(flow, socket);
+                return Ok(socket);
             }
         }
     }
 
-    /// Connects to the listener of a node, unless the connection was made with an earlier process of the node.
-    pub(super) fn connect(&mut self, flow: Flow, name: &str) -> Result<Rc<StreamState>, Error> {
-        if self.at_kill.get(&flow.from.node).is_some_and(|&last| flow.connection <= last) {
-            return Err(Error::Errno(libc::ECONNREFUSED));
-        }
+    /// Connects to the listener of a node.
+    pub(super) fn connect(&mut self, name: &str, connection: Connection) -> Result<Stream, Error> {
         let socket = new_socket().map_err(Error::of_tracer)?;
         SocketAddrUnix::new_abstract_name(name.as_bytes())
             .and_then(|address| net::connect(&socket, &address))
             .map_err(|_| Error::Errno(libc::ECONNREFUSED))?;
-        self.insert(flow, socket)
+        self.insert(socket, connection)
     }
 
-    fn insert(&mut self, flow: Flow, socket: OwnedFd) -> Result<Rc<StreamState>, Error> {
+    pub(crate) fn insert(&mut self, socket: OwnedFd, connection: Connection) -> Result<Stream, Error> {
         set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
-        let state = Rc::new(StreamState::new(flow.to.node == flow.from.node));
-        self.by_flow.insert(flow, End { socket, state: Rc::clone(&state), has_closed: false });
-        Ok(state)
+        let (flow, stream) = (connection.flow, Rc::new(RefCell::new(connection)));
+        self.by_flow.insert(flow, End { socket, stream: Rc::clone(&stream), has_closed: false });
+        Ok(stream)
+    }
+
+    /// Ends the handshake of a client, whose socket becomes writable. Returns `false` if it has ended before.
+    pub(super) fn establish(&mut self, flow: Flow) -> bool {
+        let Some(end) = self.by_flow.get(&flow) else { return false };
+        let is_new = end.stream.borrow_mut().handle_acceptance(self.now);
+        if is_new && !end.stream.borrow().is_local() {
+            end.read(PLUG_BYTES);
+        }
+        is_new
+    }
+
+    /// Passes an event to the state machine of a flow's end, and closes the end if the connection is broken then.
+    pub(crate) fn update(&mut self, flow: Flow, event: impl FnOnce(&mut Connection)) {
+        let Some(end) = self.by_flow.get(&flow) else { return };
+        let mut connection = end.stream.borrow_mut();
+        event(&mut connection);
+        if !connection.is_broken() {
+            return;
+        }
+        // Unread bytes give the node's socket an error, as a failed handshake needs it. A read would get it twice.
+        if connection.has_peer() {
+            end.read(ioctl_fionread(&end.socket).unwrap_or(0) as usize);
+        }
+        drop(connection);
+        self.by_flow.remove(&flow);
+    }
+
+    /// The time of the next timer of any connection.
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        let due = self.by_flow.values().filter_map(|end| end.stream.borrow().poll_timeout()).min()?;
+        Some(due.max(self.now))
+    }
+
+    /// Handles the timers that are due. `path` gets a flow, and whether its receiver has a socket.
+    pub(super) fn handle_timeout(&mut self, path: impl Fn(Flow, bool) -> Path) -> Vec<(Flow, Expiry)> {
+        let now = self.now;
+        let is_due = |end: &End| end.stream.borrow().poll_timeout().is_some_and(|due| due <= now);
+        let due: Vec<_> = self.by_flow.iter().filter(|(_, end)| is_due(end)).map(|(&flow, _)| flow).collect();
+
+        let mut expiries = Vec::new();
+        for flow in due {
+            let path = path(flow, self.by_flow.contains_key(&flow.reversed()));
+            self.update(flow, |connection| {
+                expiries.extend(connection.handle_timeout(now, path).map(|expiry| (flow, expiry)));
+            });
+        }
+        expiries
     }
 
     /// The flows of a node that have bytes or have ended.
@@ -122,27 +172,38 @@ impl Ends {
     /// Reads a flow that is [ready](Self::ready), and removes its end if the node has closed its socket.
     pub(super) fn read(&mut self, flow: Flow, room: impl FnOnce(Flow) -> usize) -> (Vec<Segment>, Outcome) {
         let end = self.by_flow.get_mut(&flow).expect("it is ready");
+        if end.stream.borrow().is_opening() {
+            self.by_flow.remove(&flow);
+            return (Vec::new(), Outcome::Drained);
+        }
+
         let mut segments = Vec::new();
         if let Ok(available @ 1..) = ioctl_fionread(&end.socket) {
             let bytes = end.read((available as usize).min(room(flow)));
             let has_more = bytes.len() < available as usize;
-            segments.extend((!bytes.is_empty()).then_some(Segment::Data(bytes)));
+            if !bytes.is_empty() {
+                end.stream.borrow_mut().note_send(self.now);
+                segments.push(Segment::Data(bytes));
+            }
             if has_more {
                 return (segments, Outcome::HasMore);
             }
         }
 
         let events = end.events();
+        let mut connection = end.stream.borrow_mut();
         let is_gone = events.contains(PollFlags::HUP);
         // As in TCP, a socket that is closed with unread bytes causes an error.
-        let is_reset = events.contains(PollFlags::ERR) || (is_gone && end.state.is_abort());
-        if events.contains(PollFlags::RDHUP) && (!is_reset || end.state.has_shut_output()) {
+        let is_reset = events.contains(PollFlags::ERR) || (is_gone && connection.is_abort());
+        if events.contains(PollFlags::RDHUP) && (!is_reset || connection.has_shut_output()) {
             end.has_closed = true;
+            connection.note_send(self.now);
             segments.push(Segment::Close);
         }
         if is_reset {
             segments.push(Segment::Reset);
         }
+        drop(connection);
         if is_gone {
             self.by_flow.remove(&flow);
         }
@@ -153,26 +214,28 @@ impl Ends {
     pub(super) fn deliver(&mut self, flow: Flow, segment: &Segment) -> Taken {
         let Some(end) = self.by_flow.get(&flow.reversed()) else { return Taken::Refused };
         match segment {
-            Segment::Data(bytes) => return end.write(bytes),
+            Segment::Data(bytes) => {
+                end.stream.borrow_mut().handle_data(self.now);
+                return end.write(bytes);
+            }
             Segment::Open => {}
             Segment::Close => {
-                end.state.note_peer_close();
+                end.stream.borrow_mut().handle_close(self.now);
                 // This fails only if the node has closed its socket.
                 let _ = net::shutdown(&end.socket, Shutdown::Write);
             }
-            Segment::Reset => {
-                // With unread bytes, the kernel would report the reset a second time.
-                end.read(ioctl_fionread(&end.socket).unwrap_or(0) as usize);
-                end.state.note_reset();
-                self.by_flow.remove(&flow.reversed());
-            }
+            Segment::Reset => self.update(flow.reversed(), Connection::handle_reset),
         }
         Taken::All
     }
 
+    /// Closes the ends of a node. Returns the flows of those that have a peer.
     pub(super) fn remove_node(&mut self, node: usize) -> Vec<Flow> {
-        self.at_kill.insert(node, self.connections);
-        let flows: Vec<_> = self.by_flow.keys().copied().filter(|flow| flow.from.node == node).collect();
+        let own = self
+            .by_flow
+            .iter()
+            .filter(|(flow, end)| flow.from.node == node && end.stream.borrow().has_peer());
+        let flows = own.map(|(&flow, _)| flow).collect();
         self.by_flow.retain(|flow, _| flow.from.node != node);
         flows
     }
@@ -180,9 +243,10 @@ impl Ends {
 
 impl End {
     fn poll_fd(&self) -> PollFd<'_> {
+        let awaits_hang_up = self.has_closed || self.stream.borrow().is_opening();
         PollFd::new(
             &self.socket,
-            if self.has_closed { PollFlags::empty() } else { PollFlags::IN | PollFlags::RDHUP },
+            if awaits_hang_up { PollFlags::empty() } else { PollFlags::IN | PollFlags::RDHUP },
         )
     }
 

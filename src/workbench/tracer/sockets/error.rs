@@ -12,7 +12,7 @@ pub(crate) enum Error {
 
 impl Error {
     /// For a call that the tracer has made for itself.
-    pub(super) fn of_tracer(error: impl Into<io::Error>) -> Self {
+    pub(crate) fn of_tracer(error: impl Into<io::Error>) -> Self {
         let error = error.into();
         let hint = if error.raw_os_error() == Some(nix::libc::EMFILE) {
             "; root can raise the hard limit, `ulimit -Hn`"

@@ -7,10 +7,14 @@ use std::path::Path;
 use super::sockaddr;
 use super::table::{Kind, Socket};
 use crate::workbench::relay::addresses::Protocol;
+use crate::workbench::relay::connection::State;
 
 /// States of `include/net/tcp_states.h`. UDP uses them, too.
 const ESTABLISHED: u8 = 1;
+const SYN_SENT: u8 = 2;
+const FIN_WAIT2: u8 = 5;
 const CLOSE: u8 = 7;
+const CLOSE_WAIT: u8 = 8;
 const LISTEN: u8 = 10;
 
 /// The column of the inode, counted from 0.
@@ -113,13 +117,25 @@ impl Listing {
 impl Row {
     /// Returns `None` for a TCP socket that neither listens nor has a connection.
     fn of(socket: &Socket, inode: u64) -> Option<Self> {
-        let (state, queued) = match &socket.kind {
-            Kind::Bound => return None,
-            Kind::Stream(state) if state.is_reset() => return None,
-            Kind::Listener(queue) => (LISTEN, queue.len()),
-            Kind::Datagram(_) if socket.peer.is_none() => (CLOSE, 0),
-            Kind::Stream(_) | Kind::Datagram(_) => (ESTABLISHED, 0),
-        };
-        Some(Self { peer: socket.peer, local: socket.local, state, queued, inode })
+        let state = state_number(socket);
+        let queued = if let Kind::Listener(queue) = &socket.kind { queue.len() } else { 0 };
+        let is_listed = state != CLOSE || matches!(socket.kind, Kind::Datagram(_));
+        is_listed.then_some(Self { peer: socket.peer, local: socket.local, state, queued, inode })
+    }
+}
+
+/// Returns the state of a socket, as the listings and `TCP_INFO` have it.
+pub(crate) fn state_number(socket: &Socket) -> u8 {
+    match &socket.kind {
+        Kind::Datagram(_) if socket.peer.is_some() => ESTABLISHED,
+        Kind::Bound | Kind::Datagram(_) => CLOSE,
+        Kind::Listener(_) => LISTEN,
+        Kind::Stream(connection) => match connection.borrow().state() {
+            State::Opening { .. } => SYN_SENT,
+            State::Established => ESTABLISHED,
+            State::OutputClosed => FIN_WAIT2,
+            State::InputClosed { .. } => CLOSE_WAIT,
+            State::Failed | State::Finished | State::Aborted { .. } => CLOSE,
+        },
     }
 }

@@ -29,7 +29,7 @@ impl Local {
             }
         }
 
-        let refused = self.0.deliver(node, |flow, segment| {
+        let refused = self.0.deliver(Instant::START, node, |flow, segment| {
             let taken = ends.deliver(flow, segment);
             has_moved |= !matches!(taken, Taken::Bytes(0));
             taken

@@ -6,34 +6,38 @@
 
 mod ends;
 mod error;
+pub(super) mod handover;
 pub(super) mod listing;
 mod local;
 mod mailbox;
+pub(super) mod options;
 pub(super) mod sockaddr;
 pub(super) mod stand_in;
-mod stream_state;
 pub(super) mod table;
 
 use std::cell::{RefCell, RefMut};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 use std::rc::Rc;
 
-pub(super) use self::ends::restore_file_limit;
-use self::ends::{Ends, Outcome, Reach};
+pub(super) use self::ends::{Ends, Stream, restore_file_limit};
+use self::ends::{Outcome, Reach};
 pub(super) use self::error::Error;
+use self::handover::Handovers;
 use self::listing::Listing;
 use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
-pub(super) use self::stream_state::StreamState;
+use self::options::Early;
 use self::table::{Kind, Socket, Table};
 use super::launch::spawns::SPAWNS;
+use crate::time::Instant;
 use crate::workbench::relay::addresses::{Protocol, Route};
+use crate::workbench::relay::connection::{Connection, Expiry, Path, Requests};
 use crate::workbench::relay::hosts::Hosts;
 use crate::workbench::relay::streams::Taken;
-use crate::workbench::relay::{Datagram, Flow, Parcel, Segment};
+use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
 
 /// Maximum memory for the datagrams of one turn.
 const OUTBOX_MAX: usize = 256 << 20;
@@ -46,9 +50,13 @@ pub(crate) struct Sockets(Rc<RefCell<Shared>>);
 pub(super) struct Shared {
     pub(super) table: Table,
     pub(super) ends: Ends,
+    requests: Requests,
+    pub(super) early_options: Early,
+    /// The handovers of each node.
+    pub(super) handovers: BTreeMap<usize, Handovers>,
     local: Local,
     pub(super) post: Post,
-    /// The openings and datagrams of the running node.
+    /// The SYNs and datagrams of the running node.
     outbox: Vec<Parcel>,
     /// Memory of these datagrams.
     outbox_bytes: usize,
@@ -120,9 +128,52 @@ impl Sockets {
         let _guard = SPAWNS.exclude();
         let shared = &mut *self.lock();
         match segment {
-            Segment::Open => shared.open(flow).map_or_else(|error| shared.refuse(error), |()| Taken::All),
+            Segment::Open => match shared.requests.take(shared.ends.now, flow) {
+                Some(listener) => {
+                    shared.open(listener, flow).map_or_else(|error| shared.refuse(error), |()| Taken::All)
+                }
+                None => Taken::Refused,
+            },
             _ => shared.ends.deliver(flow, segment),
         }
+    }
+
+    /// Passes a control segment to the host of its receiver. Returns the response.
+    pub(crate) fn deliver_control(&self, flow: Flow, control: Control) -> Option<Parcel> {
+        let _guard = SPAWNS.exclude();
+        let Shared { table, ends, requests, .. } = &mut *self.lock();
+        let own = flow.reversed();
+        match control {
+            Control::Request => {
+                let listener =
+                    table.listener(flow.to).inspect(|&inode| requests.insert(ends.now, flow, inode));
+                return Some(Parcel::Control(
+                    own,
+                    listener.map_or(Control::Refusal, |_| Control::Acceptance),
+                ));
+            }
+            Control::Acceptance => return ends.establish(own).then_some(Parcel::Segment(own, Segment::Open)),
+            Control::Refusal => ends.update(own, Connection::handle_refusal),
+            Control::Abort => ends.update(own, Connection::handle_reset),
+        }
+        None
+    }
+
+    /// When to call [`handle_timeout`](Self::handle_timeout).
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        self.0.borrow().ends.poll_timeout()
+    }
+
+    /// Sets the time, and handles the timers that are due. `path` gets a flow, and whether its receiver has a socket.
+    pub(crate) fn handle_timeout(
+        &self,
+        now: Instant,
+        path: impl Fn(Flow, bool) -> Path,
+    ) -> Vec<(Flow, Expiry)> {
+        let _guard = self.are_used().then(|| SPAWNS.exclude());
+        let ends = &mut self.lock().ends;
+        ends.now = now;
+        ends.handle_timeout(path)
     }
 
     /// Moves the bytes of the connections within a node. Returns whether a socket has changed.
@@ -145,6 +196,8 @@ impl Sockets {
         let _guard = self.are_used().then(|| SPAWNS.exclude());
         let shared = &mut *self.lock();
         shared.table.remove_node(node);
+        shared.requests.remove_node(node);
+        shared.handovers.remove(&node);
         let mut flows = shared.ends.remove_node(node);
         shared.local.pump(node, &mut shared.ends);
         flows.retain(|flow| flow.to.node != node);
@@ -190,15 +243,24 @@ impl Shared {
         Taken::Refused
     }
 
-    /// Begins a connection whose client has its end.
-    pub(super) fn begin(&mut self, flow: Flow) {
+    /// Begins the handshake of a client that has its end. Within a node, the handshake ends at once, at `listener`.
+    pub(super) fn begin(&mut self, flow: Flow, listener: Option<u64>) {
         if flow.to.node != flow.from.node {
-            self.outbox.push(Parcel::Segment(flow, Segment::Open));
-        } else if let Err(error) = self.open(flow) {
-            self.refuse(error);
-            let _guard = SPAWNS.exclude();
-            self.ends.deliver(flow.reversed(), &Segment::Reset);
+            return self.outbox.push(Parcel::Control(flow, Control::Request));
         }
+        let _guard = SPAWNS.exclude();
+        let Some(listener) = listener else { return self.ends.update(flow, Connection::handle_refusal) };
+        self.ends.establish(flow);
+        if let Err(error) = self.open(listener, flow) {
+            self.refuse(error);
+            self.ends.update(flow, Connection::handle_reset);
+        }
+    }
+
+    /// Handles a node's call of `shutdown`.
+    pub(super) fn shut_down(&mut self, flow: Flow, how: Shutdown) {
+        let _guard = SPAWNS.exclude();
+        self.ends.update(flow, |connection| connection.shut_down(how));
     }
 
     pub(super) fn send(&mut self, datagram: Datagram) -> Result<(), Error> {
@@ -215,12 +277,13 @@ impl Shared {
         Ok(())
     }
 
-    /// Connects an end to the listener at which an opening has arrived.
-    fn open(&mut self, flow: Flow) -> Result<(), Error> {
-        let refused = || Error::Errno(nix::libc::ECONNREFUSED);
-        let listener = self.table.listener(flow.to).ok_or_else(refused)?;
-        let state = self.ends.connect(flow.reversed(), &stand_in::name(listener))?;
-        self.table.queue(listener, flow, state);
+    /// Connects an end to a listener, at the end of a handshake.
+    fn open(&mut self, listener: u64, flow: Flow) -> Result<(), Error> {
+        let socket = self.table.get(listener).ok_or(Error::Errno(nix::libc::ECONNREFUSED))?;
+        let connection =
+            Connection::server(self.ends.now, flow.reversed(), options::settings(&socket.options));
+        let stream = self.ends.connect(&stand_in::name(listener), connection)?;
+        self.table.queue(listener, flow, stream);
         Ok(())
     }
 

@@ -6,10 +6,13 @@ use std::{fs, io};
 use nix::libc;
 use nix::unistd::Pid;
 
+use super::options::{COMMON, NO_LINGER, Options};
 use crate::workbench::relay::addresses::{BindOptions, Protocol};
 use crate::workbench::tracer::arch::{int, to_arg};
 use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
-use crate::workbench::tracer::ptrace::procfs::{Interest, OpenFile, descriptors, file_name, socket_inode};
+use crate::workbench::tracer::ptrace::procfs::{
+    Interest, OpenFile, descriptors, file_name, is_nonblocking, socket_inode,
+};
 use crate::workbench::tracer::threads::thread::Thread;
 
 /// The size of the send buffer of each Unix socket. Linux allows it by default, so it is the same on each machine.
@@ -17,6 +20,10 @@ pub(super) const BUFFER_BYTES: u32 = 212_992;
 
 /// The size for a node that asks for less than this. Each write takes about 1 KiB of it, which is far more than in TCP.
 const SMALL_BUFFER_BYTES: u32 = 32 << 10;
+
+/// The bytes that a client writes before its handshake, and the tracer reads after it. They take a quarter of the buffer,
+/// which Linux doubles, so the socket is not writable meanwhile.
+pub(super) const PLUG_BYTES: usize = BUFFER_BYTES as usize / 2;
 
 /// Maximum connections that a listener has not accepted. TCP would let further ones wait, so a node's own limit is ignored.
 pub(super) const BACKLOG: i32 = 4096;
@@ -95,9 +102,27 @@ impl Thread {
     }
 
     pub(crate) fn set_option(&mut self, fd: u64, name: i32, words: [u64; 2]) -> io::Result<i64> {
+        self.set_option_of(libc::SOL_SOCKET, fd, name, words)
+    }
+
+    fn set_option_of(&mut self, level: i32, fd: u64, name: i32, words: [u64; 2]) -> io::Result<i64> {
         let value = self.call().scratch();
         memory::write_words(self.tid, value, words);
-        self.inject(libc::SYS_setsockopt, &[fd, to_arg(libc::SOL_SOCKET), to_arg(name), value, TIME_BYTES])
+        self.inject(libc::SYS_setsockopt, &[fd, to_arg(level), to_arg(name), value, TIME_BYTES])
+    }
+
+    /// Sets one of the [`Options`].
+    fn restore_option(&mut self, fd: u64, (level, name): (i32, i32), value: i32) -> io::Result<i64> {
+        let word = match (level, name, u64::from(value.cast_unsigned())) {
+            (libc::SOL_SOCKET, libc::SO_LINGER, seconds) => u64::from(value != NO_LINGER) | seconds << 32,
+            (.., word) => word,
+        };
+        self.set_option_of(level, fd, name, [word, 0])
+    }
+
+    /// Removes the error that a failed handshake has left in a Unix socket, and with it `POLLERR`.
+    pub(crate) fn clear_error(&mut self, fd: u64) {
+        let _ = self.option(fd, libc::SOL_SOCKET, libc::SO_ERROR);
     }
 
     pub(crate) fn set_send_buffer(&mut self, fd: u64, wanted: u32) -> io::Result<i64> {
@@ -105,9 +130,19 @@ impl Thread {
         self.set_option(fd, libc::SO_SNDBUF, [bytes.into(), 0])
     }
 
-    /// Gives a Unix socket its buffer, and the timeouts of another socket.
-    pub(crate) fn set_up(&mut self, fd: u64, model: u64) -> io::Result<()> {
-        self.set_send_buffer(fd, BUFFER_BYTES)?;
+    /// Gives a Unix socket its buffer, the options that it has in common with TCP, and the timeouts of another socket.
+    pub(crate) fn set_up(&mut self, fd: u64, model: u64, options: &Options) -> io::Result<()> {
+        let option = |name| options.get(&(libc::SOL_SOCKET, name)).copied();
+        self.set_send_buffer(fd, option(libc::SO_SNDBUF).map_or(BUFFER_BYTES, i32::cast_unsigned))?;
+        for name in COMMON.into_iter().filter(|&name| name != libc::SO_SNDBUF) {
+            if let Some(value) = option(name) {
+                self.restore_option(fd, (libc::SOL_SOCKET, name), value)?;
+            }
+        }
+        self.copy_timeouts(fd, model)
+    }
+
+    fn copy_timeouts(&mut self, fd: u64, model: u64) -> io::Result<()> {
         for name in [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO] {
             let timeout = self.option(model, libc::SOL_SOCKET, name)?;
             if timeout != [0; 2] {
@@ -118,68 +153,121 @@ impl Thread {
     }
 
     /// Replaces a socket by one that listens on the [`name`] of its inode. Returns that inode.
-    pub(crate) fn replace_by_listener(&mut self, fd: u64) -> io::Result<u64> {
-        self.replace(fd, |thread, new, inode| {
+    pub(crate) fn replace_by_listener(&mut self, fd: u64, options: &Options) -> io::Result<u64> {
+        self.replace(fd, libc::AF_UNIX, |thread, new, inode| {
             thread.inject_with_address(libc::SYS_bind, new, &abstract_address(&name(inode)))?;
-            thread.inject(libc::SYS_listen, &[new, to_arg(BACKLOG)])
+            thread.inject(libc::SYS_listen, &[new, to_arg(BACKLOG)])?;
+            thread.set_up(new, fd, options)
         })
     }
 
-    /// Replaces a socket by one that is connected to a name. Returns its inode.
-    pub(crate) fn replace_by_client(&mut self, fd: u64, name: &str) -> io::Result<u64> {
-        self.replace(fd, |thread, new, _| {
-            let connected = thread.inject_with_address(libc::SYS_connect, new, &abstract_address(name));
-            connected.map_err(|_| io::Error::from_raw_os_error(libc::ECONNREFUSED))
+    /// Replaces a socket by one that is connected to a name, and may have a [plug](PLUG_BYTES). Returns its inode.
+    pub(crate) fn replace_by_client(
+        &mut self,
+        fd: u64,
+        name: &str,
+        options: &Options,
+        has_plug: bool,
+    ) -> io::Result<u64> {
+        self.replace(fd, libc::AF_UNIX, |thread, new, _| {
+            thread.connect_to(new, name)?;
+            if has_plug {
+                thread.plug(new)?;
+            }
+            thread.set_up(new, fd, options)
         })
+    }
+
+    /// Replaces a socket by one of TCP that has no address. Returns its inode.
+    pub(crate) fn replace_by_real(&mut self, fd: u64, is_v6: bool, options: &Options) -> io::Result<u64> {
+        self.replace(fd, if is_v6 { libc::AF_INET6 } else { libc::AF_INET }, |thread, new, _| {
+            for (&option, &value) in options {
+                // Of an option that is no number, only the beginning is kept.
+                let _ = thread.restore_option(new, option, value);
+            }
+            thread.copy_timeouts(new, fd)
+        })
+    }
+
+    /// Returns a stream socket that does not block, because a call of the tracer must not wait.
+    pub(crate) fn new_socket(&mut self, family: i32) -> io::Result<u64> {
+        let kind = to_arg(libc::SOCK_STREAM | libc::SOCK_NONBLOCK);
+        self.inject(libc::SYS_socket, &[to_arg(family), kind, 0]).map(i64::cast_unsigned)
+    }
+
+    pub(crate) fn connect_to(&mut self, fd: u64, name: &str) -> io::Result<()> {
+        let connected = self.inject_with_address(libc::SYS_connect, fd, &abstract_address(name));
+        connected.map(drop).map_err(|_| io::Error::from_raw_os_error(libc::ECONNREFUSED))
+    }
+
+    fn plug(&mut self, fd: u64) -> io::Result<()> {
+        let (length, flags) =
+            (PLUG_BYTES as u64, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_POPULATE);
+        let args = [0, length, to_arg(libc::PROT_READ), to_arg(flags), to_arg(-1), 0];
+        let zeros = self.inject(libc::SYS_mmap, &args)?.cast_unsigned();
+        let written = self.inject(libc::SYS_write, &[fd, zeros, length]);
+        self.inject(libc::SYS_munmap, &[zeros, length])?;
+        if written? == length.cast_signed() {
+            Ok(())
+        } else {
+            Err(io::Error::from_raw_os_error(libc::ENOBUFS))
+        }
     }
 
     /// `prepare` gets the descriptor and the inode of the new socket. If it fails, the old socket stays.
     fn replace(
         &mut self,
         fd: u64,
-        prepare: impl FnOnce(&mut Self, u64, u64) -> io::Result<i64>,
+        family: i32,
+        prepare: impl FnOnce(&mut Self, u64, u64) -> io::Result<()>,
     ) -> io::Result<u64> {
-        // A call of the tracer must not wait.
-        let kind = to_arg(libc::SOCK_STREAM | libc::SOCK_NONBLOCK);
-        let new = self.inject(libc::SYS_socket, &[to_arg(libc::AF_UNIX), kind, 0])?.cast_unsigned();
-        let inode = socket_inode(self.tid, int(new)).unwrap_or_default();
+        let new = self.new_socket(family)?;
+        let [old, inode] = [fd, new].map(|fd| socket_inode(self.tid, int(fd)).unwrap_or_default());
 
-        let result = prepare(self, new, inode).and_then(|_| self.take_place(new, fd));
+        let result = prepare(self, new, inode).and_then(|()| {
+            if !is_nonblocking(self.tid, int(fd)) {
+                self.inject(libc::SYS_fcntl, &[new, to_arg(libc::F_SETFL), 0])?;
+            }
+            self.take_places(new, &[old])
+        });
         self.inject(libc::SYS_close, &[new])?;
         result.map(|()| inode)
     }
 
-    /// Gives a socket the descriptor of another one, with its flags, its timeouts and its places in epoll instances.
-    fn take_place(&mut self, new: u64, fd: u64) -> io::Result<()> {
-        let old = OpenFile::read(self.tid, int(fd));
-        if !old.has(libc::O_NONBLOCK) {
-            self.inject(libc::SYS_fcntl, &[new, to_arg(libc::F_SETFL), 0])?;
+    /// Gives a socket each descriptor of those with the inodes `old`, with its flag and its places in epoll instances.
+    pub(crate) fn take_places(&mut self, new: u64, old: &[u64]) -> io::Result<()> {
+        let tid = self.tid;
+        let old: Vec<_> = old.iter().map(|inode| format!("socket:[{inode}]")).collect();
+        let (mut places, mut interests) = (Vec::new(), Vec::new());
+        for fd in descriptors(tid) {
+            match file_name(tid, fd).to_str() {
+                Some("anon_inode:[eventpoll]") => {
+                    interests.extend(Interest::read_all(tid, fd).into_iter().map(|interest| (fd, interest)));
+                }
+                Some(name) if old.iter().any(|old| old == name) => places.push(fd),
+                _ => {}
+            }
         }
-        self.set_up(new, fd)?;
 
-        let interests = interests_in(self.tid, fd);
-        let flags = if old.has(libc::O_CLOEXEC) { libc::O_CLOEXEC } else { 0 };
-        self.inject(libc::SYS_dup3, &[new, fd, to_arg(flags)])?;
-        for (epoll, interest) in interests {
-            let event = self.call().scratch();
-            memory::write(self.tid, event, &interest.epoll_event());
-            self.inject(libc::SYS_epoll_ctl, &[to_arg(epoll), to_arg(libc::EPOLL_CTL_ADD), fd, event]).ok();
+        for fd in places {
+            // The old socket would stay in the instances while another descriptor has it.
+            let own = interests.iter().filter(|(_, interest)| int(interest.fd) == fd);
+            let own: Vec<_> =
+                own.filter(|entry| self.control_epoll(libc::EPOLL_CTL_DEL, entry).is_ok()).collect();
+            let flags = if OpenFile::read(tid, fd).has(libc::O_CLOEXEC) { libc::O_CLOEXEC } else { 0 };
+            self.inject(libc::SYS_dup3, &[new, to_arg(fd), to_arg(flags)])?;
+            for entry in own {
+                self.control_epoll(libc::EPOLL_CTL_ADD, entry).ok();
+            }
         }
         Ok(())
     }
-}
 
-/// Returns the epoll instances that have a descriptor.
-fn interests_in(tid: Pid, fd: u64) -> Vec<(i32, Interest)> {
-    let epolls =
-        descriptors(tid).filter(|&epoll| file_name(tid, epoll).as_os_str() == "anon_inode:[eventpoll]");
-    let interest = |epoll| {
-        Some((
-            epoll,
-            Interest::read_all(tid, epoll).into_iter().find(|interest| int(interest.fd) == int(fd))?,
-        ))
-    };
-    epolls.filter_map(interest).collect()
+    fn control_epoll(&mut self, operation: i32, (epoll, interest): &(i32, Interest)) -> io::Result<i64> {
+        let event = self.call().scratch();
+        memory::write(self.tid, event, &interest.epoll_event());
+        self.inject(libc::SYS_epoll_ctl, &[to_arg(*epoll), to_arg(operation), interest.fd, event])
+    }
 }
 
 /// Returns a `sockaddr_un`.

@@ -9,10 +9,11 @@ use std::rc::Rc;
 use nix::libc;
 use nix::unistd::Pid;
 
+use super::ends::Stream;
 use super::error::Error;
 use super::mailbox::Mailbox;
+use super::options::Options;
 use super::sockaddr::DNS_PORT;
-use super::stream_state::StreamState;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol, Route,
 };
@@ -32,8 +33,9 @@ pub(crate) struct Socket {
     pub(crate) local: SocketAddr,
     pub(crate) peer: Option<SocketAddr>,
     pub(crate) kind: Kind,
-    /// The options of TCP and IP that the node has set, by level and name.
-    pub(crate) options: BTreeMap<(i32, i32), i32>,
+    /// The address that a TCP socket had before its `connect`.
+    pub(crate) bound: Option<SocketAddr>,
+    pub(crate) options: Options,
     /// A thread and a descriptor that had the socket.
     pub(crate) seen_at: Option<(Pid, i32)>,
 }
@@ -43,7 +45,7 @@ pub(crate) enum Kind {
     Bound,
     /// It has the connections that the node has not accepted, in the kernel's order.
     Listener(VecDeque<Socket>),
-    Stream(Rc<StreamState>),
+    Stream(Stream),
     Datagram(Mailbox),
 }
 
@@ -54,14 +56,15 @@ impl Socket {
             is_v6,
             local: own.address,
             peer: None,
+            bound: None,
             kind,
             options: BTreeMap::new(),
             seen_at: None,
         }
     }
 
-    pub(crate) fn stream(&self) -> Option<Rc<StreamState>> {
-        if let Kind::Stream(state) = &self.kind { Some(Rc::clone(state)) } else { None }
+    pub(crate) fn stream(&self) -> Option<Stream> {
+        if let Kind::Stream(stream) = &self.kind { Some(Rc::clone(stream)) } else { None }
     }
 }
 
@@ -257,9 +260,9 @@ impl Table {
     }
 
     /// Notes that the client of a flow has connected to a listener.
-    pub(super) fn queue(&mut self, listener: u64, flow: Flow, state: Rc<StreamState>) {
+    pub(super) fn queue(&mut self, listener: u64, flow: Flow, stream: Stream) {
         if let Some(Socket { kind: Kind::Listener(queue), is_v6, options, .. }) = self.get(listener) {
-            let accepted = Socket::new(flow.to, *is_v6, Kind::Stream(state));
+            let accepted = Socket::new(flow.to, *is_v6, Kind::Stream(stream));
             queue.push_back(Socket { peer: Some(flow.from.address), options: options.clone(), ..accepted });
         }
     }

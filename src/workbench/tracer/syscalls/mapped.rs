@@ -1,4 +1,4 @@
-//! Calls on [sockets of the test](crate::workbench::tracer::sockets) that TCP and UDP share: addresses and options.
+//! Calls on [sockets of the test](crate::workbench::tracer::sockets) that TCP and UDP share: their addresses.
 
 use std::net::SocketAddr;
 
@@ -8,23 +8,13 @@ use crate::workbench::relay::Endpoint;
 use crate::workbench::relay::addresses::{Binding, Protocol};
 use crate::workbench::relay::incidents::BindFailure;
 use crate::workbench::tracer::action::Action;
-use crate::workbench::tracer::arch::{Call, int, uint};
+use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{may_use_ip, socket_inode};
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket};
 use crate::workbench::tracer::sockets::{Error, Mailbox, sockaddr};
 use crate::workbench::tracer::threads::thread::State;
-
-/// The options of UDP that join and split datagrams: `UDP_SEGMENT` and `UDP_GRO`.
-const OFFLOADS: [i32; 2] = [103, 104];
-
-/// Maximum options that are kept for a socket. Linux has fewer.
-const OPTIONS_MAX: usize = 256;
-
-/// The `TCP_MAXSEG` of a loopback connection.
-const SEGMENT_BYTES: i32 = 65_483;
 
 impl Node {
     /// Returns the inode of the first argument of a call, if that is a socket of the test.
@@ -36,8 +26,9 @@ impl Node {
         self.sockets.lock().table.get(inode).map(|_| inode)
     }
 
+    /// Whether the first argument of a call is a socket of the test, or may become one by a handover.
     pub(super) fn is_mapped(&mut self, index: usize, call: &Call) -> bool {
-        self.mapped(index, call).is_some()
+        self.mapped(index, call).is_some() || self.is_behind(index)
     }
 
     /// Examines or changes the socket in the first argument of a call.
@@ -53,7 +44,11 @@ impl Node {
 
     /// Moves the bytes of the connections within this node.
     pub(crate) fn pump(&mut self) {
-        if self.has_sockets && self.sockets.pump(self.number) {
+        if !self.has_sockets {
+            return;
+        }
+        self.prune_handovers();
+        if self.sockets.pump(self.number) {
             self.note_change();
         }
     }
@@ -180,6 +175,11 @@ impl Node {
     /// `getsockname` and `getpeername`.
     pub(super) fn socket_name(&mut self, index: usize, call: &Call) -> Action {
         let [_fd, addr, length, ..] = call.args();
+        let stream = self.with_socket(index, call, |socket| socket.stream()).flatten();
+        if call.number() == libc::SYS_getpeername && stream.is_some_and(|stream| !stream.borrow().has_peer())
+        {
+            return Action::error(libc::ENOTCONN);
+        }
         let socket = self.with_socket(index, call, |socket| (socket.local, socket.peer, socket.is_v6));
         let name = socket.map(|(local, peer, is_v6)| {
             let own = Endpoint { node: self.number, address: local };
@@ -199,96 +199,4 @@ impl Node {
             _ => Action::Make,
         }
     }
-
-    /// Keeps the options that a Unix socket does not have. Most of them change nothing.
-    pub(super) fn setsockopt(&mut self, index: usize, call: &Call) -> Action {
-        let [fd, level, name, value, length, _] = call.args();
-        let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
-        let Some(inode) = self.mapped(index, call) else { return Action::Make };
-        // The kernel has the error for a value that is too short.
-        let length_min = if name == libc::SO_LINGER { size_of::<libc::linger>() } else { size_of::<i32>() };
-        if level == libc::SOL_SOCKET && !usize::try_from(int(length)).is_ok_and(|length| length >= length_min)
-        {
-            return Action::Make;
-        }
-
-        let number = memory::read_u32(tid, value).cast_signed();
-        let table = &mut self.sockets.lock().table;
-        let socket = table.get(inode).expect("it is mapped");
-        match (&socket.kind, level, name) {
-            (Kind::Datagram(_), libc::IPPROTO_UDP, _) if OFFLOADS.contains(&name) => {
-                Action::error(libc::ENOPROTOOPT)
-            }
-            (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_LINGER) => {
-                let seconds = memory::read_u32(tid, value + size_of::<i32>() as u64);
-                state.aborts.set(number != 0 && seconds == 0);
-                Action::Make
-            }
-            (Kind::Stream(_), libc::SOL_SOCKET, libc::SO_SNDBUF) => {
-                let _ = self.threads[index].set_send_buffer(fd, number.cast_unsigned());
-                Action::Return(0)
-            }
-            (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
-                table.set_reuse(inode, name, number != 0);
-                Action::Return(0)
-            }
-            (Kind::Bound | Kind::Datagram(_), ..) | (_, libc::SOL_SOCKET, _) => Action::Make,
-            // Such an option adds a protocol, such as TLS, which would have to change the bytes.
-            (_, libc::IPPROTO_TCP, libc::TCP_ULP) => Action::error(libc::ENOPROTOOPT),
-            _ if socket.options.len() >= OPTIONS_MAX => Action::error(libc::ENOPROTOOPT),
-            _ => {
-                socket.options.insert((level, name), number);
-                Action::Return(0)
-            }
-        }
-    }
-
-    pub(super) fn gets_made_up_option(&mut self, index: usize, call: &Call) -> bool {
-        int(call.args()[2]) == libc::SO_PEERCRED || self.is_mapped(index, call)
-    }
-
-    pub(super) fn getsockopt(&mut self, index: usize, call: &Call) -> Action {
-        let [_fd, level, name, value, length, ..] = call.args();
-        let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
-        self.pump();
-        let is_offload = level == libc::IPPROTO_UDP && OFFLOADS.contains(&name);
-        match self.with_socket(index, call, |socket| made_up_option(socket, level, name)) {
-            Some(_) if is_offload => Action::error(libc::ENOPROTOOPT),
-            Some(Some(option)) => {
-                let mut bytes = option.to_ne_bytes().to_vec();
-                match (level, name) {
-                    (libc::IPPROTO_TCP, libc::TCP_INFO) => bytes.resize(size_of::<libc::tcp_info>(), 0),
-                    (libc::IPPROTO_IP, libc::IP_OPTIONS) => bytes.clear(),
-                    _ => {}
-                }
-                bytes.truncate(uint(memory::read_u32(tid, length).into()) as usize);
-                sockaddr::write_result(tid, value, length, &bytes);
-                Action::Return(0)
-            }
-            _ => Action::Observe(*call),
-        }
-    }
-}
-
-/// Returns the value of an option that the kernel does not have, or has for the Unix socket.
-fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
-    /// The first field of `TCP_INFO`.
-    const ESTABLISHED: i32 = 1;
-    const LISTEN: i32 = 10;
-
-    Some(match (&socket.kind, level, name) {
-        (_, libc::SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => {
-            *socket.options.get(&(level, name))?
-        }
-        (Kind::Bound | Kind::Datagram(_), ..) => return None,
-        (Kind::Stream(state), libc::SOL_SOCKET, libc::SO_ERROR) => state.take_error()?,
-        (_, libc::SOL_SOCKET, libc::SO_DOMAIN) if socket.is_v6 => libc::AF_INET6,
-        (_, libc::SOL_SOCKET, libc::SO_DOMAIN) => libc::AF_INET,
-        (_, libc::SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_TCP,
-        (_, libc::SOL_SOCKET, _) => return None,
-        (Kind::Listener(_), libc::IPPROTO_TCP, libc::TCP_INFO) => LISTEN,
-        (_, libc::IPPROTO_TCP, libc::TCP_INFO) => ESTABLISHED,
-        (_, libc::IPPROTO_TCP, libc::TCP_MAXSEG) => SEGMENT_BYTES,
-        _ => socket.options.get(&(level, name)).copied().unwrap_or(0),
-    })
 }

@@ -6,6 +6,7 @@ use nix::libc;
 
 use super::message::{Direction, receive_flags};
 use crate::workbench::relay::addresses::{Protocol, Route};
+use crate::workbench::relay::connection::State;
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
@@ -39,9 +40,10 @@ impl Node {
     /// Returns `None` if the kernel has to make the call.
     fn connect_mapped(&mut self, index: usize, call: &Call, address: Option<SocketAddr>) -> Option<Action> {
         let [fd, ..] = call.args();
-        let is_replaced = self
-            .with_socket(index, call, |socket| matches!(socket.kind, Kind::Listener(_) | Kind::Stream(_)));
-        if is_replaced == Some(true) {
+        if let Some(Some(stream)) = self.with_socket(index, call, |socket| socket.stream()) {
+            return Some(self.connect_again(index, call, &stream));
+        }
+        if self.with_socket(index, call, |socket| matches!(socket.kind, Kind::Listener(_))) == Some(true) {
             return Some(Action::error(libc::EISCONN));
         }
         let real = Real::examine(self.threads[index].tid, int(fd))?;
@@ -100,7 +102,7 @@ impl Node {
         let Some(stream) = self.with_socket(index, call, |socket| socket.stream()) else {
             return may_have_address.then(|| self.send_datagrams(index, call)).flatten();
         };
-        let Some(state) = stream else {
+        let Some(stream) = stream else {
             return match direction {
                 _ if self.follow_peer(index, call) => Some(Action::Rewind),
                 Direction::Send => self.send_datagrams(index, call),
@@ -110,12 +112,16 @@ impl Node {
 
         self.pump();
         match direction {
-            Direction::Send => self.send_on_stream(index, call, &state),
+            Direction::Send => self.send_on_stream(index, call, &stream),
             // A Unix socket would return its data.
             Direction::Receive if receive_flags(call) & libc::MSG_ERRQUEUE != 0 => {
                 Some(Action::error(libc::EAGAIN))
             }
-            Direction::Receive => (is_read && state.is_reset()).then(|| Action::block(call)),
+            Direction::Receive if stream.borrow().state() == State::Failed => {
+                let errno = self.take_error(index, call.args()[0], &stream);
+                Some(errno.map_or(Action::Return(0), Action::error))
+            }
+            Direction::Receive => (is_read && stream.borrow().is_broken()).then(|| Action::block(call)),
         }
     }
 
@@ -126,8 +132,8 @@ impl Node {
         }
         let is_receive = result >= 0 && Direction::of(call) == Some(Direction::Receive);
         let Some(inode) = is_receive.then(|| self.mapped(index, call)).flatten() else { return result };
-        if let Some(Kind::Stream(state)) = self.sockets.lock().table.get(inode).map(|socket| &socket.kind) {
-            return self.finish_stream_read(index, call, state, result);
+        if let Some(Kind::Stream(stream)) = self.sockets.lock().table.get(inode).map(|socket| &socket.kind) {
+            return self.finish_stream_read(index, call, stream, result);
         }
         self.finish_datagram_read(index, call, inode, result);
         result

@@ -80,7 +80,10 @@ const STREAMS: &[Syscall] = &[
     when(libc::SYS_getpeername, Condition::AnyAbove(&[(0, 0)]), Node::socket_name)
         .only_if(Node::is_mapped)
         .never_stalls(),
-    always(libc::SYS_setsockopt, Node::setsockopt).only_if(Node::is_mapped).never_stalls(),
+    always(libc::SYS_setsockopt, Node::setsockopt)
+        .only_if(Node::sets_kept_option)
+        .exit(Node::finish_setsockopt)
+        .never_stalls(),
     always(libc::SYS_getsockopt, Node::getsockopt)
         .only_if(Node::gets_made_up_option)
         .exit(Node::finish_getsockopt),

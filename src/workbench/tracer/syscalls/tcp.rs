@@ -1,20 +1,22 @@
 //! Calls on the TCP [sockets of the test](crate::workbench::tracer::sockets).
 
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 
 use nix::libc;
 
-use super::message::Message;
+use super::message::{Message, send_flags};
 use crate::workbench::relay::addresses::{Binding, Protocol, Route};
+use crate::workbench::relay::connection::{Connect, Connection, Failure, State};
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::{is_nonblocking, socket_inode};
+use crate::workbench::tracer::sockets::options::{self, Options};
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket};
-use crate::workbench::tracer::sockets::{Error, StreamState, sockaddr};
+use crate::workbench::tracer::sockets::{Error, Stream, sockaddr};
 
 impl Node {
     /// Returns `None` for a socket that is not mapped.
@@ -31,11 +33,20 @@ impl Node {
     fn begin_listening(&mut self, index: usize, fd: u64, old: u64) -> Result<(), Error> {
         self.show_processes();
         let binding = self.sockets.lock().table.check_listen(old)?;
-        let inode = self.threads[index].replace_by_listener(fd)?;
+        let options = self.options_of(old);
+        let inode = self.threads[index].replace_by_listener(fd, &options)?;
         let socket = self.sockets.lock().table.release(old).expect("the socket is bound");
         self.sockets.lock().table.bind(Binding { socket: inode, is_listening: true, ..binding })?;
-        self.add_socket(index, fd, inode, Socket { kind: Kind::Listener([].into()), ..socket });
-        Ok(())
+        self.add_socket(index, fd, inode, Socket { kind: Kind::Listener([].into()), options, ..socket });
+        self.hand_over(index, fd, old)
+    }
+
+    /// Takes the options of a TCP socket for its replacement.
+    fn options_of(&self, inode: u64) -> Options {
+        let mut shared = self.sockets.lock();
+        let mut options = shared.early_options.take(inode);
+        options.extend(shared.table.get(inode).iter().flat_map(|bound| &bound.options));
+        options
     }
 
     /// Connects to an address of the test. Returns `None` if the address leads outside.
@@ -48,37 +59,106 @@ impl Node {
     ) -> Option<Action> {
         let [fd, ..] = call.args();
         self.show_processes();
-        let node = match self.sockets.lock().table.route(self.number, Protocol::Tcp, to) {
-            Route::Node(node) => node,
-            Route::Nowhere => return Some(Action::error(libc::ECONNREFUSED)),
+        let route = self.sockets.lock().table.route(self.number, Protocol::Tcp, to);
+        let own = Endpoint { node: self.number, address: to };
+        let (to, listener) = match route {
+            Route::Node(node) if node == own.node => (own, self.sockets.lock().table.listener(own)),
+            Route::Node(node) => (Endpoint { node, ..own }, None),
+            Route::Nowhere => (own, None),
             Route::Outside => return None,
         };
-        let result = self.open_stream(index, fd, real, Endpoint { node, address: to });
 
-        // Linux has this result also on loopback.
-        let is_in_progress = is_nonblocking(self.threads[index].tid, int(fd));
-        Some(self.conclude(result.map(|()| if is_in_progress { failure(libc::EINPROGRESS) } else { 0 })))
+        let is_blocking = !is_nonblocking(self.threads[index].tid, int(fd));
+        if is_blocking && to == own && listener.is_none() {
+            return Some(Action::error(libc::ECONNREFUSED));
+        }
+        Some(match self.open_stream(index, fd, real, to, listener) {
+            Err(error) => self.conclude(Err(error)),
+            // Linux has this result also on loopback.
+            Ok(_) if !is_blocking => Action::error(libc::EINPROGRESS),
+            Ok(stream) if to == own => self.connect_again(index, call, &stream),
+            Ok(_) => {
+                self.threads[index].progress.begins_handshake = true;
+                self.set_socket_deadline(index);
+                Action::Rewind
+            }
+        })
     }
 
-    fn open_stream(&mut self, index: usize, fd: u64, real: Real, to: Endpoint) -> Result<(), Error> {
+    /// Begins a handshake. `listener` is the node's own one, if the connection leads to it.
+    fn open_stream(
+        &mut self,
+        index: usize,
+        fd: u64,
+        real: Real,
+        to: Endpoint,
+        listener: Option<u64>,
+    ) -> Result<Stream, Error> {
         let sockets = self.sockets.clone();
-        let mut shared = sockets.lock();
-        shared.table.listener(to).ok_or(Error::Errno(libc::ECONNREFUSED))?;
-        let local =
-            shared.table.get(real.inode).map_or(sockaddr::unspecified(real.is_v6), |bound| bound.local);
-        let from = shared.table.source(Endpoint { node: self.number, address: local }, to.address)?;
+        let bound = sockets.lock().table.get(real.inode).map(|socket| socket.local);
+        let address = bound.unwrap_or(sockaddr::unspecified(real.is_v6));
+        let from = sockets.lock().table.source(Endpoint { node: self.number, address }, to.address)?;
+        let options = self.options_of(real.inode);
 
-        let thread = &mut self.threads[index];
-        let inode = thread.replace_by_client(fd, &shared.ends.name()?)?;
+        let (thread, mut shared) = (&mut self.threads[index], sockets.lock());
+        let inode = thread.replace_by_client(fd, &shared.ends.name()?, &options, listener.is_none())?;
         let flow = Flow { connection: shared.ends.next_connection(), from, to };
-        let state = shared.ends.accept(flow, thread.process)?;
-        shared.begin(flow);
-        let options = shared.table.release(real.inode).map(|bound| bound.options).unwrap_or_default();
+        let connection = Connection::client(shared.ends.now, flow, options::settings(&options));
+        let end = shared.ends.accept(thread.process)?;
+        let stream = shared.ends.insert(end, connection)?;
+        shared.begin(flow, listener);
+        shared.table.release(real.inode);
         drop(shared);
 
-        let socket = Socket::new(from, real.is_v6, Kind::Stream(state));
-        self.add_socket(index, fd, inode, Socket { peer: Some(to.address), options, ..socket });
-        Ok(())
+        let socket = Socket::new(from, real.is_v6, Kind::Stream(stream.clone()));
+        self.add_socket(index, fd, inode, Socket { peer: Some(to.address), bound, options, ..socket });
+        self.hand_over(index, fd, real.inode).map(|()| stream)
+    }
+
+    /// Handles a `connect` for a socket that has begun a handshake, in the same call or in an earlier one.
+    pub(super) fn connect_again(&mut self, index: usize, call: &Call, stream: &Stream) -> Action {
+        let [fd, ..] = call.args();
+        let thread = &self.threads[index];
+        let result = stream.borrow_mut().connect();
+        match result {
+            Connect::Pending if thread.progress.begins_handshake => {
+                Action::Block { timed_out: failure(libc::EINPROGRESS) }
+            }
+            Connect::Pending if is_nonblocking(thread.tid, int(fd)) => Action::error(libc::EALREADY),
+            Connect::Pending => Action::Block { timed_out: failure(libc::EALREADY) },
+            // The call of another thread can end first.
+            Connect::Redundant if !thread.progress.is_repeated => Action::error(libc::EISCONN),
+            Connect::Succeeded | Connect::Redundant => Action::Return(0),
+            Connect::Failed => {
+                let errno = stream.borrow_mut().take_error().map_or(libc::ECONNABORTED, errno);
+                let result = self.unconnect(index, call);
+                self.conclude(result.map(|()| failure(errno)))
+            }
+        }
+    }
+
+    /// Gives a socket the state that it had before a failed `connect`, so that it can connect again.
+    fn unconnect(&mut self, index: usize, call: &Call) -> Result<(), Error> {
+        let [fd, ..] = call.args();
+        let old = self.mapped(index, call).expect("it has a stream");
+        let Socket { is_v6, bound, options, .. } =
+            self.sockets.lock().table.release(old).expect("it is mapped");
+
+        let inode = self.threads[index].replace_by_real(fd, is_v6, &options)?;
+        self.sockets.lock().early_options.insert(inode, options);
+        self.hand_over(index, fd, old)?;
+        bound.map_or(Ok(()), |address| {
+            self.map(index, fd, Real { inode, protocol: Protocol::Tcp, is_v6 }, address)
+        })
+    }
+
+    /// Takes the error of a connection, as `SO_ERROR` does. After an error, the thread can only finish its call.
+    pub(super) fn take_error(&mut self, index: usize, fd: u64, stream: &Stream) -> Option<i32> {
+        let error = stream.borrow_mut().take_error()?;
+        if stream.borrow().state() == State::Failed {
+            self.threads[index].clear_error(fd);
+        }
+        Some(errno(error))
     }
 
     /// Gives a socket that leaves the test the real address for which it has asked. Returns whether it has made a call.
@@ -111,7 +191,7 @@ impl Node {
             if let Some(peer) = socket.peer.filter(|_| addr != 0) {
                 sockaddr::write_result(tid, addr, length, &sockaddr::encode(peer, socket.is_v6));
             }
-            let _ = self.threads[index].set_up(fd, listener);
+            let _ = self.threads[index].set_up(fd, listener, &socket.options);
             self.add_socket(index, fd, inode, socket);
         }
         Action::Return(result)
@@ -119,29 +199,42 @@ impl Node {
 
     pub(super) fn shutdown(&mut self, index: usize, call: &Call) -> Action {
         let [_fd, how, ..] = call.args();
-        self.with_socket(index, call, |socket| {
-            if let Kind::Stream(state) = &socket.kind {
-                state.note_shutdown(int(how));
-            }
-        });
+        let how = match int(how) {
+            libc::SHUT_RD => Shutdown::Read,
+            libc::SHUT_WR => Shutdown::Write,
+            libc::SHUT_RDWR => Shutdown::Both,
+            _ => return Action::Make,
+        };
+        let Some(Some(stream)) = self.with_socket(index, call, |socket| socket.stream()) else {
+            return Action::Make;
+        };
+        if stream.borrow().state() == State::Failed {
+            return Action::error(libc::ENOTCONN);
+        }
+        let flow = stream.borrow().flow;
+        self.sockets.lock().shut_down(flow, how);
         Action::Make
     }
 
     /// Handles the entry of a call that writes to a connection.
-    pub(super) fn send_on_stream(
-        &mut self,
-        index: usize,
-        call: &Call,
-        state: &StreamState,
-    ) -> Option<Action> {
+    pub(super) fn send_on_stream(&mut self, index: usize, call: &Call, stream: &Stream) -> Option<Action> {
         let [fd, buffer, length, flags, addr, _] = call.args();
-        match self.threads[index].progress.transferred {
-            // The kernel has `EPIPE`, with its signal.
-            0 if state.take_error() == Some(libc::ECONNRESET) => {
-                return Some(Action::error(libc::ECONNRESET));
+        let thread = &self.threads[index];
+        if stream.borrow().is_opening() {
+            let may_wait = send_flags(call) & libc::MSG_DONTWAIT == 0 && !is_nonblocking(thread.tid, int(fd));
+            let timed_out = failure(libc::EAGAIN);
+            return Some(if may_wait { Action::Block { timed_out } } else { Action::Return(timed_out) });
+        }
+        match thread.progress.transferred {
+            0 => {
+                // The kernel has `EPIPE`, with its signal.
+                if let Some(errno) = self.take_error(index, fd, stream).filter(|&errno| errno != libc::EPIPE)
+                {
+                    return Some(Action::error(errno));
+                }
             }
-            // The rest would cause `SIGPIPE`. The next call reports the reset.
-            done @ 1.. if state.is_reset() => return Some(Action::Return(done.cast_signed())),
+            // The rest would cause `SIGPIPE`. The next call reports the error.
+            done if stream.borrow().is_broken() => return Some(Action::Return(done.cast_signed())),
             _ => {}
         }
         // TCP ignores an address, and a Unix socket refuses it.
@@ -151,21 +244,25 @@ impl Node {
         }
         // The peer needs the bytes at the exit of the call, where the other calls always stop.
         let is_write = matches!(call.number(), libc::SYS_write | libc::SYS_writev);
-        (is_write && state.is_local).then(|| self.transfer(index, call))
+        (is_write && stream.borrow().is_local()).then(|| self.transfer(index, call))
     }
 
     /// Returns the result of a call that has read from a connection, as TCP has it.
-    pub(super) fn finish_stream_read(
-        &self,
-        index: usize,
-        call: &Call,
-        state: &StreamState,
-        result: i64,
-    ) -> i64 {
+    pub(super) fn finish_stream_read(&self, index: usize, call: &Call, stream: &Stream, result: i64) -> i64 {
         let tid = self.threads[index].tid;
         if let Some(name) = Message::read(tid, call, 0).name_length_at {
             memory::write(tid, name, &[0; size_of::<libc::socklen_t>()]);
         }
-        if result == 0 && state.fails_read() { failure(libc::ECONNRESET) } else { result }
+        let error = (result == 0).then(|| stream.borrow_mut().take_read_error()).flatten();
+        error.map_or(result, |error| failure(errno(error)))
+    }
+}
+
+const fn errno(failure: Failure) -> i32 {
+    match failure {
+        Failure::Refused => libc::ECONNREFUSED,
+        Failure::TimedOut => libc::ETIMEDOUT,
+        Failure::Reset => libc::ECONNRESET,
+        Failure::BrokenPipe => libc::EPIPE,
     }
 }

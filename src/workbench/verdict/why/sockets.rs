@@ -18,10 +18,12 @@ pub(super) fn first_stopped<'a>(evidence: &Evidence<'a>, add: &Call<'_>, node: A
     sent.first().copied().filter(|_| sent.len() <= PARCELS_MAX && sent.iter().all(is_stopped))
 }
 
-/// Whether a fault dropped a message, or delayed it until its connection was of no use.
+/// Whether a fault dropped a message for good, or delayed it until its connection was of no use.
 fn is_stopped(evidence: &Evidence<'_>, entry: &Entry) -> bool {
     let has_fault = entry.dropped.is_some() || evidence.world.journal().delaying_fault(entry.id).is_some();
-    let Some(arrived) = arrival(entry).filter(|_| has_fault) else { return has_fault };
+    if !has_fault {
+        return false;
+    }
 
     let connection = field(entry, "connection");
     let has_sent = |src: Address, kinds: &[&str], until| {
@@ -31,7 +33,12 @@ fn is_stopped(evidence: &Evidence<'_>, entry: &Entry) -> bool {
                 && field(other, "connection") == connection
         })
     };
+    let has_data = || has_sent(entry.src, &["tcp:data"], Instant::END);
+    // A handshake repeats its dropped steps.
+    let Some(arrived) = arrival(entry) else {
+        return socket_type(&entry.body) != Some("tcp:open") || !has_data();
+    };
     let has_ended = |src| has_sent(src, &["tcp:close", "tcp:reset"], arrived);
-    let is_abandoned = has_ended(entry.src) && !has_sent(entry.src, &["tcp:data"], Instant::END);
+    let is_abandoned = has_ended(entry.src) && !has_data();
     connection.is_some() && (has_ended(entry.dest) || is_abandoned)
 }
