@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 
-STATES = {"01": "established", "07": "unconnected", "0A": "listening"}
+STATES = {"01": "established", "05": "shut", "07": "unconnected", "08": "peer-shut", "0A": "listening"}
 kept = []
 
 
@@ -46,6 +46,11 @@ def tables(node):
     for other in others:
         other.bind(("::ffff:127.0.0.2" if other.family == socket.AF_INET6 else "127.0.0.3", port))
     others[0].listen()
+    accepted.shutdown(socket.SHUT_WR)
+    clients[0].recv(1)
+    # This byte acknowledges the end of the stream, which the kernel can otherwise delay.
+    clients[0].send(b"x")
+    accepted.recv(1)
 
     names = {port: "PORT", 0: "*", **{client.getsockname()[1]: "CLIENT" for client in clients}}
     inodes = {os.fstat(each.fileno()).st_ino for each in [listener, accepted, *clients, *others]}

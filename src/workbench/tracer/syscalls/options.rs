@@ -4,12 +4,12 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use crate::workbench::relay::addresses::Protocol;
-use crate::workbench::relay::connection::State;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::socket_inode;
+use crate::workbench::tracer::sockets::listing::state_number;
 use crate::workbench::tracer::sockets::options::{self, COMMON, NO_LINGER};
 use crate::workbench::tracer::sockets::sockaddr;
 use crate::workbench::tracer::sockets::stand_in::Real;
@@ -146,14 +146,6 @@ fn read_value(tid: Pid, call: &Call) -> i32 {
 
 /// Returns the value of an option that the kernel does not have, or has for the Unix socket.
 fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
-    /// The first field of `TCP_INFO`.
-    const ESTABLISHED: i32 = 1;
-    const SYN_SENT: i32 = 2;
-    const FIN_WAIT2: i32 = 5;
-    const CLOSE: i32 = 7;
-    const CLOSE_WAIT: i32 = 8;
-    const LISTEN: i32 = 10;
-
     Some(match (&socket.kind, level, name) {
         (_, libc::SOL_SOCKET, _) if REUSES.contains(&name) => *socket.options.get(&(level, name))?,
         (Kind::Bound | Kind::Datagram(_), ..) => return None,
@@ -161,14 +153,7 @@ fn made_up_option(socket: &Socket, level: i32, name: i32) -> Option<i32> {
         (_, libc::SOL_SOCKET, libc::SO_DOMAIN) => libc::AF_INET,
         (_, libc::SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_TCP,
         (_, libc::SOL_SOCKET, _) => return None,
-        (Kind::Listener(_), libc::IPPROTO_TCP, libc::TCP_INFO) => LISTEN,
-        (Kind::Stream(connection), libc::IPPROTO_TCP, libc::TCP_INFO) => match connection.borrow().state() {
-            State::Established => ESTABLISHED,
-            State::Opening { .. } => SYN_SENT,
-            State::OutputClosed => FIN_WAIT2,
-            State::InputClosed { .. } => CLOSE_WAIT,
-            State::Failed | State::Finished | State::Aborted { .. } => CLOSE,
-        },
+        (_, libc::IPPROTO_TCP, libc::TCP_INFO) => state_number(socket).into(),
         (_, libc::IPPROTO_TCP, libc::TCP_MAXSEG) => SEGMENT_BYTES,
         _ => options::value(&socket.options, level, name),
     })
