@@ -130,10 +130,9 @@ impl<'a> Given<'a> {
         match flag.get_id().as_str() {
             "sim" => self.values("rate").any(|rate| rate == "max"),
             // The failures of messenger's own nodes do not belong to the project.
-            "regressions" | "real_time" | "new_starts" => self.selects_own_node(),
+            // `isolate` applies to a task, because it protects the machine and changes none of the task's rules.
+            "regressions" | "real_time" | "new_starts" | "isolate" => self.selects_own_node(),
             "task" => has_typed_test,
-            // It protects the machine, and changes no rule of a task. A plan conflicts with it.
-            "isolate" => self.selects_own_node(),
             "seed" | "first_seed" | "test_count" => has_test,
             id if NODES.contains(&id) => has_test || has_nodes,
             _ => has_test && options_in_plan().contains(flag.get_id()),

@@ -1,4 +1,4 @@
-//! The files `tcp`, `tcp6`, `udp` and `udp6` of `/proc/net`, in the format of proc_net(5).
+//! The files `tcp`, `tcp6`, `udp` and `udp6` of `/proc/net`, in the format of `proc_net(5)`.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;

@@ -14,7 +14,7 @@ use crate::workbench::tracer::ptrace::memory;
 use crate::workbench::tracer::ptrace::procfs::OpenFile;
 use crate::workbench::tracer::sockets::listing::Listing;
 
-/// The type of a request of sock_diag(7).
+/// The type of a request of `sock_diag(7)`.
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 
 /// Maximum bytes of such a request, with its filter.
