@@ -135,7 +135,7 @@ def blocked_writer(number, reader=None):
 
 
 def held_opening(number):
-    """A partition holds the opening until n0 has restarted."""
+    """A partition holds the last step of the handshake until n0 has restarted."""
     peer = connection(number)
     peer.sendall(b"x")
     result(outcome(lambda: peer.recv(1)))

@@ -21,4 +21,5 @@ mod sockets;
 mod states;
 mod summary;
 pub mod system_faults;
+mod tcp;
 mod virtual_time;

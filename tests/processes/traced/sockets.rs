@@ -11,8 +11,8 @@ use crate::test::workbench::{outcome, test};
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/sockets.py");
 const SET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/traced/socket_set.py");
 
-/// A test of a scenario of the node.
-struct Tested {
+/// A test of a scenario of a node.
+pub(super) struct Tested {
     status: Option<i32>,
     summary: String,
     report: PathBuf,
@@ -20,13 +20,17 @@ struct Tested {
 
 impl Tested {
     fn new(scenario: &str, faults: &[&str]) -> Option<Self> {
+        Self::of(NODE, scenario, faults)
+    }
+
+    pub(super) fn of(node: &str, scenario: &str, faults: &[&str]) -> Option<Self> {
         let python = interpreter()?;
         let name = format!("sockets-{scenario}-{}", faults.concat());
         let folder = folder(&name.replace(|c: char| !c.is_ascii_alphanumeric(), "-"));
         let options = "-w echo --sim --seed 1 --node-count 2 --time-limit 30 --rate 2 --latency 10";
         let mut args: Vec<_> = options.split(' ').collect();
         args.extend(faults.iter().flat_map(|fault| ["--fault", fault]));
-        args.extend(["--bin", python, "--", NODE].into_iter().chain(scenario.split(' ')));
+        args.extend(["--bin", python, "--", node].into_iter().chain(scenario.split(' ')));
 
         let (status, summary) = outcome(&test(&folder, &args));
         Some(Self { status, summary, report: folder.join("latest") })
@@ -34,14 +38,14 @@ impl Tested {
 
     /// The results that a node has written.
     #[track_caller]
-    fn results(&self, node: &str) -> Vec<String> {
+    pub(super) fn results(&self, node: &str) -> Vec<String> {
         assert_eq!(self.status, Some(0), "{}", self.summary);
         let log = fs::read_to_string(self.report.join(format!("node-logs/{node}.log"))).unwrap();
         assert!(!log.contains("Traceback"), "{log}");
         log.lines().filter_map(|line| line.strip_prefix("result ")).map(str::to_owned).collect()
     }
 
-    fn logs(&self, options: &[&str]) -> String {
+    pub(super) fn logs(&self, options: &[&str]) -> String {
         run_text(messenger(&[&["logs", self.report.to_str().unwrap()], options].concat()), b"").1
     }
 }
@@ -118,7 +122,7 @@ fn a_reset_ends_a_blocked_write_without_a_signal() {
 
 #[test]
 fn a_connection_does_not_reach_a_later_process() {
-    let faults = ["partition n0|n1 at 0s for 3s", "kill n0 at 1s for 1s"];
+    let faults = ["partition n1->n0 at 0.12s for 3s", "kill n0 at 1s for 1s"];
     let Some(tested) = Tested::new("held_opening", &faults) else { return };
     assert_eq!(tested.results("n0"), [""; 0]);
     assert_eq!(tested.results("n1"), ["ECONNRESET"]);
