@@ -1,4 +1,4 @@
-//! TCP and UDP between nodes, as data: the addresses of a test, and the bytes in transit.
+//! TCP and UDP between nodes, as data: the addresses of a test, the state of connections, and the bytes in transit.
 //!
 //! Nothing here makes a system call. The tracer takes bytes from the sockets of nodes and passes them to others, and the
 //! cluster applies its network and faults to them.
