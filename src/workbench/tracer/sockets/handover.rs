@@ -60,6 +60,8 @@ impl Handovers {
 
     pub(crate) fn insert(&mut self, Sharing(old, done): Sharing, new: u64, socket: OwnedFd) {
         self.pending.push(Handover { old, new, socket, done });
+        // The new socket is shared, too.
+        self.first_seen.clear();
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
