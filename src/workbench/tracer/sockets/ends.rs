@@ -35,11 +35,23 @@ pub(crate) type Stream = Rc<RefCell<Connection>>;
 pub(crate) struct Ends {
     /// The time of the test.
     pub(crate) now: Instant,
+    next_timer: NextTimer,
     /// Each end has the flow from its node.
     by_flow: BTreeMap<Flow, End>,
     /// The socket to which nodes connect, and its name.
     listener: Option<(OwnedFd, String)>,
     connections: u64,
+}
+
+/// No connection has a timer before this time. It saves a pass over the connections at each step of time.
+#[derive(Default)]
+struct NextTimer(Option<Instant>);
+
+impl NextTimer {
+    /// Has to follow each event of a connection.
+    fn include(&mut self, connection: &Connection) {
+        self.0 = self.0.into_iter().chain(connection.poll_timeout()).min();
+    }
 }
 
 struct End {
@@ -99,6 +111,7 @@ impl Ends {
 
     pub(crate) fn insert(&mut self, socket: OwnedFd, connection: Connection) -> Result<Stream, Error> {
         set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
+        self.next_timer.include(&connection);
         let (flow, stream) = (connection.flow, Rc::new(RefCell::new(connection)));
         self.by_flow.insert(flow, End { socket, stream: Rc::clone(&stream), has_closed: false });
         Ok(stream)
@@ -108,6 +121,7 @@ impl Ends {
     pub(super) fn establish(&mut self, flow: Flow) -> bool {
         let Some(end) = self.by_flow.get(&flow) else { return false };
         let is_new = end.stream.borrow_mut().handle_acceptance(self.now);
+        self.next_timer.include(&end.stream.borrow());
         if is_new && !end.stream.borrow().is_local() {
             end.read(PLUG_BYTES);
         }
@@ -119,6 +133,7 @@ impl Ends {
         let Some(end) = self.by_flow.get(&flow) else { return };
         let mut connection = end.stream.borrow_mut();
         event(&mut connection);
+        self.next_timer.include(&connection);
         if !connection.is_broken() {
             return;
         }
@@ -130,17 +145,24 @@ impl Ends {
         self.by_flow.remove(&flow);
     }
 
-    /// The time of the next timer of any connection.
+    /// When to call [`handle_timeout`](Self::handle_timeout).
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        let due = self.by_flow.values().filter_map(|end| end.stream.borrow().poll_timeout()).min()?;
-        Some(due.max(self.now))
+        Some(self.next_timer.0?.max(self.now))
     }
 
     /// Handles the timers that are due. `path` gets a flow, and whether its receiver has a socket.
     pub(super) fn handle_timeout(&mut self, path: impl Fn(Flow, bool) -> Path) -> Vec<(Flow, Expiry)> {
         let now = self.now;
-        let is_due = |end: &End| end.stream.borrow().poll_timeout().is_some_and(|due| due <= now);
-        let due: Vec<_> = self.by_flow.iter().filter(|(_, end)| is_due(end)).map(|(&flow, _)| flow).collect();
+        if self.next_timer.0.take_if(|due| *due <= now).is_none() {
+            return Vec::new();
+        }
+        let mut due = Vec::new();
+        for connection in self.by_flow.values().map(|end| end.stream.borrow()) {
+            match connection.poll_timeout() {
+                Some(at) if at <= now => due.push(connection.flow),
+                _ => self.next_timer.include(&connection),
+            }
+        }
 
         let mut expiries = Vec::new();
         for flow in due {
@@ -183,6 +205,7 @@ impl Ends {
             let has_more = bytes.len() < available as usize;
             if !bytes.is_empty() {
                 end.stream.borrow_mut().note_send(self.now);
+                self.next_timer.include(&end.stream.borrow());
                 segments.push(Segment::Data(bytes));
             }
             if has_more {
@@ -198,6 +221,7 @@ impl Ends {
         if events.contains(PollFlags::RDHUP) && (!is_reset || connection.has_shut_output()) {
             end.has_closed = true;
             connection.note_send(self.now);
+            self.next_timer.include(&connection);
             segments.push(Segment::Close);
         }
         if is_reset {
@@ -212,19 +236,21 @@ impl Ends {
 
     /// Passes a segment of an open connection to the socket of its receiver.
     pub(super) fn deliver(&mut self, flow: Flow, segment: &Segment) -> Taken {
-        let Some(end) = self.by_flow.get(&flow.reversed()) else { return Taken::Refused };
+        let (own, now) = (flow.reversed(), self.now);
+        let Some(end) = self.by_flow.get(&own) else { return Taken::Refused };
         match segment {
             Segment::Data(bytes) => {
-                end.stream.borrow_mut().handle_data(self.now);
-                return end.write(bytes);
+                let taken = end.write(bytes);
+                self.update(own, |connection| connection.handle_data(now));
+                return taken;
             }
             Segment::Open => {}
             Segment::Close => {
-                end.stream.borrow_mut().handle_close(self.now);
                 // This fails only if the node has closed its socket.
                 let _ = net::shutdown(&end.socket, Shutdown::Write);
+                self.update(own, |connection| connection.handle_close(now));
             }
-            Segment::Reset => self.update(flow.reversed(), Connection::handle_reset),
+            Segment::Reset => self.update(own, Connection::handle_reset),
         }
         Taken::All
     }

@@ -78,8 +78,10 @@ impl Node {
         };
 
         socket.options.insert((level, name), value);
-        if let Kind::Stream(connection) = &socket.kind {
-            connection.borrow_mut().configure(shared.ends.now, options::settings(&socket.options));
+        if let Kind::Stream(stream) = &socket.kind {
+            let (flow, now, settings) =
+                (stream.borrow().flow, shared.ends.now, options::settings(&socket.options));
+            shared.ends.update(flow, |connection| connection.configure(now, settings));
         }
         action
     }
