@@ -7,7 +7,9 @@ mod requests;
 #[cfg(test)]
 mod tests;
 
+use std::cell::RefCell;
 use std::net::Shutdown;
+use std::rc::Rc;
 
 pub(crate) use self::requests::Requests;
 use super::Flow;
@@ -112,6 +114,9 @@ pub(crate) enum Expiry {
     /// End the connection, because probes had no response, and send one reset.
     Abort,
 }
+
+/// The state machine of a connection. The socket of a node and the tracer's end share it.
+pub(crate) type Stream = Rc<RefCell<Connection>>;
 
 /// See the [module](self).
 #[derive(Debug)]

@@ -19,7 +19,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 use super::error::Error;
 use super::stand_in::{self, BACKLOG, BUFFER_BYTES, PLUG_BYTES};
 use crate::time::Instant;
-use crate::workbench::relay::connection::{Connection, Expiry, Path};
+use crate::workbench::relay::connection::{Connection, Expiry, Path, Stream};
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Flow, Segment};
 
@@ -27,9 +27,6 @@ const FLAGS: SocketFlags = SocketFlags::NONBLOCK.union(SocketFlags::CLOEXEC);
 
 /// The limit of open files with which this process has started. It is set when the limit is raised.
 static FILE_LIMIT: OnceLock<Rlimit> = OnceLock::new();
-
-/// The state machine of a connection. The socket of a node and the tracer's end share it.
-pub(crate) type Stream = Rc<RefCell<Connection>>;
 
 #[derive(Default)]
 pub(crate) struct Ends {

@@ -21,7 +21,7 @@ use std::mem;
 use std::net::{Shutdown, SocketAddr};
 use std::rc::Rc;
 
-pub(super) use self::ends::{Ends, Stream, restore_file_limit};
+pub(super) use self::ends::{Ends, restore_file_limit};
 use self::ends::{Outcome, Reach};
 pub(super) use self::error::Error;
 use self::handover::Handovers;

@@ -9,7 +9,6 @@ use std::rc::Rc;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::ends::Stream;
 use super::error::Error;
 use super::mailbox::Mailbox;
 use super::options::Options;
@@ -17,6 +16,7 @@ use super::sockaddr::DNS_PORT;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol, Route,
 };
+use crate::workbench::relay::connection::Stream;
 use crate::workbench::relay::hosts::{Hosts, is_in_network};
 use crate::workbench::relay::incidents::{BindFailure, Incidents};
 use crate::workbench::relay::{Datagram, Endpoint, Flow};

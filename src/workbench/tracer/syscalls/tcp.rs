@@ -6,7 +6,7 @@ use nix::libc;
 
 use super::message::{Message, send_flags};
 use crate::workbench::relay::addresses::{Binding, Protocol, Route};
-use crate::workbench::relay::connection::{Connect, Connection, Failure, State};
+use crate::workbench::relay::connection::{Connect, Connection, Failure, State, Stream};
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
@@ -16,7 +16,7 @@ use crate::workbench::tracer::ptrace::procfs::{is_nonblocking, socket_inode};
 use crate::workbench::tracer::sockets::options::{self, Options};
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket};
-use crate::workbench::tracer::sockets::{Error, Stream, sockaddr};
+use crate::workbench::tracer::sockets::{Error, sockaddr};
 
 impl Node {
     /// Returns `None` for a socket that is not mapped.
