@@ -98,6 +98,26 @@ def check_memory(run_test):
         libc.shmctl(other, IPC_RMID, None)
 
 
+def start_foreign(owner):
+    append("starts", file(owner, "replaced").read_text())
+    with open(file(owner, "opened")) as opened:
+        open(f"/proc/{os.getpid()}/fd/{opened.fileno()}", "a").close()
+    file(owner, "new").write_text("new")
+    file(owner, "new").rename(file(owner, "replaced"))
+
+
+def check_foreign(run_test):
+    opened, replaced = (file(os.getpid(), name) for name in ["opened", "replaced"])
+    opened.touch()
+    replaced.write_text("old")
+    try:
+        run_test()
+        assert opened.exists() and replaced.exists()
+    finally:
+        opened.unlink(missing_ok=True)
+        replaced.unlink(missing_ok=True)
+
+
 def echo():
     for line in sys.stdin:
         message = json.loads(line)

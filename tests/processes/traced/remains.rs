@@ -31,3 +31,9 @@ fn shared_memory_outlasts_only_a_kill_and_that_of_other_programs_stays() {
     let (others, all) = ("other other-segment", "other other-segment own own-segment semaphore");
     assert_eq!(starts, [others, all, others]);
 }
+
+#[test]
+fn a_file_stays_if_a_node_only_reopens_or_replaces_it() {
+    let Some(starts) = run_scenario("foreign") else { return };
+    assert_eq!(starts, ["old", "new", "new"]);
+}

@@ -1,10 +1,11 @@
 //! The shared memory that a node has created. As on a host, it outlasts a kill, but not a power loss.
 //!
-//! Other tests and programs use the same names and keys. So an object is known by what the kernel has given it, and a
-//! later object with its name stays.
+//! Other tests and programs use the same names and keys. So an object is removed only if a call of the node has created
+//! it under its name, and a later object with that name stays. A renamed file stays, too: it may have replaced another.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Metadata};
+use std::mem;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -26,14 +27,14 @@ static FOLDER: LazyLock<PathBuf> =
 /// See the [module](self). Dropping this value removes the memory.
 #[derive(Default)]
 pub(crate) struct SharedMemory {
-    files: BTreeSet<FileId>,
+    files: BTreeMap<PathBuf, FileId>,
     /// The kernel limits their number.
     segments: BTreeSet<Segment>,
 }
 
-/// Identifies a file under each of its names: `sem_open` creates a file, and then links it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 struct FileId {
+    device: u64,
     inode: u64,
     /// Some file systems reuse an inode at once.
     birth: Option<SystemTime>,
@@ -47,15 +48,42 @@ pub(crate) struct Segment {
 }
 
 impl SharedMemory {
-    /// Notes a file that the node has created with this name, if it is shared memory. `open_file` leads to the file.
+    /// Notes a file that a call has just created with this name, if it is shared memory. `open_file` leads to the file.
     pub(crate) fn note_file(&mut self, name: &Path, open_file: &Path) {
-        if name.parent() != Some(&FOLDER) {
-            return;
+        if is_shared(name)
+            && let Ok(file) = fs::metadata(open_file)
+        {
+            self.insert(name, FileId::of(&file));
         }
+    }
+
+    /// The same for a call that can also open an existing file, and whose path had no file at its entry.
+    ///
+    /// That proves nothing if the path leads elsewhere for the tracer, or if another program has written the file since.
+    pub(crate) fn note_file_if_new(&mut self, name: &Path, open_file: &Path, missing_path: &Path) {
+        if is_shared(name)
+            && let (Ok(file), Ok(found)) = (fs::metadata(open_file), fs::metadata(missing_path))
+            && FileId::of(&file) == FileId::of(&found)
+            && file.len() == 0
+        {
+            self.insert(name, FileId::of(&file));
+        }
+    }
+
+    /// Notes a new hard link, if its file is the node's: `sem_open` creates a file, and then links it.
+    pub(crate) fn note_link(&mut self, name: &Path) {
+        if is_shared(name)
+            && let Some(id) = FileId::at(name).filter(|id| self.files.values().any(|known| known == id))
+        {
+            self.insert(name, id);
+        }
+    }
+
+    fn insert(&mut self, name: &Path, id: FileId) {
         if self.files.len() >= 2 * FILES_MAX {
-            self.files = self.existing_files().map(|(id, _)| id).take(FILES_MAX).collect();
+            self.files = self.take_existing_files().take(FILES_MAX).collect();
         }
-        self.files.extend(fs::metadata(open_file).map(|file| FileId::of(&file)));
+        self.files.insert(name.to_owned(), id);
     }
 
     /// Notes the segments that a process has created since the machine had the segments `before`.
@@ -65,20 +93,19 @@ impl SharedMemory {
         self.segments.extend(all.difference(before).filter(|segment| segment.creator == process));
     }
 
-    fn existing_files(&self) -> impl Iterator<Item = (FileId, PathBuf)> {
-        let entries = fs::read_dir(&*FOLDER).into_iter().flatten().flatten();
-        entries
-            .filter_map(|entry| Some((FileId::of(&entry.metadata().ok()?), entry.path())))
-            .filter(|(id, _)| self.files.contains(id))
+    fn take_existing_files(&mut self) -> impl Iterator<Item = (PathBuf, FileId)> {
+        mem::take(&mut self.files).into_iter().filter(|(name, id)| FileId::at(name) == Some(*id))
     }
+}
+
+fn is_shared(name: &Path) -> bool {
+    name.parent() == Some(&FOLDER)
 }
 
 impl Drop for SharedMemory {
     fn drop(&mut self) {
-        if !self.files.is_empty() {
-            for (_, path) in self.existing_files() {
-                let _ = fs::remove_file(path);
-            }
+        for (name, _) in self.take_existing_files() {
+            let _ = fs::remove_file(name);
         }
         if !self.segments.is_empty() {
             let all = Segment::all();
@@ -91,7 +118,11 @@ impl Drop for SharedMemory {
 
 impl FileId {
     fn of(file: &Metadata) -> Self {
-        Self { inode: file.ino(), birth: file.created().ok() }
+        Self { device: file.dev(), inode: file.ino(), birth: file.created().ok() }
+    }
+
+    fn at(name: &Path) -> Option<Self> {
+        fs::symlink_metadata(name).ok().map(|file| Self::of(&file))
     }
 }
 

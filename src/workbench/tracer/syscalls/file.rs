@@ -2,7 +2,7 @@
 
 use std::fs::{self, Metadata};
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::libc::{self, AT_FDCWD};
 
@@ -46,6 +46,12 @@ fn is_harmless(path: &Path) -> bool {
     path == Path::new("/dev/null") || path.iter().any(|name| name == "__pycache__")
 }
 
+/// Resolves only the folder of a path, because a link has a name of its own.
+fn full_name(path: &Path) -> Option<PathBuf> {
+    let (folder, name) = path.parent().zip(path.file_name())?;
+    Some(folder.canonicalize().ok()?.join(name))
+}
+
 impl Node {
     /// Examines the files that a call is about to open for a change, or to rename. Afterwards their age is lost.
     pub(super) fn note_leftovers(&mut self, index: usize, call: &Call) {
@@ -62,12 +68,13 @@ impl Node {
         };
         for &(folder, path) in paths {
             let path = paths::resolve(tid, folder, path);
-            match fs::metadata(&path) {
-                Ok(file) => self.note_if_left(&path, &file),
-                Err(error) => {
-                    self.threads[index].progress.opens_new_path = error.kind() == ErrorKind::NotFound;
+            self.threads[index].progress.missing_path = match fs::metadata(&path) {
+                Ok(file) => {
+                    self.note_if_left(&path, &file);
+                    None
                 }
-            }
+                Err(error) => (error.kind() == ErrorKind::NotFound).then_some(path),
+            };
         }
     }
 
@@ -99,16 +106,21 @@ impl Node {
             && may_change(call)
         {
             let (name, open_file) = (file_name(tid, fd), paths::of_descriptor(tid, fd));
-            let was_missing = self.threads[index].progress.opens_new_path && has_any(call, &[libc::O_CREAT]);
-            if was_missing || has_any(call, &[libc::O_CREAT | libc::O_EXCL, libc::O_TMPFILE]) {
+            if has_any(call, &[libc::O_CREAT | libc::O_EXCL, libc::O_TMPFILE]) {
                 self.faults.shared_memory.note_file(&name, &open_file);
+            } else if has_any(call, &[libc::O_CREAT])
+                && let Some(path) = &self.threads[index].progress.missing_path
+            {
+                self.faults.shared_memory.note_file_if_new(&name, &open_file, path);
             }
             if self.correct_times(&open_file)
                 && let Some(folder) = name.parent()
             {
                 self.correct_times(folder);
             }
-            self.note_name(&name);
+            if let Some(name) = full_name(&name) {
+                self.note_name(&name);
+            }
         }
         Action::Return(result)
     }
@@ -163,7 +175,11 @@ impl Node {
             self.correct_times(&path);
             if let (Changed::Path(_) | Changed::PathAt(_), Some(folder)) = (file, path.parent()) {
                 self.correct_times(folder);
-                self.note_name(&path);
+                let Some(name) = full_name(&path) else { continue };
+                self.note_name(&name);
+                if matches!(call.number(), arch::SYS_LINK | libc::SYS_linkat) {
+                    self.faults.shared_memory.note_link(&name);
+                }
             }
         }
         Action::Return(result)
@@ -187,18 +203,14 @@ impl Node {
         }
     }
 
-    /// Notes a changed file. Outside the data folder, it may be named by a process id.
+    /// Notes a changed file by its [full name](full_name). Outside the data folder, it may be named by a process id.
     fn note_name(&mut self, path: &Path) {
-        // Only the folder is resolved, because a link has a name of its own.
-        let Some((folder, name)) = path.parent().zip(path.file_name()) else { return };
-        let Ok(path) = folder.canonicalize().map(|folder| folder.join(name)) else { return };
-
-        if self.faults.is_in_folder(&path) {
+        if self.faults.is_in_folder(path) {
             self.reach = self.reach.max(Reach::DataFolder);
-        } else if !is_harmless(&path) {
+        } else if !is_harmless(path) {
             self.reach = Reach::Machine;
             if self.ids.is_published() {
-                self.ids.note_file(&path);
+                self.ids.note_file(path);
             }
         }
     }

@@ -1,5 +1,7 @@
 //! A thread of a node: its state, and the call that it makes.
 
+use std::path::PathBuf;
+
 use nix::unistd::Pid;
 
 use crate::workbench::tracer::arch::Call;
@@ -126,10 +128,12 @@ pub(crate) struct Progress {
     pub(crate) transferred: u64,
     /// Whether the call is a `connect` that has begun a handshake.
     pub(crate) begins_handshake: bool,
+    /// The inode of the socket for whose handshake a `connect` waits.
+    pub(crate) connecting: Option<u64>,
     /// Whether the call writes to a regular file.
     pub(crate) writes_file: bool,
-    /// Whether the call opens a path that had no file at its entry.
-    pub(crate) opens_new_path: bool,
+    /// A path of the call that had no file at its entry.
+    pub(crate) missing_path: Option<PathBuf>,
     /// The file whose text has to be replaced after the call.
     pub(crate) made_up: Option<MadeUp>,
     pub(crate) disk_call: Option<Unfinished>,
