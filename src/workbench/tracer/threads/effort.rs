@@ -44,9 +44,11 @@ pub(crate) struct Effort {
     /// Number of calls since time advanced or a thread was held at a limit.
     calls: u32,
     /// CPU time in the same interval, in nanoseconds. Ticks measure it.
-    ///
-    /// A limit of calls takes only a [`DELAY`] off it, so that a loop with slow calls reaches [`INSTANT_MAX`].
     processor_time: u64,
+    /// CPU time of the intervals that ended at a limit of calls, less their delays, in nanoseconds.
+    ///
+    /// With it, a loop with slow calls reaches [`INSTANT_MAX`].
+    excess_time: u64,
     /// How often a thread was held at a limit, since all threads last waited on their own for a [`DELAY`].
     delays: u32,
     /// Whether one of these limits was a limit of CPU time, so that the lower limits of CPU time apply.
@@ -69,15 +71,14 @@ impl Effort {
         if self.rests_since.is_some_and(|since| now >= since + DELAY) {
             self.delays = 0;
             self.is_computing = false;
+            self.excess_time = 0;
         }
         self.reset_counts();
     }
 
     const fn reset_counts(&mut self) {
         self.calls = 0;
-        if self.is_computing || !self.is_limited() {
-            self.processor_time = 0;
-        }
+        self.processor_time = 0;
     }
 
     /// Notes that all threads wait on their own.
@@ -117,7 +118,8 @@ impl Effort {
     /// Counts a call. At a limit, returns the time for which its thread has to be held.
     pub(crate) const fn count_call(&mut self) -> Option<u64> {
         self.calls = self.calls.saturating_add(1);
-        if self.processor_time > if self.is_computing { DELAY } else { INSTANT_MAX } {
+        let time_max = if self.is_computing { DELAY } else { INSTANT_MAX.saturating_sub(self.excess_time) };
+        if self.processor_time > time_max {
             self.is_computing = self.has_started;
             return Some(self.delay());
         }
@@ -150,8 +152,8 @@ impl Effort {
         self.rests_since = None;
         if self.has_started {
             self.delays = self.delays.saturating_add(1);
+            self.excess_time = (self.excess_time + self.processor_time).saturating_sub(DELAY);
         }
-        self.processor_time = self.processor_time.saturating_sub(DELAY);
         self.reset_counts();
         if self.is_endless() { ENDLESS_DELAY } else { DELAY }
     }
@@ -195,6 +197,16 @@ mod tests {
             assert_eq!(calls_to_limit(&mut effort, DELAY / 1_000), FURTHER_CALLS_MAX + 1);
         }
         assert_eq!(effort.busy_max(), BUSY_MAX);
+    }
+
+    #[test]
+    fn computations_at_instants_without_a_limit_do_not_add_up() {
+        let mut effort = after_many_calls();
+        for instant in 0..2 * INSTANT_MAX / DELAY {
+            effort.begin_instant(instant);
+            effort.count_processor_time(DELAY);
+            assert_eq!(effort.count_call(), None);
+        }
     }
 
     #[test]
