@@ -4,8 +4,7 @@
 //! stalled thread it would spin until a tick of real time stops it, at another instruction in each run.
 
 use nix::unistd::Pid;
-use object::read::elf::ElfFile64;
-use object::{LittleEndian, Object as _, ObjectSymbol as _};
+use object::Object as _;
 
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
@@ -20,10 +19,8 @@ const FILE_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Returns the address of the semaphore in a Go program that starts at `entry`. A stripped program has no symbol for it.
 pub(crate) fn find_semaphore(process: Pid, entry: u64) -> Option<u64> {
     // The distance from the entry is the same wherever the program is loaded.
-    static DISTANCES: Examiner<Option<u64>> = Examiner::new(FILE_BYTES_MAX, |file| {
-        let elf = ElfFile64::<LittleEndian>::parse(file).ok()?;
-        Some(elf.symbol_by_name(SEMAPHORE)?.address().wrapping_sub(elf.entry()))
-    });
+    static DISTANCES: Examiner<u64> =
+        Examiner::new(FILE_BYTES_MAX, |file| Some(file.symbol(SEMAPHORE)?.wrapping_sub(file.elf.entry())));
     DISTANCES.result(process).map(|distance| entry.wrapping_add(distance))
 }
 

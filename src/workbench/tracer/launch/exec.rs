@@ -53,9 +53,9 @@ impl Node {
         }
         self.show_time(index);
         match hardware_random::use_by(tid) {
-            Use::None => {}
-            Use::Device(distance) => self.replace_random_device(tid, start.wrapping_add(distance)),
-            Use::Other => self.uses_hardware_random = true,
+            None => {}
+            Some(Use::Device(distance)) => self.replace_random_device(tid, start.wrapping_add(distance)),
+            Some(Use::Other) => self.uses_hardware_random = true,
         }
 
         if self.threads[index].is_go { stack.pad_for_go() } else { stack.align() }

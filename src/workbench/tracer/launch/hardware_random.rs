@@ -5,11 +5,10 @@
 
 use memchr::memmem;
 use nix::unistd::Pid;
-use object::read::elf::ElfFile64;
-use object::{LittleEndian, Object as _, ObjectSection as _};
+use object::{Architecture, Object as _};
 
 use super::random_device;
-use crate::workbench::tracer::ptrace::program_file::Examiner;
+use crate::workbench::tracer::ptrace::program_file::{Examiner, ProgramFile};
 
 /// Maximum bytes of an examined file.
 const FILE_BYTES_MAX: u64 = 512 * 1024 * 1024;
@@ -21,33 +20,36 @@ const STATIC_LIBSTDCXX: &[u8] = b"random_device::random_device(";
 const CRYPTO_LIBRARIES: [&[u8]; 2] = [b"OPENSSL_ia32cap", b"sodium_crit_enter"];
 
 /// Where a program has the instructions.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(super) enum Use {
-    #[default]
-    None,
     /// In its own copy of [`std::random_device`](random_device), whose function has this distance from the entry point.
     Device(u64),
     Other,
 }
 
 /// Examines the program of a process.
-pub(super) fn use_by(process: Pid) -> Use {
-    static FILES: Examiner<Use> = Examiner::new(FILE_BYTES_MAX, |file| use_in(file).unwrap_or_default());
+pub(super) fn use_by(process: Pid) -> Option<Use> {
+    static FILES: Examiner<Use> = Examiner::new(FILE_BYTES_MAX, use_in);
     FILES.result(process)
 }
 
-fn use_in(file: &[u8]) -> Option<Use> {
-    let elf = ElfFile64::<LittleEndian>::parse(file).ok()?;
-    let code = elf.section_by_name(".text")?.data().ok()?;
-    if elf.architecture() != object::Architecture::X86_64 || !has_instruction(code) {
+fn use_in(file: &ProgramFile<'_>) -> Option<Use> {
+    if file.elf.architecture() != Architecture::X86_64 {
         return None;
     }
-    if let Some(function) = random_device::find(&elf) {
-        return Some(Use::Device(function.wrapping_sub(elf.entry())));
-    }
+    let has_text =
+        |section, text: &[u8]| file.has(file.section(section), |part| memmem::find(part, text).is_some());
+    let has_crypto = |section| CRYPTO_LIBRARIES.into_iter().any(|text| has_text(section, text));
+    let has_code = || file.has(file.section(".text"), has_instruction);
 
-    let has_text = |text: &[u8]| memmem::find(file, text).is_some();
-    (has_text(STATIC_LIBSTDCXX) || !CRYPTO_LIBRARIES.into_iter().any(has_text)).then_some(Use::Other)
+    if let Some(function) = file.symbol(random_device::FUNCTION) {
+        return has_code().then(|| Use::Device(function.wrapping_sub(file.elf.entry())));
+    }
+    // The names of the symbols are first, because they settle it for a large runtime such as Node.js.
+    let is_used = !has_crypto(".strtab")
+        && has_code()
+        && (has_text(".rodata", STATIC_LIBSTDCXX) || ![".dynstr", ".rodata"].into_iter().any(has_crypto));
+    is_used.then_some(Use::Other)
 }
 
 /// Whether machine code has RDRAND or RDSEED, followed by a test of the carry flag, which reports their success.

@@ -10,16 +10,15 @@ use std::path::Path;
 
 use nix::libc;
 use nix::unistd::Pid;
-use object::read::elf::ElfFile64;
-use object::{LittleEndian, Object as _, ObjectSection as _, ObjectSymbol as _};
+use object::{Object as _, ObjectSection as _};
 
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::files::paths;
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::ptrace::program_file::Examiner;
+use crate::workbench::tracer::ptrace::program_file::{Examiner, ProgramFile};
 
 /// The function that `std::random_device` calls.
-const FUNCTION: &str = "_ZNSt13random_device9_M_getvalEv";
+pub(super) const FUNCTION: &str = "_ZNSt13random_device9_M_getvalEv";
 
 #[rustfmt::skip]
 const REPLACEMENT: &[u8] = &[
@@ -50,7 +49,7 @@ impl Node {
 
     /// Resumes a thread at the entry or exit of a call. If it has mapped the code of libstdc++, replaces the function.
     pub(crate) fn follow_loader(&mut self, index: usize, call: &Call) -> io::Result<()> {
-        static OFFSETS: Examiner<Option<u64>> = Examiner::new(LIBRARY_BYTES_MAX, offset_in);
+        static OFFSETS: Examiner<u64> = Examiner::new(LIBRARY_BYTES_MAX, offset_in);
 
         let thread = &mut self.threads[index];
         let tid = thread.tid;
@@ -80,16 +79,9 @@ impl Node {
     }
 }
 
-/// Returns the address of the function in a file that defines it.
-pub(super) fn find(elf: &ElfFile64<'_, LittleEndian>) -> Option<u64> {
-    let mut definitions = elf.dynamic_symbols().chain(elf.symbols()).filter(|symbol| !symbol.is_undefined());
-    Some(definitions.find(|symbol| symbol.name() == Ok(FUNCTION))?.address())
-}
-
 /// Returns the offset of the function in the file of a library.
-fn offset_in(file: &[u8]) -> Option<u64> {
-    let elf = ElfFile64::<LittleEndian>::parse(file).ok()?;
-    let code = elf.section_by_name(".text")?;
+fn offset_in(file: &ProgramFile<'_>) -> Option<u64> {
+    let code = file.elf.section_by_name(".text")?;
     let (start, _) = code.file_range()?;
-    find(&elf)?.checked_sub(code.address())?.checked_add(start)
+    file.symbol(FUNCTION)?.checked_sub(code.address())?.checked_add(start)
 }
