@@ -11,8 +11,8 @@ use crate::workbench::relay::hosts::address_of;
 
 /// A note for a test whose program takes random numbers from the processor.
 pub(super) const HARDWARE_RANDOM_NOTE: &str = "note: a program of a node contains RDRAND or RDSEED, whose numbers \
-     do not come from the seed: to repeat a test, use getrandom or /dev/urandom; std::random_device is seeded only \
-     if the program has its symbol, so do not strip a program that contains libstdc++";
+     do not come from the seed: if it uses std::random_device, do not strip it; if it uses these instructions itself, \
+     replace them with getrandom or /dev/urandom";
 
 /// Creates the commands of nodes.
 ///

@@ -139,6 +139,7 @@ fn random_numbers_of_the_processor_are_seeded_or_get_a_note() {
         ("-DDEVICE -static -s", true),
         ("-DINSTRUCTION -DLARGE -mrdrnd", true),
         ("-static", false),
+        ("-static -s", true),
     ] {
         let mut build = Command::new(&compiler);
         build.args(flags.split(' ')).arg("-o").arg(&node).arg(format!("{NODES}/random.cpp"));
@@ -151,6 +152,7 @@ fn random_numbers_of_the_processor_are_seeded_or_get_a_note() {
             command.arg(MESSENGER).current_dir(&folder);
             let stdout = valid(command);
             assert_eq!(stdout.contains("RDRAND"), has_note, "{flags}: {stdout}");
+            assert_eq!(stdout.contains("if it uses std::random_device"), has_note, "{flags}: {stdout}");
             fs::read_to_string(folder.join("store/latest/node-logs/n0.log")).unwrap()
         };
         let first = number("1");
