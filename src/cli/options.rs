@@ -29,6 +29,9 @@ const PLAN_MEBIBYTES_MAX: usize = 256;
 /// Maximum plans of a folder.
 const PLANS_MAX: usize = 10_000;
 
+/// The ids of the options that a program needs in each of its tests, so they also apply to a plan or a task.
+const PROGRAM_OPTIONS: [&str; 2] = ["isolate", "init_timeout"];
+
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args)]
 pub(super) struct LoadArgs {
@@ -90,8 +93,7 @@ impl LoadArgs {
 
         let mut default = Settings::default();
         default.search.orders_links = self.ordered_links;
-        default.search.isolates_nodes = self.isolate;
-        default.search.init_timeout = self.init_timeout;
+        self.apply_program_options(&mut default);
         default.search.pause_after_init = Settings::PAUSE_AFTER_INIT;
         let is_possible = |fault| driver.can_inject(fault) && default.allows(fault);
         Ok(Settings {
@@ -107,6 +109,12 @@ impl LoadArgs {
             transactions: TxnOptions { models: self.consistency_models.clone(), ..TxnOptions::default() },
             ..default
         })
+    }
+
+    /// Applies the [`PROGRAM_OPTIONS`] that are given.
+    pub(super) fn apply_program_options(&self, settings: &mut Settings) {
+        settings.search.isolates_nodes |= self.isolate;
+        settings.search.init_timeout = self.init_timeout.or(settings.search.init_timeout);
     }
 
     fn latency(&self, driver: Driver) -> Latency {
@@ -177,7 +185,8 @@ impl LoggingArgs {
 pub(super) fn options_in_plan() -> Vec<Id> {
     let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
     let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
-    command.get_arguments().map(|arg| arg.get_id().clone()).chain(nodes).collect()
+    let ids = command.get_arguments().map(|arg| arg.get_id().clone());
+    ids.filter(|id| !PROGRAM_OPTIONS.contains(&id.as_str())).chain(nodes).collect()
 }
 
 /// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.

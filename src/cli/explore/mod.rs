@@ -57,8 +57,9 @@ pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCod
     note_slips(&args.nodes);
 
     task::apply(&mut args, own.workloads)?;
-    let plan = args.plan.as_deref().map(|path| read_plan(path, own.workloads)).transpose()?;
-    if let Some(plan) = &plan {
+    let mut plan = args.plan.as_deref().map(|path| read_plan(path, own.workloads)).transpose()?;
+    if let Some(plan) = &mut plan {
+        args.load.apply_program_options(&mut plan.settings);
         args.load.workload = plan.workload;
     }
 

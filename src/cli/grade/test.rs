@@ -113,12 +113,14 @@ fn options<T: FromArgMatches>(matches: &ArgMatches) -> io::Result<T> {
 
 /// Returns the plan of `--plan`, or a plan from the other options.
 fn plan(matches: &ArgMatches, known: &[&'static dyn Workload]) -> io::Result<Plan> {
+    let load: LoadArgs = options(matches)?;
     if let Some(path) = matches.get_one::<PathBuf>("plan") {
-        return read_plan(path, known);
+        let mut plan = read_plan(path, known)?;
+        load.apply_program_options(&mut plan.settings);
+        return Ok(plan);
     }
 
     // `check_nodes` compares the options with the driver that runs the test.
-    let load: LoadArgs = options(matches)?;
     let mut settings = load.settings(Driver::RealTime)?;
     options::<WorkloadArgs>(matches)?.apply(&mut settings);
     options::<NodesArgs>(matches)?.apply(&load.fault, &mut settings)?;

@@ -103,6 +103,11 @@ impl<'a> Given<'a> {
             }
     }
 
+    /// Whether a typed flag conflicts with `--real-time`, for which `sim = false` stands in a search.
+    pub(super) fn excludes_real_time(&self) -> bool {
+        self.flag("real-time").is_some_and(|flag| self.conflicts_with(flag))
+    }
+
     pub(super) fn selects_program(&self) -> bool {
         self.has("bin") || self.has("submissions") || self.selects_own_node()
     }
@@ -130,7 +135,6 @@ impl<'a> Given<'a> {
         match flag.get_id().as_str() {
             "sim" => self.values("rate").any(|rate| rate == "max"),
             // The failures of messenger's own nodes do not belong to the project.
-            // `isolate` applies to a task, because it protects the machine and changes none of the task's rules.
             "regressions" | "real_time" | "new_starts" | "isolate" => self.selects_own_node(),
             "task" => has_typed_test,
             "seed" | "first_seed" | "test_count" => has_test,

@@ -48,7 +48,7 @@ pub(super) fn apply(program: &Command) -> io::Result<()> {
     if find(&entries, "task").is_some() {
         given.add_task_key();
     }
-    entries.retain(|entry| given.leaves(&entry.key));
+    entries.retain(|entry| given.leaves(&entry.key) && !(is_sim(entry, false) && given.excludes_real_time()));
     let words = words(&given, &entries, &typed)?;
     let build = find(&entries, "build").map(Entry::text).transpose()?;
 
@@ -81,9 +81,9 @@ fn find<'a>(entries: &'a [Entry], key: &str) -> Option<&'a Entry> {
     entries.iter().find(|entry| entry.key == key)
 }
 
-/// Returns the key `sim` if it has this value.
-fn sim_key(entries: &[Entry], value: bool) -> Option<&Entry> {
-    find(entries, "sim").filter(|entry| matches!(entry.value, Value::Switch(is_set) if is_set == value))
+/// Whether an entry is the key `sim` with this value.
+fn is_sim(entry: &Entry, value: bool) -> bool {
+    entry.key == "sim" && matches!(entry.value, Value::Switch(is_set) if is_set == value)
 }
 
 fn is_set(matches: &ArgMatches, id: &str) -> bool {
@@ -105,6 +105,10 @@ fn words(given: &Given<'_>, entries: &[Entry], typed: &[OsString]) -> io::Result
     for entry in entries {
         let Some(flag) = given.flag(&entry.key) else { continue };
         words.extend(flag_words(entry, flag)?.into_iter().map(OsString::from));
+        // `explore` prefers virtual time without a flag.
+        if is_sim(entry, false) && find(entries, "bin").is_some() {
+            words.push("--no-sim".into());
+        }
 
         // After each entry, so that an error has its line.
         if let Err(error) = given.command.clone().try_get_matches_from(&words)
@@ -115,11 +119,6 @@ fn words(given: &Given<'_>, entries: &[Entry], typed: &[OsString]) -> io::Result
     }
     if given.leaves(REGRESSIONS) && find(entries, REGRESSIONS).is_none() {
         words.push(format!("--regressions={REGRESSIONS}").into());
-    }
-
-    // `explore` prefers virtual time without a flag.
-    if find(entries, "bin").is_some() && sim_key(entries, false).is_some() {
-        words.push("--no-sim".into());
     }
 
     words.extend_from_slice(&typed[1..]);
@@ -169,7 +168,8 @@ fn announce(entries: &[Entry], matches: &ArgMatches, runs_nodes: bool) -> io::Re
 
 /// A project from Linux can be on a system without virtual time. The error of `--sim` would not name the file.
 fn check_virtual_time(entries: &[Entry]) -> io::Result<()> {
-    let (Some(sim), Some(_)) = (sim_key(entries, true), find(entries, "bin")) else { return Ok(()) };
+    let sim = entries.iter().find(|entry| is_sim(entry, true));
+    let (Some(sim), Some(_)) = (sim, find(entries, "bin")) else { return Ok(()) };
     traced::check().map_err(|reason| {
         sim.error(format_args!("virtual time is not available: {reason}; remove this key, or use --no-sim"))
     })

@@ -149,6 +149,7 @@ impl TestArgs {
 
         let mut plan = read_plan(path, workloads)?;
         plan.settings.logging = self.logging.messages();
+        self.load.apply_program_options(&mut plan.settings);
         if let Some(seed) = self.seed {
             plan.settings.set_seed(seed);
         }

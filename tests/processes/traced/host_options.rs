@@ -106,11 +106,28 @@ fn isolation_needs_a_program_in_virtual_time() {
 }
 
 #[test]
-fn the_key_isolate_also_applies_to_a_task() {
+fn both_settings_also_apply_to_a_task_a_plan_and_the_last_failure() {
     let Some(folder) = with_node("project") else { return };
-    fs::write(folder.join("messenger.toml"), "bin = \"./node.py\"\nisolate = true\n").unwrap();
-    run_in(&folder, "test --sim --task 1 --seed 1 --time-limit 1 -- sleep 0", 0);
-    assert_eq!(latest_plan(&folder)["isolate"], true);
+    fs::write(folder.join("plan.json"), r#"{"workload":"echo","nodes":1,"time_limit":"1s"}"#).unwrap();
+    let plan = "--sim --plan plan.json --bin ./node.py";
+    run_in(&folder, &format!("test {plan} -- sleep 12"), 255);
+    run_in(&folder, &format!("explore {plan} --seeds 1 --isolate --init-timeout 13 -- sleep 12"), 0);
+
+    fs::write(folder.join("messenger.toml"), "bin = \"./node.py\"\nisolate = true\ninit-timeout = 13\n")
+        .unwrap();
+    for words in ["--last", "--plan plan.json", "--task 1 --seed 1 --time-limit 1"] {
+        run_in(&folder, &format!("test --sim {words} -- sleep 12"), 0);
+        assert_eq!(latest_plan(&folder)["isolate"], true, "{words}");
+    }
+}
+
+#[test]
+fn a_flag_that_needs_virtual_time_wins_over_the_key_sim() {
+    let Some(folder) = with_node("sim-key") else { return };
+    fs::write(folder.join("messenger.toml"), "bin = \"./node.py\"\nsim = false\n").unwrap();
+    let search = "explore -w echo --node-count 1 --time-limit 1 --nemesis none --seeds 1";
+    let output = run_in(&folder, &format!("{search} --check-determinism -- sleep 0"), 0);
+    assert!(output.contains("using messenger.toml: bin\n"), "{output}");
 }
 
 #[test]
