@@ -54,6 +54,13 @@ pub(super) fn sometimes(findings: &Findings) -> impl Iterator<Item = String> {
     })
 }
 
+/// Returns the line that names the outside peers, if there are any.
+pub(super) fn outside_peers(findings: &Findings) -> Option<String> {
+    let peers = findings.outside_peers().join(", ");
+    (!peers.is_empty())
+        .then(|| format!("  nodes reached programs outside the test: {peers}; --isolate refuses such peers"))
+}
+
 /// Lists the kinds of failures, the most frequent first.
 pub(super) fn failures(findings: &Findings) -> Vec<String> {
     let failures = &findings.failures;
@@ -165,6 +172,18 @@ mod tests {
             "  unknown: 2 seeds for other reasons",
         ];
         assert_eq!(unknown(&findings().unknown), expected);
+    }
+
+    #[test]
+    fn outside_peers_of_shards_are_named_up_to_a_limit() {
+        let mut merged = findings();
+        assert_eq!(outside_peers(&merged), None);
+        for port in 10..30 {
+            let mut shard = json!(findings());
+            shard["outside_peers"] = json!([format!("[::1]:{port} (TCP)")]);
+            merged.add_shard(serde_json::from_value(shard).unwrap());
+        }
+        assert!(outside_peers(&merged).unwrap().contains("[::1]:25 (TCP), …; --isolate"));
     }
 
     #[test]

@@ -135,6 +135,7 @@ pub(crate) fn run_with(
         output.stderr.end_line(test.now, world);
     }
     world.waits_mut().has_connected_nodes = test.tracer.has_connected_nodes;
+    world.waits_mut().outside_peers = test.tracer.sockets.outside_peers();
     world.waits_mut().files_named_by_ids = test.tracer.take_files_named_by_ids();
     let mut ending = test.ending(world);
     ending.cut_short = result.err().map(|error| error.to_string());

@@ -74,7 +74,7 @@ pub(crate) enum BindError {
 }
 
 impl Binding {
-    pub(super) fn covers(&self, ip: IpAddr) -> bool {
+    fn covers(&self, ip: IpAddr) -> bool {
         let own = self.address.ip();
         let is_of_family = own.is_ipv4() == ip.is_ipv4() || (own.is_ipv6() && !self.options.is_v6_only);
         own == ip || (own.is_unspecified() && is_of_family)
@@ -168,7 +168,8 @@ impl Addresses {
             return if hosts.are_isolated { Route::Nowhere } else { Route::Outside };
         }
         if hosts.are_isolated {
-            let node = if hosts.is_local(from, ip) { Some(from) } else { hosts.node_at(ip) };
+            let local = || self.neighbour(from, protocol, to).unwrap_or(from);
+            let node = if is_in_network(ip) { hosts.node_at(ip) } else { Some(local()) };
             return node.map_or(Route::Nowhere, Route::Node);
         }
 
@@ -182,6 +183,19 @@ impl Addresses {
             None if is_in_network(ip) || is_port_bound => Route::Nowhere,
             None => Route::Outside,
         }
+    }
+
+    /// The other node that has bound a loopback address, if the two nodes differ by their ports.
+    ///
+    /// The sender must have a port that the other node lacks. With equal ports, it waits for its own server to start.
+    fn neighbour(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Option<usize> {
+        let has = |node, bindings: &[Binding]| bindings.iter().any(|binding| binding.node == node);
+        if has(from, self.by_port.get(&(protocol, to.port()))?) {
+            return None;
+        }
+        let other = self.find(protocol, to).next()?.node;
+        let mut fixed = self.by_port.iter().filter(|((_, port), _)| !CHOSEN_PORTS.contains(port));
+        fixed.any(|(_, bindings)| has(from, bindings) && !has(other, bindings)).then_some(other)
     }
 
     /// Whether the traffic of a node to an address reaches a binding, which can be closed.
@@ -327,6 +341,21 @@ mod tests {
             addresses.route(1, Protocol::Tcp, "127.77.0.2:80".parse().unwrap(), |_| true),
             Route::Node(0)
         );
+    }
+
+    #[test]
+    fn isolated_nodes_reach_each_other_on_loopback_only_if_each_has_a_port_of_its_own() {
+        for (of_n1, node) in [(&[][..], 1), (&[61_000], 1), (&[7], 1), (&[9], 0), (&[8, 9], 1)] {
+            let mut addresses = Addresses::new(Hosts { nodes: 0..2, are_isolated: true });
+            let ports = [7, 8].map(|port| (0, port)).into_iter().chain(of_n1.iter().map(|&port| (1, port)));
+            for (socket, (node, port)) in (0..).zip(ports) {
+                addresses
+                    .bind(Binding { node, ..binding(socket, &format!("127.0.0.1:{port}")) }, |_| true)
+                    .unwrap();
+            }
+            let route = addresses.route(1, Protocol::Tcp, "127.0.0.1:8".parse().unwrap(), |_| true);
+            assert_eq!(route, Route::Node(node), "{of_n1:?}");
+        }
     }
 
     #[test]

@@ -46,6 +46,11 @@ impl Incidents {
         self.peers.contains_key(&(protocol, address))
     }
 
+    /// The outside peers, each as `127.0.0.1:80 (TCP)`.
+    pub(crate) fn peer_names(&self) -> Vec<String> {
+        self.peers.keys().map(|(protocol, address)| format!("{address} ({protocol})")).collect()
+    }
+
     /// Notes that a node has reached a program outside the test. At the limit, this ends the test.
     pub(crate) fn note_peer(&mut self, node: usize, protocol: Protocol, address: SocketAddr) {
         if self.peers.len() < ENTRIES_MAX || self.has_peer(protocol, address) {
@@ -64,16 +69,13 @@ impl Incidents {
         }
     }
 
-    /// Ends the test if a new binding has the address of an outside peer.
+    /// Ends the test if a new binding has the port of an outside peer. No loopback address leads to that peer after it.
     pub(crate) fn note_bind(&mut self, binding: &Binding) {
         let Binding { node, protocol, address, .. } = *binding;
-        let is_covered = |&(kind, peer): &(Protocol, SocketAddr)| {
-            kind == protocol
-                && peer.port() == address.port()
-                && peer.ip().is_loopback()
-                && binding.covers(peer.ip())
+        let has_port = |&(kind, peer): &(Protocol, SocketAddr)| {
+            kind == protocol && peer.port() == address.port() && peer.ip().is_loopback()
         };
-        if let Some(((_, peer), sender)) = self.peers.iter().find(|(peer, _)| is_covered(peer)) {
+        if let Some(((_, peer), sender)) = self.peers.iter().find(|(peer, _)| has_port(peer)) {
             let reason = format!(
                 "it bound {address} ({protocol}) after n{sender} had reached a program outside the test at {peer}, \
                  which may have received data of the test; use --isolate, or another port"
@@ -170,11 +172,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_bind_that_covers_an_outside_peer_ends_the_test() {
+    fn only_a_bind_with_the_port_of_an_outside_peer_ends_the_test() {
         for (protocol, address, ends) in [
             (Protocol::Tcp, "127.0.0.1:80", true),
             (Protocol::Tcp, "[::]:80", true),
-            (Protocol::Tcp, "127.0.0.2:80", false),
+            (Protocol::Tcp, "127.0.0.2:80", true),
+            (Protocol::Tcp, "[::1]:80", true),
             (Protocol::Tcp, "127.0.0.1:81", false),
             (Protocol::Udp, "0.0.0.0:80", false),
         ] {

@@ -18,6 +18,8 @@ pub(crate) struct Waits {
     pub(crate) starting_servers: BTreeSet<usize>,
     /// Whether a node has changed a file outside its data folder, or has used a socket with an address.
     pub(crate) reaches_machine: bool,
+    /// The addresses and protocols of the programs outside the test that nodes have reached.
+    pub(crate) outside_peers: Vec<String>,
     /// What nodes have changed outside their data folders under a name with a process id.
     pub(crate) files_named_by_ids: BTreeSet<PathBuf>,
     /// The latest stalls of a test in real time, in the order of their ends.

@@ -34,6 +34,10 @@ def outcome(call, *arguments):
         return errno.errorcode[error.errno]
 
 
+def family_of(host):
+    return socket.AF_INET6 if ":" in host else socket.AF_INET
+
+
 def udp(family=socket.AF_INET):
     return socket.socket(family, socket.SOCK_DGRAM)
 
@@ -44,8 +48,7 @@ def environment(_number):
 
 def streams(number, host):
     """Both nodes listen on one port, and connect to the other node, to their own address and to localhost."""
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    server = socket.create_server((host, PORT), family=family, dualstack_ipv6=host == "::")
+    server = socket.create_server((host, PORT), family=family_of(host), dualstack_ipv6=host == "::")
     for to in address(1 - number), address(number), ("127.0.0.1", PORT):
         time.sleep(0.1)
         client = socket.create_connection(to)
@@ -92,18 +95,40 @@ def probe(number):
 
 def reach(number, protocol, host, bound=None):
     """n0 sends to an address in each way. Later, n1 binds the port at the address `bound`."""
-    to = host, PORT
+    to, family = (host, PORT), family_of(host)
     if number == 1 and bound:
         time.sleep(0.3)
         KEPT.append(udp() if protocol == "udp" else socket.socket())
         KEPT[0].bind((bound, PORT))
     elif number == 0 and protocol == "udp":
-        client = udp()
+        client = udp(family)
         client.connect(to)
-        result(outcome(client.send, b"x"), outcome(udp().sendto, b"x", to))
+        result(outcome(client.send, b"x"), outcome(udp(family).sendto, b"x", to))
     elif number == 0:
-        fast_open = outcome(socket.socket().sendto, b"x", socket.MSG_FASTOPEN, to)
+        fast_open = outcome(socket.socket(family).sendto, b"x", socket.MSG_FASTOPEN, to)
         result(fast_open, outcome(socket.create_connection, to, 1))
+
+
+def fast_open(number):
+    if number == 0:
+        result(outcome(socket.socket().sendto, b"x", socket.MSG_FASTOPEN, ("127.0.0.1", PORT)))
+
+
+def unix(_number):
+    result(outcome(socket.socket(socket.AF_UNIX).connect, f"\0messenger-addresses-{PORT}"))
+
+
+def early_datagram(number):
+    """n0 sends from an unbound socket before and after n1 binds the address. It writes whether its port is of the test."""
+    own = udp()
+    KEPT.append(own)
+    if number == 1:
+        time.sleep(0.1)
+        return own.bind(address(1))
+    for _ in range(2):
+        own.sendto(b"x", address(1))
+        result(own.getsockname()[1] == 61000)
+        time.sleep(0.2)
 
 
 def batch(number):

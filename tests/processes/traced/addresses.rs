@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixListener};
 
 use crate::support::{interpreter, messenger, numbered_folder, run_text};
 
@@ -72,12 +74,12 @@ fn only_isolated_nodes_have_the_addresses_in_their_environment() {
 }
 
 #[test]
-fn isolated_nodes_listen_on_one_port_and_connect_from_their_addresses() {
+fn isolated_nodes_listen_on_one_port_and_connect_to_others_from_their_addresses() {
     for (host, prefix) in [("0.0.0.0", ""), ("::", "::ffff:")] {
         let Some(tested) = run_valid(" --isolate", &format!("streams {host}")) else { return };
         let expected = [
             format!("127.77.0.2 127.77.0.1 {prefix}127.77.0.1 {prefix}127.77.0.2"),
-            format!("127.77.0.2 127.77.0.2 {prefix}127.77.0.2 {prefix}127.77.0.2"),
+            format!("127.0.0.1 127.77.0.2 {prefix}127.0.0.1 {prefix}127.77.0.2"),
             format!("127.0.0.1 127.0.0.1 {prefix}127.0.0.1 {prefix}127.0.0.1"),
         ];
         assert_eq!(tested.results[1], expected);
@@ -178,4 +180,63 @@ fn an_attempt_that_reaches_no_program_is_no_outside_peer() {
         let Some(Tested { status, output, .. }) = run("test --seed 1", port, &scenario) else { return };
         assert!(status == 0 && !output.contains(":PORT"), "{output}");
     }
+}
+
+#[test]
+fn a_bind_with_the_port_of_an_outside_peer_at_another_address_is_unknown() {
+    let server = Server::new("::1");
+    for scenario in ["reach tcp ::1 0.0.0.0", "reach udp ::1 127.0.0.1"] {
+        let Some(Tested { status, output, .. }) = run("test --seed 1", server.port, scenario) else { return };
+        assert!(status == 2 && output.contains("outside the test at [::1]:PORT"), "{output}");
+    }
+}
+
+#[test]
+fn a_udp_socket_that_cannot_receive_the_datagram_is_no_outside_peer() {
+    let (connected, peer) = (Server::new("127.0.0.1"), Server::new("127.0.0.1"));
+    connected.socket.connect(("127.0.0.1", peer.port)).unwrap();
+    let only_v4 = Server::new("0.0.0.0");
+    for (server, host) in [(connected, "127.0.0.1"), (only_v4, "::1")] {
+        let Some(tested) = run("test --seed 1", server.port, &format!("reach udp {host} 127.0.0.1")) else {
+            return;
+        };
+        assert!(tested.status == 0 && !server.was_reached(), "{}", tested.output);
+    }
+}
+
+#[test]
+fn fast_open_reaches_an_outside_peer_unless_the_nodes_are_isolated() {
+    let server = Server::new("127.0.0.1");
+    let Some(Tested { output, results, .. }) = run("test --seed 1", server.port, "fast_open") else { return };
+    assert_eq!(results[0], ["ok"]);
+    assert!(server.was_reached() && output.contains("n0 reached 127.0.0.1:PORT (TCP)"), "{output}");
+    assert_eq!(run_valid(" --isolate", "fast_open").unwrap().results[0], ["ENOTSUP"]);
+}
+
+#[test]
+fn a_valid_search_names_its_outside_peers_once() {
+    let server = Server::new("127.0.0.1");
+    let Some(Tested { status, output, .. }) =
+        run("explore --seeds 2 --jobs 1 --nemesis none", server.port, "reach udp 127.0.0.1")
+    else {
+        return;
+    };
+    let line = "nodes reached programs outside the test: 127.0.0.1:PORT (UDP); --isolate";
+    assert!(status == 0 && output.matches(line).count() == 1, "{output}");
+}
+
+#[test]
+fn an_unbound_udp_socket_gets_a_port_of_the_test_at_its_first_datagram_for_a_node() {
+    let Some(tested) = run_valid("", "early_datagram") else { return };
+    assert_eq!(tested.results[0], ["False", "True"]);
+}
+
+#[test]
+fn an_isolated_node_reaches_a_unix_socket_of_the_machine() {
+    // The port makes the name unique.
+    let server = Server::new("127.0.0.1");
+    let name = SocketAddr::from_abstract_name(format!("messenger-addresses-{}", server.port)).unwrap();
+    let _listener = UnixListener::bind_addr(&name).unwrap();
+    let Some(tested) = run("test --seed 1 --isolate", server.port, "unix") else { return };
+    assert_eq!(tested.results, [["ok"], ["ok"]]);
 }

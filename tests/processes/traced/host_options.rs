@@ -1,6 +1,7 @@
 //! `--isolate` and `--init-timeout` in commands and plans, and the sockets that a node finds in `/proc/net`.
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -160,19 +161,23 @@ fn the_tables_of_proc_net_have_the_rows_of_the_real_kernel() {
 #[test]
 fn a_long_table_can_be_read_in_parts_and_again() {
     let Some(folder) = with_node("long") else { return };
-    test(&folder, 1, "--sim -- long_table", 0);
+    test(&folder, 1, "--sim --isolate -- long_table", 0);
     assert_eq!(results(&folder), ["101 True"]);
 }
 
 #[test]
-fn an_isolated_node_finds_only_its_own_ports() {
+fn a_node_finds_the_ports_of_other_nodes_and_of_the_machine_unless_it_is_isolated() {
     let Some(folder) = with_node("ports") else { return };
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let outside = server.local_addr().unwrap().to_string();
     for command in ["", " ss -Hltn"] {
         if !command.is_empty() && installed(&["ss"]).is_none() {
             return;
         }
         test(&folder, 2, &format!("--sim -- own_port{command}"), 0);
-        assert_eq!(results(&folder), ["0.0.0.0:80 0.0.0.0:81"]);
+        let found = results(&folder).concat();
+        let found: Vec<_> = found.split(' ').collect();
+        assert!(found.starts_with(&["0.0.0.0:80", "0.0.0.0:81"]) && found.contains(&&*outside), "{found:?}");
         test(&folder, 2, &format!("--sim --isolate -- own_port{command}"), 0);
         assert_eq!(results(&folder), ["0.0.0.0:80"]);
     }

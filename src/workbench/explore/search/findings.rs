@@ -12,6 +12,9 @@ use super::unknown::UnknownSeeds;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 
+/// Maximum outside peers that a search names.
+const OUTSIDE_PEERS_MAX: usize = 16;
+
 /// What one shard or several have found. The serialized fields are those of `explore --summary`.
 #[derive(Clone, Default, Deserialize, Serialize)]
 pub(crate) struct Findings {
@@ -28,6 +31,9 @@ pub(crate) struct Findings {
     /// Older summaries lack this field.
     #[serde(default)]
     pub(super) effects: Effects,
+    /// The programs outside the test that nodes have reached. An entry above the maximum stands for all further ones.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    outside_peers: BTreeSet<String>,
 
     /// The virtual time of all tests.
     #[serde(skip)]
@@ -110,12 +116,26 @@ impl Findings {
         self.unknown.add_shard(shard.unknown);
         self.messages = self.messages.saturating_add(shard.messages);
         self.effects.add(shard.effects);
+        self.add_outside_peers(shard.outside_peers);
         for (fault, count) in shard.faults {
             self.add_faults(fault, count);
         }
         for (text, sometimes) in shard.sometimes {
             self.add_sometimes(text, sometimes);
         }
+    }
+
+    pub(super) fn add_outside_peers(&mut self, peers: impl IntoIterator<Item = String>) {
+        self.outside_peers.extend(peers);
+        while self.outside_peers.len() > OUTSIDE_PEERS_MAX + 1 {
+            self.outside_peers.pop_last();
+        }
+    }
+
+    /// The first outside peers, and `…` if there are more.
+    pub(crate) fn outside_peers(&self) -> Vec<&str> {
+        let more = (self.outside_peers.len() > OUTSIDE_PEERS_MAX).then_some("…");
+        self.outside_peers.iter().take(OUTSIDE_PEERS_MAX).map(String::as_str).chain(more).collect()
     }
 
     fn add_faults(&mut self, fault: String, count: usize) {

@@ -201,15 +201,18 @@ pub(crate) fn are_connected(nodes: &[Vec<i32>]) -> bool {
     })
 }
 
-/// Whether a program of the machine has a UDP socket that covers an address.
+/// Whether a program of the machine has a UDP socket that takes the datagrams of any sender at an address.
 pub(crate) fn has_udp_socket(address: SocketAddr) -> bool {
-    let covers = |local: &str| {
-        parse_port(local) == Some(address.port())
-            && parse_ip(local).is_some_and(|ip| ip == address.ip() || ip.is_unspecified())
+    let covers =
+        |ip: IpAddr| ip == address.ip() || (ip.is_unspecified() && (ip.is_ipv6() || address.is_ipv4()));
+    let takes = |row: &str| {
+        let column = |number| row.split_ascii_whitespace().nth(number).unwrap_or_default();
+        parse_port(column(LOCAL_ADDRESS)) == Some(address.port())
+            && parse_ip(column(LOCAL_ADDRESS)).is_some_and(covers)
+            && parse_port(column(REMOTE_ADDRESS)) == Some(0)
     };
     let read = |table| fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
-    let tables = ["udp", "udp6"].map(read).concat();
-    tables.lines().filter_map(|line| line.split_ascii_whitespace().nth(LOCAL_ADDRESS)).any(covers)
+    ["udp", "udp6"].into_iter().any(|table| read(table).lines().any(takes))
 }
 
 /// The columns of the addresses in the tables of TCP and UDP.

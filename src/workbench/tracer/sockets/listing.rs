@@ -20,6 +20,10 @@ const LISTEN: u8 = 10;
 /// The column of the inode, counted from 0.
 const INODE_COLUMN: usize = 9;
 
+/// Characters of a row, as in the kernel's file `tcp`. Two IPv6 addresses have 48 more digits.
+const ROW_WIDTH: usize = 149;
+const ROW_WIDTH_V6: usize = ROW_WIDTH + 48;
+
 /// One of these files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Listing {
@@ -76,9 +80,11 @@ impl Listing {
         let kept = lines.filter(|line| inode(line).is_some_and(&is_kept));
         let kept = kept.filter_map(|line| Some(line.split_once(": ")?.1.to_owned()));
 
+        // All rows have one width, so that a read begins at a row although the sockets have changed since the last one.
+        let width = if self.is_v6 { ROW_WIDTH_V6 } else { ROW_WIDTH };
         let mut text = format!("{heading}\n");
         for (slot, columns) in rows.iter().map(|row| self.columns(row)).chain(kept).enumerate() {
-            let _ = writeln!(text, "{slot:4}: {columns}");
+            let _ = writeln!(text, "{:width$}", format!("{slot:4}: {columns}"));
         }
         text
     }
@@ -88,7 +94,7 @@ impl Listing {
         Self { protocol, is_v6: socket.is_v6 } == self
     }
 
-    /// Returns the columns after the slot. Their length does not depend on the inode, which differs between runs.
+    /// Returns the columns after the slot.
     fn columns(self, &Row { peer, local, state, queued, inode }: &Row) -> String {
         let [local, peer] =
             [local, peer.unwrap_or(sockaddr::unspecified(self.is_v6))].map(|address| self.address(address));
@@ -98,7 +104,7 @@ impl Listing {
             Protocol::Udp => "2 0000000000000000 0",
         };
         format!(
-            "{local} {peer} {state:02X} 00000000:{queued:08X} 00:00000000 00000000 {user:5}        0 {inode:<10} {rest}"
+            "{local} {peer} {state:02X} 00000000:{queued:08X} 00:00000000 00000000 {user:5}        0 {inode} {rest}"
         )
     }
 

@@ -91,11 +91,11 @@ impl Sockets {
         sockaddr::destination(address).is_some_and(|to| stays(Protocol::Tcp, to) || stays(Protocol::Udp, to))
     }
 
-    /// Returns a listing as a node sees it. Of the kernel's text, it keeps the node's sockets that are not mapped.
+    /// Returns a listing as a node sees it. `real` is the text of the kernel.
     pub(super) fn list(&self, node: usize, listing: Listing, real: &str) -> String {
         let table = &self.0.borrow().table;
-        let (sockets, unmapped) = table.seen_by(node);
-        listing.text(sockets.into_iter(), real, |inode| unmapped.contains(&inode))
+        let (sockets, is_kept) = table.seen_by(node);
+        listing.text(sockets.into_iter(), real, is_kept)
     }
 
     /// Notes that a node has run.
@@ -207,6 +207,10 @@ impl Sockets {
     /// Takes the node that ends the test because of an outside peer, and the reason as a clause.
     pub(crate) fn take_outside_ending(&self) -> Option<(usize, String)> {
         self.lock().table.incidents.ending.take()
+    }
+
+    pub(crate) fn outside_peers(&self) -> Vec<String> {
+        self.lock().table.incidents.peer_names()
     }
 
     /// The notes about addresses for the summary of the test.

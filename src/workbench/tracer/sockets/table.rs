@@ -3,7 +3,7 @@
 //! `close` stops no thread. Where it matters, `/proc` shows whether a socket is still open.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 
 use nix::libc;
@@ -107,20 +107,29 @@ impl Table {
         self.sockets.by_inode.get_mut(&inode)
     }
 
-    /// Returns the open sockets of a node's host by their inodes, and the inodes of the node's other sockets.
-    pub(super) fn seen_by(&self, node: usize) -> (BTreeMap<u64, &Socket>, BTreeSet<u64>) {
+    /// Returns the open sockets of a node's host by their inodes, and a filter for the inodes of the kernel's list.
+    ///
+    /// The filter keeps the sockets that are not mapped: those of the machine, or with `--isolate` those of the node.
+    pub(super) fn seen_by(&self, node: usize) -> (BTreeMap<u64, &Socket>, impl Fn(u64) -> bool) {
         let (mut mapped, mut others) = (BTreeMap::new(), BTreeSet::new());
         let nodes = self.sockets.threads.iter();
-        for (&owner, threads) in nodes.filter(|&(&owner, _)| self.addresses.hosts.share_ports(node, owner)) {
+        for (_, threads) in nodes.filter(|&(&owner, _)| self.addresses.hosts.share_ports(node, owner)) {
             for inode in threads.iter().flat_map(|&tid| socket_inodes(tid)) {
                 if let Some(socket) = self.sockets.by_inode.get(&inode) {
                     mapped.insert(inode, socket);
-                } else if owner == node {
+                } else {
                     others.insert(inode);
                 }
             }
         }
-        (mapped, others)
+        let is_kept = move |inode| {
+            if self.addresses.hosts.are_isolated {
+                others.contains(&inode)
+            } else {
+                !self.sockets.by_inode.contains_key(&inode)
+            }
+        };
+        (mapped, is_kept)
     }
 
     pub(crate) fn insert(&mut self, inode: u64, socket: Socket) {
@@ -247,8 +256,8 @@ impl Table {
     }
 
     /// Returns the address that the peer of a socket sees. A socket without a port gets one.
-    pub(crate) fn source(&mut self, socket: Endpoint, to: SocketAddr) -> Result<Endpoint, Error> {
-        let address = self.addresses.hosts.source(socket, to.ip()).ok_or(Error::Errno(libc::EINVAL))?;
+    pub(crate) fn source(&mut self, socket: Endpoint, to: IpAddr) -> Result<Endpoint, Error> {
+        let address = self.addresses.hosts.source(socket, to).ok_or(Error::Errno(libc::EINVAL))?;
         Ok(Endpoint { address: self.with_port(address)?, ..socket })
     }
 
@@ -280,5 +289,18 @@ impl Table {
         let inode =
             self.addresses.find(Protocol::Udp, to.address).map(|binding| binding.socket).find(takes)?;
         self.get(inode)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_isolated_lookup_fails_unless_it_goes_to_the_address_of_a_node() {
+        let mut table = Table::new(Hosts { nodes: 0..2, are_isolated: true });
+        let mut approach = |to: &str| table.approach(0, Protocol::Udp, to.parse().unwrap());
+        assert!(matches!(approach("127.0.0.1:53"), Err(Error::Errno(libc::ENETUNREACH))));
+        assert!(matches!(approach("127.77.0.2:53"), Ok(Route::Node(1))));
     }
 }

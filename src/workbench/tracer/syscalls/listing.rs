@@ -1,4 +1,4 @@
-//! Calls that list the sockets of the machine. A node gets the [sockets of the test](Listing) in their place.
+//! Calls that list the sockets of the machine. A node also finds the [sockets of the test](Listing) there.
 
 use std::fs;
 

@@ -185,7 +185,7 @@ impl Node {
             let own = Endpoint { node: self.number, address: local };
             let address = match (call.number(), peer) {
                 (libc::SYS_getpeername, peer) => peer?,
-                (_, Some(peer)) => self.sockets.lock().table.source(own, peer).ok()?.address,
+                (_, Some(peer)) => self.sockets.lock().table.source(own, peer.ip()).ok()?.address,
                 (_, None) => local,
             };
             Some(sockaddr::encode(address, is_v6))

@@ -112,6 +112,11 @@ pub(super) const fn send_flags(call: &Call) -> i32 {
     }
 }
 
+/// Whether a call that sends also connects its socket.
+pub(super) const fn is_fast_open(call: &Call) -> bool {
+    send_flags(call) & libc::MSG_FASTOPEN != 0
+}
+
 /// The flags of a call that receives.
 pub(super) const fn receive_flags(call: &Call) -> i32 {
     match (call.number(), call.args()) {

@@ -5,7 +5,7 @@ use nix::libc;
 use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::Call;
 use crate::workbench::tracer::node::{Node, Reach};
-use crate::workbench::tracer::ptrace::memory;
+use crate::workbench::tracer::ptrace::memory::{self, Buffer};
 
 impl Node {
     /// Notes such a call, unless it names a file.
@@ -29,7 +29,8 @@ impl Node {
     }
 
     pub(super) fn finish_connect(&mut self, index: usize, call: &Call, result: i64) -> Action {
-        self.note_outside_peer(index, call);
+        let [fd, addr, length, ..] = call.args();
+        self.note_outside_peer(index, fd, Buffer { addr, length });
         if result == 0 {
             self.reach = Reach::Machine;
         }

@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 
 use nix::libc;
 
-use super::message::{Direction, receive_flags};
+use super::message::{Direction, Message, is_fast_open, receive_flags};
 use crate::workbench::relay::addresses::{Protocol, Route};
 use crate::workbench::relay::connection::State;
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int, to_arg};
 use crate::workbench::tracer::node::Node;
-use crate::workbench::tracer::ptrace::memory::{self, TIME_BYTES};
+use crate::workbench::tracer::ptrace::memory::{self, Buffer, TIME_BYTES};
 use crate::workbench::tracer::sockets::sockaddr;
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::Kind;
@@ -20,6 +20,14 @@ impl Node {
     /// Allows only connections to this machine, because other machines do not run in virtual time.
     pub(super) fn connect(&mut self, index: usize, call: &Call) -> Action {
         let [socket, address, length, ..] = call.args();
+        // If another thread has closed the descriptor, it can belong to a new socket, which must not connect.
+        if self.threads[index]
+            .progress
+            .connecting
+            .is_some_and(|inode| self.mapped(index, call) != Some(inode))
+        {
+            return Action::error(libc::ECONNABORTED);
+        }
         let address = sockaddr::read(self.threads[index].tid, address, length);
         if let Some(action) = self.connect_mapped(index, call, address) {
             return action;
@@ -78,12 +86,11 @@ impl Node {
         }
     }
 
-    /// Notes the peer of a `connect` that the kernel has made, if a program outside the test has accepted it.
-    pub(super) fn note_outside_peer(&mut self, index: usize, call: &Call) {
-        let [fd, address, length, ..] = call.args();
+    /// Notes the peer of a connection that the kernel has made, if a program outside the test has accepted it.
+    pub(super) fn note_outside_peer(&mut self, index: usize, fd: u64, name: Buffer) {
         let thread = &mut self.threads[index];
         // On loopback, the handshake ends within the call, also if its result is `EINPROGRESS`.
-        if let Some(to) = sockaddr::read(thread.tid, address, length).and_then(sockaddr::destination)
+        if let Some(to) = sockaddr::read(thread.tid, name.addr, name.length).and_then(sockaddr::destination)
             && self.sockets.lock().table.route(self.number, Protocol::Tcp, to) == Route::Outside
             && Real::examine(thread.tid, int(fd)).is_some_and(|real| real.protocol == Protocol::Tcp)
             && thread.real_address(libc::SYS_getpeername, fd).is_ok()
@@ -127,6 +134,10 @@ impl Node {
 
     /// Returns the result of a call, as a socket of the internet has it.
     pub(super) fn finish_socket_transfer(&mut self, index: usize, call: &Call, result: i64) -> i64 {
+        if is_fast_open(call) {
+            let name = Message::read(self.threads[index].tid, call, 0).name;
+            self.note_outside_peer(index, call.args()[0], name);
+        }
         if Direction::of(call) == Some(Direction::Send) && result > 0 {
             self.pump();
         }

@@ -7,6 +7,7 @@ use nix::libc;
 use super::message::{Message, send_flags};
 use crate::workbench::relay::addresses::{Binding, Protocol, Route};
 use crate::workbench::relay::connection::{Connect, Connection, Failure, State, Stream};
+use crate::workbench::relay::hosts::localhost;
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
@@ -79,6 +80,7 @@ impl Node {
             Ok(stream) if to == own => self.connect_again(index, call, &stream),
             Ok(_) => {
                 self.threads[index].progress.begins_handshake = true;
+                self.threads[index].progress.connecting = self.mapped(index, call);
                 self.set_socket_deadline(index);
                 Action::Rewind
             }
@@ -97,7 +99,9 @@ impl Node {
         let sockets = self.sockets.clone();
         let bound = sockets.lock().table.get(real.inode).map(|socket| socket.local);
         let address = bound.unwrap_or(sockaddr::unspecified(real.is_v6));
-        let from = sockets.lock().table.source(Endpoint { node: self.number, address }, to.address)?;
+        // A node reaches itself from localhost, as on Linux's loopback. Servers trust that address by default.
+        let ip = if to.node == self.number { localhost(to.address.ip()) } else { to.address.ip() };
+        let from = sockets.lock().table.source(Endpoint { node: self.number, address }, ip)?;
         let options = self.options_of(real.inode);
 
         let (thread, mut shared) = (&mut self.threads[index], sockets.lock());
@@ -125,7 +129,10 @@ impl Node {
                 Action::Block { timed_out: failure(libc::EINPROGRESS) }
             }
             Connect::Pending if is_nonblocking(thread.tid, int(fd)) => Action::error(libc::EALREADY),
-            Connect::Pending => Action::Block { timed_out: failure(libc::EALREADY) },
+            Connect::Pending => {
+                self.threads[index].progress.connecting = self.mapped(index, call);
+                Action::Block { timed_out: failure(libc::EALREADY) }
+            }
             // The call of another thread can end first.
             Connect::Redundant if !thread.progress.is_repeated => Action::error(libc::EISCONN),
             Connect::Succeeded | Connect::Redundant => Action::Return(0),

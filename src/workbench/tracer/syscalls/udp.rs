@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::message::{Message, receive_flags, send_flags};
+use super::message::{Message, is_fast_open, receive_flags};
 
 use crate::workbench::relay::addresses::{Protocol, Route};
 use crate::workbench::relay::hosts::localhost;
@@ -110,8 +110,9 @@ impl Node {
         let first = self.destination_of(index, call, 0)?;
         let real = Real::examine(tid, int(fd))?;
         if real.protocol == Protocol::Tcp {
-            // The kernel would connect.
-            return (send_flags(call) & libc::MSG_FASTOPEN != 0).then(|| Action::error(libc::EOPNOTSUPP));
+            let is_refused = is_fast_open(call)
+                && self.sockets.lock().table.route(self.number, Protocol::Tcp, first) != Route::Outside;
+            return is_refused.then(|| Action::error(libc::EOPNOTSUPP));
         }
 
         let is_batch = call.number() == libc::SYS_sendmmsg;
@@ -168,7 +169,7 @@ impl Node {
     fn source_of(&self, index: usize, call: &Call, to: SocketAddr) -> Result<Endpoint, Error> {
         let address =
             self.with_socket(index, call, |socket| socket.local).ok_or(Error::Errno(libc::EBADF))?;
-        self.sockets.lock().table.source(Endpoint { node: self.number, address }, to)
+        self.sockets.lock().table.source(Endpoint { node: self.number, address }, to.ip())
     }
 
     /// Sends the message with this index, and returns its number of bytes. Fails if it would leave the test.
