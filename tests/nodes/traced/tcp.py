@@ -20,8 +20,8 @@ from socket import IPPROTO_TCP, SOL_SOCKET
 class Nodes:
     """The servers of n0. A handshake lasts until the client waits."""
 
-    listening = distant = ("127.0.0.1", 80)
-    closed = ("127.0.0.1", 81)
+    listening = distant = ("127.77.0.1", 24780)
+    closed = ("127.77.0.1", 24781)
 
     @classmethod
     def serve(cls):
@@ -174,6 +174,18 @@ def interrupted(servers):
     signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
     signal.setitimer(signal.ITIMER_REAL, 1.5)
     dial(servers)
+
+
+def closing(servers):
+    time.sleep(1)
+    first = socket.socket()
+    thread = threading.Thread(target=lambda: result(outcome(first.connect, servers.distant)))
+    thread.start()
+    time.sleep(0.1)
+    os.close(first.fileno())
+    second = socket.socket()
+    thread.join()
+    result(second.fileno() == first.detach(), outcome(second.getpeername))
 
 
 def give_up(servers):

@@ -101,6 +101,11 @@ fn a_server_accepts_no_connection_whose_client_has_given_up() {
 }
 
 #[test]
+fn a_blocked_connect_does_not_go_on_with_the_next_socket_of_its_descriptor() {
+    check("closing", "partition n0|n1 at 0.5s for 3s", &["ECONNABORTED", "True ENOTCONN"], false);
+}
+
+#[test]
 fn keepalives_detect_a_long_partition_and_a_reboot() {
     check("idle 1", "partition n0|n1 at 0.5s for 3s", &[], true);
     check("idle 1", "partition n0->n1 at 0.5s for 9s", &["ETIMEDOUT after 5 s EPIPE"], true);
