@@ -114,7 +114,7 @@ impl LoadArgs {
     /// Applies the [`PROGRAM_OPTIONS`] that are given.
     pub(super) fn apply_program_options(&self, settings: &mut Settings) {
         settings.search.isolates_nodes |= self.isolate;
-        settings.search.init_timeout = self.init_timeout.or(settings.search.init_timeout);
+        settings.search.init_timeout = self.init_timeout.max(settings.search.init_timeout);
     }
 
     fn latency(&self, driver: Driver) -> Latency {

@@ -1,7 +1,7 @@
 //! The address of each node, and which addresses the nodes of a test share.
 //!
 //! By default, they share all loopback addresses, as the processes of one machine do. With `--isolate`, each node is a
-//! host: the other nodes reach it at [its address](address_of), and it has the other loopback addresses to itself.
+//! host: the other nodes reach it at [its address](address_of), and it can bind each port of the other loopback addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::Range;

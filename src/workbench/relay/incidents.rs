@@ -35,6 +35,8 @@ pub(crate) struct Incidents {
     peers: BTreeMap<(Protocol, SocketAddr), usize>,
     /// The destinations that had no binding and did not lead outside, each with its sender.
     misses: BTreeSet<(Protocol, SocketAddr, usize)>,
+    /// With `--isolate`: the ports at which a node has reached another one on loopback, with the sender and the receiver.
+    crossings: BTreeMap<(Protocol, u16, usize), usize>,
     /// The first failure for each address, with its node.
     failed_binds: BTreeMap<(Protocol, SocketAddr), (BindFailure, usize)>,
     /// The node that ends the test, and the reason.
@@ -69,9 +71,22 @@ impl Incidents {
         }
     }
 
-    /// Ends the test if a new binding has the port of an outside peer. No loopback address leads to that peer after it.
+    /// Notes that an isolated node has reached another one at a loopback port. The bindings limit the number of entries.
+    pub(crate) fn note_crossing(&mut self, from: usize, protocol: Protocol, to: Endpoint) {
+        self.crossings.insert((protocol, to.address.port(), from), to.node);
+    }
+
+    /// Ends the test if traffic for a new binding may have reached an outside peer, or another node.
     pub(crate) fn note_bind(&mut self, binding: &Binding) {
         let Binding { node, protocol, address, .. } = *binding;
+        if let Some(other) = self.crossings.get(&(protocol, address.port(), node)) {
+            let reason = format!(
+                "it bound {address} ({protocol}) after it had reached n{other} at that port of localhost; send to the \
+                 address of the node, {}",
+                address_of(node)
+            );
+            self.ending.get_or_insert((node, reason));
+        }
         let has_port = |&(kind, peer): &(Protocol, SocketAddr)| {
             kind == protocol && peer.port() == address.port() && peer.ip().is_loopback()
         };
@@ -135,7 +150,7 @@ fn describe_miss(addresses: &Addresses, node: usize, protocol: Protocol, to: Soc
     } else if !hosts.are_isolated {
         "no node has bound it, and the addresses and ports of nodes do not lead outside the test"
     } else if hosts.is_local(node, to.ip()) {
-        "it has not bound this address, which with --isolate leads neither to another node nor outside the test"
+        "it has not bound this address; with --isolate, the other nodes have their own addresses, and outside peers are refused"
     } else {
         "no node has bound it, and --isolate refuses peers outside the test"
     };

@@ -109,6 +109,17 @@ def reach(number, protocol, host, bound=None):
         result(fast_open, outcome(socket.create_connection, to, 1))
 
 
+def own_ports(number, late=None):
+    """Each node has a port of its own, and n1 connects to that of n0. With `late`, n1 then binds that port too."""
+    with socket.create_server(("127.0.0.1", PORT - number)):
+        time.sleep(0.1)
+        if number == 1:
+            result(outcome(socket.create_connection, ("127.0.0.1", PORT)))
+            if late:
+                socket.create_server(("127.0.0.1", PORT))
+        time.sleep(0.5)
+
+
 def fast_open(number):
     if number == 0:
         result(outcome(socket.socket().sendto, b"x", socket.MSG_FASTOPEN, ("127.0.0.1", PORT)))

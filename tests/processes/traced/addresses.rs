@@ -74,12 +74,12 @@ fn only_isolated_nodes_have_the_addresses_in_their_environment() {
 }
 
 #[test]
-fn isolated_nodes_listen_on_one_port_and_connect_to_others_from_their_addresses() {
+fn isolated_nodes_listen_on_one_port_and_connect_from_their_addresses() {
     for (host, prefix) in [("0.0.0.0", ""), ("::", "::ffff:")] {
         let Some(tested) = run_valid(" --isolate", &format!("streams {host}")) else { return };
         let expected = [
             format!("127.77.0.2 127.77.0.1 {prefix}127.77.0.1 {prefix}127.77.0.2"),
-            format!("127.0.0.1 127.77.0.2 {prefix}127.0.0.1 {prefix}127.77.0.2"),
+            format!("127.77.0.2 127.77.0.2 {prefix}127.77.0.2 {prefix}127.77.0.2"),
             format!("127.0.0.1 127.0.0.1 {prefix}127.0.0.1 {prefix}127.0.0.1"),
         ];
         assert_eq!(tested.results[1], expected);
@@ -239,4 +239,16 @@ fn an_isolated_node_reaches_a_unix_socket_of_the_machine() {
     let _listener = UnixListener::bind_addr(&name).unwrap();
     let Some(tested) = run("test --seed 1 --isolate", server.port, "unix") else { return };
     assert_eq!(tested.results, [["ok"], ["ok"]]);
+}
+
+#[test]
+fn isolated_nodes_with_ports_of_their_own_reach_each_other_on_localhost() {
+    let Some(tested) = run_valid(" --isolate", "own_ports") else { return };
+    assert_eq!(tested.results[1], ["ok"]);
+
+    let server = Server::new("127.0.0.1");
+    let Tested { status, output, .. } =
+        run("test --seed 1 --isolate", server.port, "own_ports late").unwrap();
+    assert!(status == 2 && output.contains("after it had reached n0 at that port"), "{output}");
+    assert!(!server.was_reached());
 }

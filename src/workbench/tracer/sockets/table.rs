@@ -238,6 +238,12 @@ impl Table {
         to: SocketAddr,
     ) -> Result<Route, Error> {
         let route = self.route(from, protocol, to);
+        if let Route::Node(node) = route
+            && !self.addresses.hosts.share_ports(from, node)
+            && !is_in_network(to.ip())
+        {
+            self.incidents.note_crossing(from, protocol, Endpoint { node, address: to });
+        }
         if route == Route::Outside || self.addresses.is_served(from, protocol, to) {
             return Ok(route);
         }

@@ -7,7 +7,6 @@ use nix::libc;
 use super::message::{Message, send_flags};
 use crate::workbench::relay::addresses::{Binding, Protocol, Route};
 use crate::workbench::relay::connection::{Connect, Connection, Failure, State, Stream};
-use crate::workbench::relay::hosts::localhost;
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
@@ -99,9 +98,7 @@ impl Node {
         let sockets = self.sockets.clone();
         let bound = sockets.lock().table.get(real.inode).map(|socket| socket.local);
         let address = bound.unwrap_or(sockaddr::unspecified(real.is_v6));
-        // A node reaches itself from localhost, as on Linux's loopback. Servers trust that address by default.
-        let ip = if to.node == self.number { localhost(to.address.ip()) } else { to.address.ip() };
-        let from = sockets.lock().table.source(Endpoint { node: self.number, address }, ip)?;
+        let from = sockets.lock().table.source(Endpoint { node: self.number, address }, to.address.ip())?;
         let options = self.options_of(real.inode);
 
         let (thread, mut shared) = (&mut self.threads[index], sockets.lock());
