@@ -14,19 +14,23 @@ pub(crate) enum Scenario {
     #[default]
     Mixed,
     /// Long partitions, and so few operations that the nodes are idle between them, and no later one repairs a damage.
+    /// This also finds gossip that stops in an idle cluster.
     FewOperations,
     /// Partitions follow each other and operations are few, so leaders change before they have replicated much.
+    /// This finds an entry of an old term that is committed, and with late duplicates a vote that counts twice.
     Takeovers,
     /// Leaders change, and each message arrives again seconds later, when its sender can have another role.
+    /// This finds a vote of an earlier election that counts.
     LateCopies,
     /// A busy leader's messages are dropped and reordered, so its successor begins with gaps in what it has received.
     Handover,
     /// An even number of nodes is split into halves, of which neither is a majority.
     EvenSplit,
     /// The only node that has links to both sides of a partition restarts again and again. Any two quorums have only
-    /// this node in common.
+    /// this node in common. This finds a vote or a promise that is not saved.
     RestartingBridge,
     /// One node at a time is paused or has a wrong clock, and operations are many, so a deposed leader gets requests.
+    /// This finds a lease that outlasts its holder.
     StaleLeader,
     /// Nodes are paused while they wait for calls, and their threads stall when they resume. So a timeout can overtake the
     /// response that has arrived meanwhile.

@@ -141,8 +141,12 @@ pub struct SearchOptions {
     /// The seed of all that a program in virtual time sees before its first input: random bytes, its ids and the date.
     ///
     /// Tests with one start seed can share the starts of their nodes. With `None`, `init` arrives during the start.
+    /// With a seed, each node runs until it waits before `init` is sent, and Go's monitor thread runs less often during stalls.
     pub start_seed: Option<u64>,
     /// Time from the last response to `init` until the first request: at most [`Settings::TIME_MAX`].
+    ///
+    /// A fault that is planned within the pause begins at its end. It ends at its planned time, or keeps its duration if that
+    /// time is in the pause too.
     pub pause_after_init: Duration,
     /// Each node is a host with its own address, and reaches no other program. This needs a program in virtual time.
     pub(crate) isolates_nodes: bool,

@@ -1,6 +1,7 @@
 //! The moment at which a test went wrong. The printed state, the page and `logs --moment` all show it.
 //!
 //! It is usually the first error. A final read only notices earlier damage, so then it is the best evidence of that damage.
+//! In an anomaly of several transactions, the wrong operation is the one that ends last.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
 //! Runs a reduced test without one of its faults, and finds where the two runs begin to differ.
+//!
+//! It compares the lines of `state!` of each node, and then the bodies that each node sent to each receiver. Times are not
+//! compared. The printed time and received message are those of the earlier of the two outputs. The moment is the output of
+//! the run with the fault, if that run has one.
 
 use std::collections::BTreeMap;
 

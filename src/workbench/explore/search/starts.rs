@@ -2,6 +2,21 @@
 //!
 //! Most seeds get a [start seed](crate::workbench::environment::settings::SearchOptions::start_seed). If the start of the
 //! program is long, it is that of their group. Then a thread starts each node once, and copies it for each test.
+//! A program with a short start, as in Go or C, starts anew for each seed, and is copied only for reductions. A restart
+//! after a kill is always a new start. With `--plan`, the plan's own seed keeps the plan's start.
+//!
+//! Copies can differ from new starts, for example if a thread holds a recursive lock of the C library during the start.
+//! So each failure of copies and a sample of the other tests run again with new starts, as does each seed with
+//! `--check-determinism`. Only the second run counts, unless the first has changed files outside the data folder. If the
+//! runs differ, the search stops copying.
+//!
+//! A program is not copied if it:
+//!
+//! - uses sockets with an address or System V IPC, or changes files outside its data folder and `__pycache__`
+//! - changes its data folder before it first waits
+//! - has one of these when it first waits: a child process, shared memory, a `timerfd`, a pending signal, a file that is open
+//!   for writing, more than 64 open files, or more than 4 KiB in a pipe
+//! - is linked with musl, or uses RDRAND
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

@@ -2,6 +2,16 @@
 //!
 //! A message does not name the request that caused it. So a call belongs to a request only if the node sent it at once
 //! after this request arrived, or after the response to an earlier call of it. The chain ends where that is ambiguous.
+//!
+//! "At once" is within 1 ms. While the node has other open requests, only the calls in the instant of the request's arrival
+//! belong to it. A call to a node is left out if the caller responded within 1 ms of it without its response. All further
+//! messages are counted as "other messages", and this count alone is no cause.
+//!
+//! A chain is a cause only if it is irregular:
+//!
+//! - the client got no response, or a node waited in vain for one
+//! - a write took effect twice, and its request arrived twice or can have been retried
+//! - the client got a success after a service had refused the last change
 
 use std::collections::{BTreeMap, BTreeSet};
 

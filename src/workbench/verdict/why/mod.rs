@@ -3,12 +3,13 @@
 //! A checker asks a [`Question`]. An answer has to be true for any program, so it rests only on this evidence:
 //!
 //! - `msg_id` and `in_reply_to`, which pair requests and responses
-//! - the protocol of a service
-//! - a definite error
-//! - the nodes that a message can have reached
-//! - a value that is unique in the test
+//! - the protocol of a service: a read returned an old value, or a replay of the writes shows a lost update
+//! - a definite error (not 0 or 13) that a node sent while it waited for a call that succeeded
+//! - the nodes that a message can have reached since a write, directly or through other nodes
+//! - a value that is unique in the test: an element of a set that is at least 100, and was in no message before its `add`
 //!
-//! Keys, offsets and other small numbers are no evidence, because they occur in many fields.
+//! Keys, offsets and other small numbers are no evidence, because they occur in many fields. Of a set, only lost values are
+//! explained, not those that were in transit during a read.
 
 mod calls;
 mod chain;
