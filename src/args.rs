@@ -8,6 +8,32 @@
 //! ```
 //!
 //! `my-node --help` lists the options. Maelstrom and `messenger test` pass the arguments after `--` to the node.
+//!
+//! To add your own options, include [`NodeArgs`] with clap's `flatten`:
+//!
+//! ```no_run
+//! use clap::Parser;
+//! use messenger::args::NodeArgs;
+//! use messenger::{RpcError, handler_fn};
+//!
+//! #[derive(Parser)]
+//! struct Cli {
+//!     /// Number of neighbours to send to
+//!     #[arg(long, default_value_t = 2)]
+//!     fanout: usize,
+//!     #[command(flatten)]
+//!     node: NodeArgs,
+//! }
+//!
+//! fn main() -> std::io::Result<()> {
+//!     let Cli { fanout, node } = Cli::parse();
+//!     let handler = handler_fn(move |request, cx| match request.kind() {
+//!         "fanout" => cx.reply(request, "fanout_ok").field("fanout", fanout).send(),
+//!         kind => Err(RpcError::not_supported(kind)),
+//!     });
+//!     messenger::run_with(handler, node.config(), &node.options())
+//! }
+//! ```
 
 #[cfg(unix)]
 use std::io;

@@ -1,4 +1,7 @@
 //! A cache of responses for duplicate requests.
+//!
+//! A duplicate has the same sender, `msg_id` and content as an earlier request. By default, the cache has the newest 10,000
+//! responses, each for five seconds.
 
 use lru::LruCache;
 

@@ -19,6 +19,8 @@ const FORGET_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct CallId(CallKey);
 
 /// A call that is being built. By default it has one attempt with a timeout of 1 s: see [`policy`](Self::policy).
+///
+/// Only the called node can respond to a call.
 #[derive(Debug)]
 #[must_use = "a call is sent by `then` or `forget`"]
 pub struct Call<'m, H> {

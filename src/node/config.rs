@@ -24,6 +24,9 @@ pub struct Config {
     pub max_remote: usize,
     /// Time after a client's request at which the deferred response is dropped. Clients time out after 5 s. If a node
     /// responds to a closed client, Maelstrom ignores the node for the rest of the test.
+    ///
+    /// The node counts the responses that it drops. Clients of `lin-kv` time out earlier than others. A simulation sets this
+    /// limit to the timeout of its clients, so only a test with `--bin` reports late responses.
     pub answer_within: Duration,
     /// The circuit breaker for calls to unresponsive peers, or `None` for no breaker.
     pub breaker: Option<BreakerConfig>,

@@ -163,6 +163,10 @@ impl<H> Context<'_, H> {
     /// Defers the response to a request, until [`answer`](Self::answer) or [`answer_error`](Self::answer_error). If the
     /// returned value is dropped instead, or the node ends first, the client gets error 13.
     ///
+    /// With `--drain-timeout 0`, the node ends without these errors. After the end of stdin, a client gets the error only if
+    /// the drain timeout is shorter than [`Config::answer_within`](crate::Config::answer_within). With the defaults it is
+    /// not: the node waits for 5 s, and drops responses after 4.5 s.
+    ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// let later = cx.defer(request);
@@ -204,6 +208,10 @@ impl<H> Context<'_, H> {
     }
 
     /// Runs `callback` once after a delay, at the earliest in the next turn.
+    ///
+    /// A timer, a sleep and the timeout of a call count from the end of their turn. A turn ends when its records are on
+    /// disk, and its messages are written or wait for a full stdout. So slow handlers and disks make a timer later, never
+    /// shorter. The later periods of [`every`](Self::every) count from the previous deadline.
     pub fn after(
         &mut self,
         delay: impl Into<Duration>,
@@ -337,6 +345,43 @@ impl<H> Context<'_, H> {
     }
 
     /// The time at which this turn started. It begins at 0 with each start of the node, and never goes back.
+    ///
+    /// This node counts seconds twice, with a timer and with a task:
+    ///
+    #[cfg_attr(feature = "workbench", doc = "```")]
+    #[cfg_attr(not(feature = "workbench"), doc = "```ignore")]
+    /// use messenger::workbench::workload::echo::Echo;
+    /// use messenger::workbench::{Settings, Verdict, simulate};
+    /// use messenger::{Context, Duration, Handler, Request, RpcError};
+    ///
+    /// #[derive(Default)]
+    /// struct Clock {
+    ///     ticks: u64,
+    ///     tocks: u64,
+    /// }
+    ///
+    /// impl Handler for Clock {
+    ///     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+    ///         cx.every(Duration::from_secs(1), |this, _| this.ticks += 1);
+    ///         let started = cx.spawn(async |node| {
+    ///             loop {
+    ///                 node.sleep(Duration::from_secs(1)).await;
+    ///                 node.with(|this: &mut Self, _| this.tocks += 1).await;
+    ///             }
+    ///         });
+    ///         started.expect("no other task waits");
+    ///     }
+    ///
+    ///     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+    ///         let seconds = cx.now().as_micros() / 1_000_000;
+    ///         assert!(self.ticks.abs_diff(seconds) <= 1 && self.tocks.abs_diff(seconds) <= 1);
+    ///         cx.reply(request, "echo_ok").field("echo", request.required("echo")?).send()
+    ///     }
+    /// }
+    ///
+    /// let results = simulate(&Echo, Settings::default(), Clock::default).unwrap();
+    /// assert_eq!(results.verdict, Verdict::Valid, "{:?}", results.explain());
+    /// ```
     pub const fn now(&self) -> Instant {
         self.core.now
     }

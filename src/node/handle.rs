@@ -231,6 +231,9 @@ impl<H: 'static> Handle<H> {
     /// The node checks the condition at the end of each turn in which code of the handler has run, so a condition that is
     /// true only within a turn can be missed. Each waiting condition is called up to three times in such a turn.
     ///
+    /// No timer polls the condition. Write `committed >= index`, not `committed == index`. For thousands of waiting
+    /// requests, keep them as `Deferred` in an ordered map instead.
+    ///
     /// Tasks whose conditions are true continue one at a time, the longest waiting first. So if each task calls
     /// [`with`](Self::with) next, to take a lock for instance, the next condition sees that change.
     ///

@@ -21,6 +21,10 @@ pub trait Handler: Sized + 'static {
     /// Respond with [`Context::reply`]. A panic becomes error 13 if the program unwinds, and fails a test of a
     /// workload. A request without `msg_id` gets no response.
     ///
+    /// After a panic in a handler or a task, the client gets the text of the panic, and the node goes on. That also holds in
+    /// a `TestCluster`. In `test`, `explore` and `simulate`, a panic in a handler, a timer or a task makes the test invalid,
+    /// like a failed `always!`.
+    ///
     /// # Errors
     /// The error is sent as the response.
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError>;
@@ -38,6 +42,12 @@ pub trait Handler: Sized + 'static {
     ///
     /// A copy lacks the records that were persisted after the copy was made. Return `true` only if this cannot lose an
     /// acknowledged write, for instance because each start stores its state under a new name and the nodes merge them.
+    ///
+    /// The sets and counters of this crate do that. With [`at_init`](super::at_init), call `.accepting_copied_data()`
+    /// instead.
+    ///
+    /// A copy is recognised by the creation time of its file. So a backup that is copied over the existing file is not
+    /// recognised: remove the folder before you restore it.
     fn accepts_copied_data(&self) -> bool {
         false
     }
@@ -47,6 +57,9 @@ pub trait Handler: Sized + 'static {
     ///
     /// SIGKILL ends the process without this call. Maelstrom and the kill fault of a test use SIGKILL, so
     /// [persist](Context::persist) state when it changes.
+    ///
+    /// If a handler loops, a second Ctrl-C or a second SIGTERM kills the process. The command `timeout` sends two signals,
+    /// which can kill a healthy node. So give it the options `--foreground --kill-after 5`.
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         let _ = cx;
     }

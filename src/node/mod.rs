@@ -195,6 +195,9 @@ impl<H: Handler> Node<H> {
     /// Each line ends with a newline: an incomplete line waits for the next call. Timers that are due at `now` fire. Persisted
     /// records are discarded, as without a data folder. A line of more than 64 MiB is logged and skipped.
     ///
+    /// In a benchmark, pass many requests in each call, and call this method in criterion's `Bencher::iter`. Time stands
+    /// still unless you pass a later `now`. So timers do not fire, and calls without a reply in the input add up.
+    ///
     /// ```
     /// use messenger::node::Node;
     /// use messenger::{Config, Instant, handler_fn};

@@ -21,6 +21,8 @@ use crate::rpc::retry::Policy;
 ///
 /// The call sends one body to each receiver. It ends when enough of them have given an accepted response, or when that is
 /// impossible. Then it stops retrying and ignores further responses, but the other receivers can still handle the request.
+///
+/// The request to the node itself is an ordinary message, through stdout and the network.
 #[must_use = "a quorum call is sent by `then` or `.await`"]
 pub struct QuorumCall<S> {
     sender: S,
@@ -68,6 +70,8 @@ impl<H: 'static> Handle<H> {
 impl<H> Context<'_, H> {
     /// Starts a call to all nodes, this one included, that needs a majority. Add fields, then send it with
     /// [`then`](QuorumCall::then).
+    ///
+    /// The call borrows `cx`, so put `cx.peers()` and `cx.cluster().majority()` into variables first.
     pub fn quorum(&mut self, kind: &str) -> QuorumCall<Context<'_, H>> {
         QuorumCall::new(self.reborrow(), NewBody::new(kind, Vec::new()))
     }

@@ -60,6 +60,8 @@ impl<H: 'static> Context<'_, H> {
     ///
     /// An error of the task is logged, unless other code has awaited the handle by then.
     ///
+    /// Code that waits starts a task inside [`Handle::with`]. An endless task has to name its result, as this one does:
+    ///
     /// ```
     /// # use messenger::Duration;
     /// # let _ = messenger::handler_fn(|request, cx| {

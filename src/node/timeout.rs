@@ -30,6 +30,8 @@ impl From<TimedOut> for RpcError {
 impl<H: 'static> Handle<H> {
     /// Waits for a future, at most for `limit`. At the limit the future is dropped, which cancels its calls and timers.
     ///
+    /// If the future is an `async` block that uses `?`, it has to name its error: `Ok::<_, RpcError>(value)`.
+    ///
     /// ```
     /// # use messenger::{Answer, Duration, kv::{Kv, Lin}};
     /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {

@@ -25,6 +25,64 @@ impl Request<'_> {
     ///
     /// [`Body::parse`] describes the types. This method returns the error to respond with.
     ///
+    /// A type borrows a string as `&'a str`, or as `Cow<'a, str>` if the string may contain escapes. A
+    /// [`Value`](crate::Value) is any JSON value, byte for byte as it arrived. Its method `detach` makes an owned copy.
+    ///
+    /// This is a node for the workload `lin-kv`, with its test:
+    ///
+    #[cfg_attr(all(feature = "serde", feature = "workbench"), doc = "```")]
+    #[cfg_attr(not(all(feature = "serde", feature = "workbench")), doc = "```ignore")]
+    /// use std::collections::HashMap;
+    ///
+    /// use messenger::workbench::workload::lin_kv::LinKv;
+    /// use messenger::workbench::{Settings, Verdict, simulate};
+    /// use messenger::{Context, ErrorCode, Handler, Request, RpcError};
+    /// use serde::{Deserialize, Serialize};
+    ///
+    /// #[derive(Deserialize)]
+    /// #[serde(rename_all = "snake_case")]
+    /// enum StoreRequest {
+    ///     Read { key: u64 },
+    ///     Write { key: u64, value: i64 },
+    ///     Cas { key: u64, from: i64, to: i64 },
+    /// }
+    ///
+    /// #[derive(Serialize)]
+    /// #[serde(rename_all = "snake_case")]
+    /// enum StoreResponse {
+    ///     ReadOk { value: i64 },
+    ///     WriteOk,
+    ///     CasOk,
+    /// }
+    ///
+    /// #[derive(Default)]
+    /// struct Store(HashMap<u64, i64>);
+    ///
+    /// impl Handler for Store {
+    ///     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+    ///         let missing = || RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "there is no such key");
+    ///         let response = match request.parse()? {
+    ///             StoreRequest::Read { key } => StoreResponse::ReadOk { value: *self.0.get(&key).ok_or_else(missing)? },
+    ///             StoreRequest::Write { key, value } => {
+    ///                 self.0.insert(key, value);
+    ///                 StoreResponse::WriteOk
+    ///             }
+    ///             StoreRequest::Cas { key, from, to } => match self.0.get_mut(&key).ok_or_else(missing)? {
+    ///                 value if *value == from => {
+    ///                     *value = to;
+    ///                     StoreResponse::CasOk
+    ///                 }
+    ///                 _ => return Err(RpcError::precondition_failed("the value is another one")),
+    ///             },
+    ///         };
+    ///         cx.reply_with(request, &response)
+    ///     }
+    /// }
+    ///
+    /// let alone = Settings { nodes: 1, workers: 5, rate: Some(50.0), ..Settings::default() };
+    /// assert_eq!(simulate(&LinKv, alone, Store::default).unwrap().verdict, Verdict::Valid);
+    /// ```
+    ///
     /// # Errors
     /// Code 12 with the first wrong field, what the type expects and what was found. Code 10 if the type is an enum without a
     /// variant for the request's `type`.
@@ -47,7 +105,10 @@ impl Request<'_> {
 
     /// Reads the request as an enum, or returns `None` if the enum has no variant for the request's `type`.
     ///
-    /// Use it for a node with several enums, such as the requests of a workload and messages between nodes:
+    /// An enum with `#[serde(untagged)]` around several enums works too, but serde then buffers the body. That is slower,
+    /// allows no borrowed `Value` (as in `messages::echo`), and gives code 12 without a place for any error.
+    ///
+    /// Use this method for a node with several enums, such as the requests of a workload and messages between nodes:
     ///
     #[cfg_attr(feature = "serde", doc = "```")]
     #[cfg_attr(not(feature = "serde"), doc = "```ignore")]

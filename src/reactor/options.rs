@@ -39,6 +39,8 @@ pub struct Options {
     /// They are written in each turn before its messages, at a panic, and when [`run`](super::run) returns. A kill or
     /// `process::exit` loses up to 4 KiB. The option has no effect in a test of the workbench, which needs each line at
     /// its place among the messages.
+    ///
+    /// Lines of other threads and of `eprintln!` can overtake a batch.
     pub buffer_log: bool,
     /// Whether a line with the form of an earlier line is read by a template. If `false`, simd-json indexes each line. This
     /// changes only the speed.

@@ -77,8 +77,7 @@ impl std::error::Error for BadRecord {}
 
 /// Reads a record that [`persist_with`](crate::Context::persist_with) or `snapshot_with` wrote. `T` can borrow from it.
 ///
-/// A float that is not finite is stored as `null`. If `T` fits the record with that `null`, it is read so: an `Option` is
-/// `None`. Otherwise the float is NaN. The [guide](crate::guide::library) has the limits for records of other writers.
+/// A float that is not finite is stored as `null`. It is read back as `None` or as NaN: see below.
 ///
 /// ```
 /// let (key, value): (&str, i64) = messenger::store::parse_record(br#"["x",7]"#)?;
@@ -88,6 +87,23 @@ impl std::error::Error for BadRecord {}
 ///
 /// # Errors
 /// If the record is not JSON or does not fit `T`: `record[1]: expected an integer of 64 bits, found "7"`.
+///
+/// # Floats that are not finite
+///
+/// This function first reads the `null` of such a float as `null`. So an `Option` is `None`, also a flattened one around the
+/// float. An `untagged` enum takes a variant without the float, if one fits.
+///
+/// If the record does not fit `T` in that way, the float is read as NaN, even if it was an infinity. In this case, a
+/// `Some(NaN)` inside `tag`, `untagged` or `flatten` can stay `Some(NaN)`. A type that refuses NaN needs its own form for
+/// infinities.
+///
+/// To distinguish floats from other `null`s, the writer puts a tab after the `null` of each float. It does so only if the
+/// record has more than six `null`s, or a raw value in which a tab follows a `null`.
+///
+/// These tabs are missing if the float passed through `serde_json`, and in the records of release `0fd28b9`. If such a
+/// record has more than six `null`s inside `tag`, `untagged` or `flatten`, this function searches for the floats by reading
+/// the record repeatedly. The search fails after 100 reads or 256 MiB, whichever is more. It can also fail beside a `None`
+/// in an `untagged` enum. If it fails, read the float as an `Option<f64>`.
 pub fn parse_record<'a, T: Deserialize<'a>>(record: &'a [u8]) -> Result<T, BadRecord> {
     let value = Value::from_bytes(record).map_err(|error| BadRecord(format!("not JSON: {error}")))?;
     value.parse_with_nans("record").map_err(|error| BadRecord(error.to_string()))

@@ -1,4 +1,7 @@
 //! Counters and latency histograms of a node.
+//!
+//! The report on stderr is one JSON object. It has counts of lines, messages, errors, retries and drops. It also has the
+//! service time of each request type, and the round trips of calls by peer.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;

@@ -1,6 +1,17 @@
 //! A burst of a flood. Its requests are prepared before it, and its responses are checked after it.
 //!
 //! Writing a request and checking its response take longer than a fast node needs. In a burst, the driver only copies bytes.
+//!
+//! The wait for pending responses before the first burst is measured, but the time between two bursts is not.
+//!
+//! Bursts start when two conditions hold. The driver has used more than half as much CPU time as the node; without `/proc`,
+//! real time counts as the node's CPU time. And the last 50 ms had at least 8,192 responses, none of them slower than 20 ms.
+//! A node that has sent a message to a service or to itself gets no bursts. Neither does `kafka`, whose requests depend on
+//! responses.
+//!
+//! If responses are missing 30 ms after the start of a burst, the flood continues without bursts until the conditions hold
+//! again. So the first call of a node can wait for 30 ms, and for the check of the stored output. The node can work on its
+//! pending requests during that check, which raises the throughput slightly.
 
 use std::time::Duration;
 

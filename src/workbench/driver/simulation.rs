@@ -30,6 +30,9 @@ use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 /// If the test is not valid, [`Results::explain`] also has the errors of failed tasks and handlers, and the values of
 /// [`state!`](crate::state) at the first error.
 ///
+/// This function creates a `World`, runs it with `run`, and checks it with `Results::of`. For more control, call these
+/// functions yourself; `report::Report` writes the page. The results of such a test have no errors of tasks and no states.
+///
 /// ```
 /// use messenger::handler_fn;
 /// use messenger::messages::echo::{Reply, Request};
