@@ -26,7 +26,7 @@ impl Request<'_> {
     /// [`Body::parse`] describes the types. This method returns the error to respond with.
     ///
     /// A type borrows a string as `&'a str`, or as `Cow<'a, str>` if the string may contain escapes. A
-    /// [`Value`](crate::Value) is any JSON value, byte for byte as it arrived. Its method `detach` makes an owned copy.
+    /// `Value` is any JSON value, byte for byte as it arrived. Its method `detach` makes an owned copy.
     ///
     /// This is a node for the workload `lin-kv`, with its test:
     ///
