@@ -25,6 +25,18 @@
 //!   process is busy or after an `info`, and events with and without times in one file.
 //!
 //! A file is read record by record. [`Limits`] bounds the memory.
+//!
+//! Some workloads have further rules:
+//!
+//! - In a file with keys, a `write` must have its key, and a `cas` also `[from, to]`.
+//! - The field `key` names queues if the values have no keys, and a dequeue or drain has the field. Then each operation needs
+//!   one key in its invocation, its completion or the invocation of its drain. A `fail` needs none, unless it reports an
+//!   empty queue.
+//! - An empty queue proves no loss if a later dequeue returns an older element. A `drain` can record its dequeues under its
+//!   own process.
+//! - In a `bank` with transfers and without `--accounts`, the accounts of transfers exist too. Two different reads count as
+//!   the observation of a transfer.
+//! - `kafka` skips `debug-topic-partitions`.
 
 mod clock;
 mod content;
@@ -129,6 +141,7 @@ pub fn read_all(file: impl BufRead, workload: &dyn Workload, limits: Limits) -> 
         };
         let Some(members) = members else { continue };
 
+        pairing.check_version(&members).map_err(|error| error.at_line(line))?;
         let event = Event::parse(line, members).map_err(|error| error.at_line(line))?;
         pairing.add(event).map_err(|error| error.at_line(line))?;
         limits.check(&pairing.memory, line)?;

@@ -2,6 +2,42 @@
 //!
 //! Nothing here makes a system call. The tracer takes bytes from the sockets of nodes and passes them to others, and the
 //! cluster applies its network and faults to them.
+//!
+//! # Addresses
+//!
+//! The addresses of nodes count up from `127.77.0.1`: n255 has `127.77.1.0`. With `--isolate`:
+//!
+//! - A node binds its own address, a loopback address outside `127.77.0.0/16`, `0.0.0.0` or `::`, with any port.
+//! - The address of a node leads to that node. Other loopback addresses lead to the sender, or to the node that has the port
+//!   if the two differ by their ports. They do so if the sender has not bound that port, but has bound another one below
+//!   61000 that the other node lacks. If the sender binds the port later, the verdict is unknown.
+//! - A socket without an address of its own sends from the node's address, but to `127.0.0.1` or `::1` from that address.
+//! - All other addresses fail with `ENETUNREACH`. So does traffic to an unbound port 53 outside `127.77.0.0/16`.
+//!
+//! Without `--isolate`:
+//!
+//! - A node binds any loopback address, `0.0.0.0` or `::`, with a port that no other node has there.
+//! - A loopback address leads to the node that has bound it, and nowhere if a node has bound the port at another address.
+//!   Otherwise it leads to the machine, unless it is in `127.77.0.0/16`. If a node later binds the port of such an outside
+//!   peer, at any loopback address, the verdict is unknown and a search ends.
+//! - A socket without an address of its own sends from `127.0.0.1` or `::1`.
+//! - A `connect` to another machine ends the test, but one to port 53 fails with `ENETUNREACH`. Datagrams and Fast Open leave
+//!   the test.
+//!
+//! Notes about failed binds name the node that has the port, and conflicts between nodes come first. A refused connection or
+//! dropped datagram gets a note only if no node binds its address later, and never for port 53.
+//!
+//! # Handshakes and timers
+//!
+//! - `connect` takes a round trip, also for a refusal, and the server can accept one latency later. A nonblocking one returns
+//!   `EINPROGRESS`. The socket becomes writable at the end of the handshake, and has `POLLERR` and `SO_ERROR` after a
+//!   failure. Within a node, a handshake takes no time and no timer expires.
+//! - A SYN is sent again after 1, 3, 7, 15, 31 and 63 s. A listener waits 63 s for the last step of a handshake.
+//!   `SO_SNDTIMEO` ends the wait of a blocking `connect`, but not the handshake.
+//! - `TCP_USER_TIMEOUT` also limits the wait for a peer that reads nothing.
+//! - Bytes that a fault has held are dropped after a timeout, a `close` with a reset, or a power loss of their sender. A
+//!   closed socket has no timers, so its last bytes outlast each partition.
+//! - Acknowledgements of data and keepalive probes are no messages in the journal. A timeout is a note.
 
 pub(crate) mod addresses;
 pub(crate) mod body;

@@ -2,6 +2,34 @@
 //!
 //! System calls that wait or read the time stop their thread. The tracer holds a waiting thread, and time advances only
 //! when every thread of every node waits. At most one thread runs, so the same seed gives the same output.
+//!
+//! # What a node sees
+//!
+//! - It starts without blocked signals, and has two processors, or four in a test with stalls. Its processes end with the
+//!   test, also if `messenger` is killed. A daemon, and the child of a process that computes at a kill, stay zombies until
+//!   the first process of the machine reaps them.
+//! - Clocks start on 2026-01-01, at a time that follows from the seed. `times`, `getrusage`, the uptime and the times of
+//!   changed files follow them.
+//! - `/dev/urandom`, `std::random_device` and `boot_id` follow from the seed.
+//! - Process ids have seven digits, and differ between nodes, restarts and seeds. The renaming of files with such ids by
+//!   `explore` covers files, links and folders. It misses sockets, and files without a birth time.
+//! - `MESSENGER_DATA` leads through a link in `/tmp`, so that the path has the same length in every test. The link stays if
+//!   SIGKILL or a second Ctrl-C ends `messenger`.
+//!
+//! # Calls whose results differ between runs
+//!
+//! - RDRAND and RDSEED, and `std::random_device` in a stripped program that contains libstdc++. A test has a note if a
+//!   program of up to 512 MiB contains them, also if it never executes them. They get no note in a shared library, or in a
+//!   program that contains libstdc++ with its symbols, OpenSSL or libsodium.
+//! - Real process ids appear in listings of `/proc`, in its files other than `stat` and `status`, and in `F_GETLK`,
+//!   `F_GETOWN` and `SCM_CREDENTIALS`.
+//! - Inode numbers are real, except those that `stat` reports for pipes. These follow from the seed, differ from those in the
+//!   links of `/proc`, and change after each 65,536 pipes of a node.
+//! - The free memory is real, and so are the files of `/proc` about the machine, except `uptime` and the lists of ports.
+//! - Random bytes are real if they come from `splice`, `sendfile`, or a `pread` of 1 KiB or more at an offset.
+//! - The ctime, birth time and access time of a file are real, and so is the time of a write through `mmap`. Build results
+//!   that a node writes outside its data folder before it reads stdin also keep the real time, so that build tools do not
+//!   start again.
 #![allow(
     clippy::cast_possible_truncation,
     clippy::cast_possible_wrap,

@@ -3,6 +3,15 @@
 //! All calls reach the real files, which stand for the page cache. The model has only what differs on the disk: the
 //! earlier [contents] of files and the earlier [names] in folders. It holds no descriptor. A power loss writes a part
 //! of these differences back to the real files.
+//!
+//! - Writes are `write` and its relatives on any descriptor, `sendfile`, `copy_file_range`, `splice`, stores through `mmap`,
+//!   and Linux AIO. A synchronous write by AIO makes its whole file durable.
+//! - `ftruncate` and `fallocate` set the length in one step. After a power loss, a file keeps its inode and its mode, and has
+//!   a time of modification that it had before.
+//! - Half of the failing writes that need new space store a part of their bytes: the call returns a short count, and the next
+//!   write fails.
+//! - The tracer cannot see a store of the same bytes. So a repeated sync saves a file that the node has mapped for writing or
+//!   written by AIO since its start. A sync of such a file reads all data in its range, apart from holes.
 
 mod change;
 mod contents;

@@ -2,6 +2,12 @@
 //!
 //! Each folder notes what its changed names referred to at its latest sync. A removed file that such a name refers to
 //! gets a link in the *attic*, a folder beside the data folder. So it can return with its inode, mode and times.
+//!
+//! The attic of n1 is `n1.removed`. The link stays until the file's folder is synced, and a node can see it in `st_nlink`.
+//!
+//! If the old name of a rename was durable, a sync of either folder makes the new one durable. A rename out of the data
+//! folder is durable at once, with all names in the old folder. If it moves a folder, all names in the data folder become
+//! durable.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsString;

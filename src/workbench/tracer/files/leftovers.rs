@@ -1,6 +1,9 @@
 //! Finds files outside the data folders that an earlier test has left. With them, a seed does not repeat its test.
 //!
 //! Such a file is older than the test, and a node may create or replace it. A file that nodes only read is an input.
+//!
+//! The note names a file that has data from before the test, if a node renames or replaces it, or opens it with `O_CREAT` or
+//! `O_TRUNC`. `__pycache__` and the results of a build at the start get no note, and neither does a test in real time.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

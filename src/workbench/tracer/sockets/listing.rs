@@ -1,4 +1,13 @@
 //! The files `tcp`, `tcp6`, `udp` and `udp6` of `/proc/net`, in the format of `proc_net(5)`.
+//!
+//! They list the sockets of the test with the addresses that nodes use. Without `--isolate`, those of the machine follow,
+//! which differ between runs.
+//!
+//! - A closed socket of the test has no row, so there is no `TIME_WAIT`. Timers and the bytes in queues are 0, and `ss -i`
+//!   has no details.
+//! - Inodes are the real ones, and so are the process ids that `ss -p` and `netstat -p` print. They differ between runs, and
+//!   from the ids that a node sees. `lsof` finds no process of the test.
+//! - A request for such a list by netlink fails with `EOPNOTSUPP`. `ss` then reads `/proc/net`.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;

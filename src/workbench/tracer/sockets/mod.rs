@@ -3,6 +3,36 @@
 //! The kernel never sees these addresses. A Unix socket [replaces](stand_in) each TCP socket, because it has no timers
 //! and no buffers that change with real time. It leads to an [end](ends) that the tracer holds. A UDP socket stays, on a
 //! port that the kernel chooses, and gets its datagrams from a [mailbox].
+//!
+//! Options belong to the socket. They outlast `bind`, `listen` and `connect`, an accepted socket inherits them, and they
+//! apply to each copy by `dup` or `fork`.
+//!
+//! # Differences from Linux
+//!
+//! - Of the options of TCP and IP, only those of the timers have an effect. `TCP_INFO` has only the state. An option with a
+//!   text, such as `TCP_CONGESTION`, does not outlast `connect`.
+//! - The send buffer holds 416 KiB, or 64 KiB after an `SO_SNDBUF` below 32 KiB. Other sizes of buffers change nothing. The
+//!   buffer is emptied when the node waits, up to the limit on bytes in transit. It is full after 555 writes of 1 byte.
+//! - The receive buffer is also full after 555 chunks of any size, and `TCP_USER_TIMEOUT` counts from then.
+//! - During a handshake, `sendfile`, `splice` and `pwritev2` accept bytes, `TIOCOUTQ` is too high, and `connect` with
+//!   `AF_UNSPEC` fails. If another thread closes the descriptor, a blocked `connect` fails with `ECONNABORTED`.
+//! - After its handshake, a connection that ends by a reset or a timeout has `POLLHUP` without `POLLERR`.
+//! - A reset can be late or missing: `splice` reads it as the end of the stream, a blocked write can still succeed, and
+//!   `SO_LINGER` sends none after both directions have ended. After the node's own `shutdown`, `SO_ERROR` can be 0, even if
+//!   bytes are unsent.
+//! - A socket on `::` has the node's IPv4 address in its mapped form, unless it sets `IPV6_V6ONLY`.
+//! - TCP between nodes has no Fast Open, no kernel TLS, no urgent data, and no address in `sendmsg`. Bytes that arrive after
+//!   `shutdown(SHUT_RD)` are dropped.
+//! - A socket in transit in `SCM_RIGHTS` counts as closed. A process that gets one in this way can miss a later `listen` or
+//!   `connect` of another process.
+//! - UDP has no broadcast or multicast between nodes, no `MSG_MORE`, and no `ECONNREFUSED`. `IP_PKTINFO` does not set the
+//!   source. `recvmmsg` returns one datagram. A connected socket reaches a program of the machine only if that program has
+//!   its address at the `connect`.
+//! - Other programs reach a UDP socket at its real port, and for another test it is an outside peer. If an unbound socket
+//!   sends to an outside peer, or to an address that leads nowhere, `getsockname` returns that port, which differs between
+//!   runs. The socket gets a port of the test at its first datagram for a node.
+//! - Without `--isolate`, each datagram to a loopback port that neither a node nor an outside peer has costs a read of
+//!   `/proc/net/udp` and `udp6`.
 
 mod ends;
 mod error;
