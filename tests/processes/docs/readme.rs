@@ -72,7 +72,11 @@ fn the_protocol_page_has_the_messages_of_every_workload() {
         let (about, messages) = manual.split_once("\n\n").unwrap();
         let (_, about) = about.split_once(": ").unwrap();
         let (messages, _) = messages.split_once("\nAny request").unwrap();
-        write!(expected, "\n## `{}`\n\n{about}\n\n```text\n{messages}```\n", workload.name()).unwrap();
+        let mut block = format!("```text\n{messages}```\n");
+        if workload.name().ends_with("counter") && expected.contains(&block) {
+            "The messages are those of [`g-counter`](#g-counter).\n".clone_into(&mut block);
+        }
+        write!(expected, "\n## `{}`\n\n{about}\n\n{block}", workload.name()).unwrap();
     }
     for topic in ["services", "errors", "data"] {
         let help = String::from_utf8(run(messenger(&["help", topic]), b"").stdout).unwrap();
