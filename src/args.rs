@@ -35,13 +35,16 @@
 //! }
 //! ```
 
+use std::fmt::Display;
 #[cfg(unix)]
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::str::FromStr;
 
+use clap::Args;
 #[cfg(unix)]
 use clap::Parser;
-use clap::{Args, value_parser};
 use log::LevelFilter;
 
 use crate::boundary::chaos::ChaosConfig;
@@ -84,19 +87,20 @@ pub struct NodeArgs {
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     pub drain_timeout: Duration,
     /// Maximum number of pending calls to other nodes
-    #[arg(long, value_name = "COUNT", default_value_t = Config::default().max_pending)]
+    #[arg(long, value_name = "COUNT", default_value_t = Config::default().max_pending,
+        value_parser = whole_number(0..=usize::MAX))]
     pub max_pending: usize,
     /// Drop a deferred response if its request is older than this, because the client has timed out. Clients time out after
     /// 5 s; lin-kv clients after 1 s or ten times the latency [default: 4.5, for messenger's lin-kv nodes 0.95]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub answer_within: Option<Duration>,
     /// Seed of the random number generator, which draws the jitter of retries [default: random]
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
     pub seed: Option<u64>,
     /// Cache this many responses, and send the cached response to duplicate requests [without a number: 10000]. `dedup_echo`
     /// then counts no duplicates
     #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
-        default_missing_value = "10000", value_parser = value_parser!(u32).range(1..=10_000_000))]
+        default_missing_value = "10000", value_parser = whole_number::<u32>(1..=10_000_000))]
     pub dedup: Option<u32>,
     /// Faults to inject into the messages that the node sends: drop=0.1,duplicate=0.01,delay=5ms,reorder=5ms,peer=n2,seed=7
     #[arg(long, value_name = "FAULTS")]
@@ -109,7 +113,7 @@ pub struct NodeArgs {
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Number of messages that `get_log` can return
-    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = value_parser!(u32).range(1..=1_000_000))]
+    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = whole_number::<u32>(1..=1_000_000))]
     pub trace_size: u32,
     /// Interval of the statistics on stderr, at log level info; 0: only at exit and on SIGUSR1
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
@@ -191,6 +195,22 @@ fn duration(text: &str, default_unit: f64) -> Option<Duration> {
         return None;
     }
     Some(std::time::Duration::from_secs_f64(seconds).into())
+}
+
+/// Returns a parser of whole numbers in a range. The errors of clap's own parsers are in the terms of Rust.
+pub(crate) fn whole_number<T>(range: RangeInclusive<T>) -> impl Fn(&str) -> Result<T, String> + Clone
+where
+    T: FromStr + PartialOrd + Display + Clone,
+{
+    move |text| {
+        text.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
+            let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
+            if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+                return "expected a whole number".to_owned();
+            }
+            format!("expected a whole number from {} to {}", range.start(), range.end())
+        })
+    }
 }
 
 /// Parses a size of 1 byte to 1 GiB: `1000`, `64KiB`, `64MiB`.

@@ -98,7 +98,7 @@ impl FromStr for ChaosConfig {
                 "reorder" => config.reorder = parse_delay(value).map_err(error)?,
                 "peer" if value.is_empty() => return Err(error("a name, such as n2")),
                 "peer" => config.peers.push(value.into()),
-                "seed" => config.seed = value.parse().map_err(|_| error("an integer of 64 bits"))?,
+                "seed" => config.seed = value.parse().map_err(|_| error("a whole number (0 or more)"))?,
                 _ => {
                     return Err(ChaosError::new(
                         "chaos",

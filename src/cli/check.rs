@@ -14,6 +14,7 @@ use super::screen::{Rank, Screen};
 use super::shell::program_name;
 use super::terminal::{invalid, print, print_styled, verdict_status};
 use super::text::Text;
+use crate::args::whole_number;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};
@@ -60,10 +61,10 @@ pub(super) struct CheckArgs {
 #[derive(Args)]
 struct InitialArgs {
     /// For lin-kv and txn-rw-register: value of each register before its first write [default: none]
-    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = whole_number(i64::MIN..=i64::MAX))]
     initial_value: Option<i64>,
     /// For bank: sum of all balances [default: that of the first read]
-    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = whole_number(i64::MIN..=i64::MAX))]
     total: Option<i64>,
     /// For bank: number of accounts [default: that of the first read]
     #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]

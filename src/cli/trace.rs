@@ -8,11 +8,12 @@ use clap::Args;
 use log::warn;
 
 use super::args::LogArgs;
+use crate::args::whole_number;
 use crate::reactor;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::lines::{Event, read_lines};
 use crate::workbench::text::text_file;
-use crate::workbench::trace::recording::Recording;
+use crate::workbench::trace::recording::{RecordError, Recording};
 use crate::workbench::trace::svg::diagram;
 use crate::workbench::trace::transfer::{Filter, Log, start};
 
@@ -43,7 +44,7 @@ pub(super) struct TraceArgs {
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
     /// Maximum number of messages in the diagram
-    #[arg(long, value_name = "COUNT", default_value_t = 500)]
+    #[arg(long, value_name = "COUNT", default_value_t = 500, value_parser = whole_number(0..=usize::MAX))]
     limit: usize,
     #[command(flatten)]
     log: LogArgs,
@@ -91,6 +92,13 @@ fn read(recording: &mut Recording, path: &Path) -> io::Result<()> {
             }
             Event::Line { number, line } => match recording.add(line) {
                 Ok(()) => records += 1,
+                // Only the first line of a journal has the version, so the other lines must not be read.
+                Err(error @ RecordError::Newer(_)) => {
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        format!("line {number}: {error}"),
+                    ));
+                }
                 // For a file of another kind, return one error instead of a warning for each line.
                 Err(error) if records == 0 && number >= PROBED_LINES => {
                     let text =

@@ -5,7 +5,7 @@ use crate::wire::envelope::Body;
 
 /// The response to a request, returned by the async code that handles it.
 #[derive(Clone, Debug)]
-#[must_use = "an answer is sent when async code returns it"]
+#[must_use = "the response is sent when async code returns it"]
 pub struct Answer(pub(super) NewBody);
 
 impl Answer {

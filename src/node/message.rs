@@ -146,7 +146,7 @@ impl Drop for Message<'_> {
 
 #[cold]
 pub(super) fn answered_twice() -> RpcError {
-    RpcError::new(ErrorCode::CRASH, "a request can be answered only once")
+    RpcError::new(ErrorCode::CRASH, "a request can have only one response")
 }
 
 builder! { ['m] Message<'m> }

@@ -12,6 +12,7 @@ use redb::{Builder, CompactionMode, StorageBackend};
 
 use super::backend::TakeRecord;
 use super::error::LogError;
+use super::header::{FILE_VERSION, Header};
 use super::record::Records;
 use super::staged::StagedFile;
 use super::tables;
@@ -62,7 +63,13 @@ impl Database {
         }
 
         let open = || Ok(builder().set_check_integrity_on_open(true).create_with_backend(file.clone())?);
-        let redb = catch_damage(open)?;
+        // redb calls a file of a newer format corrupted.
+        let redb = catch_damage(open).map_err(|error| {
+            match Header::read(&file).ok().and_then(|header| header.newer_version()) {
+                Some(version) => LogError::newer("its database", version.into(), FILE_VERSION.into()),
+                None => error,
+            }
+        })?;
         Ok(Self { redb, has_dropped_commit: file.drops_commit()?, file, length: None })
     }
 
@@ -164,6 +171,26 @@ mod tests {
         transaction.commit().unwrap();
 
         let error = database.recover(&mut |_| Ok(())).unwrap_err().in_folder("n1".as_ref());
-        assert_eq!(error.to_string(), "data folder n1: unknown format: found version 3, expected 1 or 2");
+        let expected = "data folder n1: its log has version 3, which needs a newer messenger;";
+        assert!(error.to_string().starts_with(expected), "{error}");
+    }
+
+    #[test]
+    fn a_file_of_a_newer_redb_is_not_called_damaged() {
+        let database = Database::create(InMemoryBackend::new()).unwrap();
+        let mut bytes = vec![0; usize::try_from(database.file.len().unwrap()).unwrap()];
+        database.file.read(0, &mut bytes).unwrap();
+
+        // The first change is damage to one slot. With the second one, both slots have the newer version.
+        for (slot, is_newer) in [(64, false), (192, true)] {
+            assert_eq!(bytes[slot], FILE_VERSION);
+            bytes[slot] += 1;
+            let file = InMemoryBackend::new();
+            file.set_len(bytes.len() as u64).unwrap();
+            file.write(0, &bytes).unwrap();
+
+            let error = Database::open(file).unwrap_err().in_folder("n1".as_ref()).to_string();
+            assert_eq!(error.contains("needs a newer messenger"), is_newer, "{error}");
+        }
     }
 }

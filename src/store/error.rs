@@ -19,6 +19,14 @@ pub(super) enum LogError {
 }
 
 impl LogError {
+    /// The error for a `part` of a folder whose format is newer than `newest`, the newest one that this program reads.
+    pub(super) fn newer(part: &str, found: u64, newest: u64) -> Self {
+        let text = format!(
+            "{part} has version {found}, which needs a newer messenger; this one reads the format up to version {newest}"
+        );
+        Self::Io(text.into())
+    }
+
     pub(super) fn in_folder(self, folder: &Path) -> StoreError {
         let folder = folder.to_owned();
         match self {

@@ -19,6 +19,12 @@ const SLOT_LEN: usize = 128;
 /// The offset of the commit's number in a slot.
 const COMMIT_NUMBER: usize = 104;
 
+/// The version of redb's file format. It is the first byte of each slot.
+pub(super) const FILE_VERSION: u8 = 3;
+
+/// A higher byte is taken as damage, because text and erased blocks have such bytes.
+const FILE_VERSION_MAX: u8 = 31;
+
 pub(super) struct Header([u8; SLOTS + 2 * SLOT_LEN]);
 
 impl Header {
@@ -35,6 +41,13 @@ impl Header {
     pub(super) fn has_lost_commit(&self, opened: &Self) -> bool {
         let last = usize::from(self.0[FLAGS] & PRIMARY);
         self.slot(last) != opened.slot(last) && self.commit_number(last) >= self.commit_number(1 - last)
+    }
+
+    /// Returns the version of the file if a newer redb wrote it. If the two slots disagree, one of them is damaged.
+    pub(super) fn newer_version(&self) -> Option<u8> {
+        let version = self.slot(0)[0];
+        let is_newer = (FILE_VERSION + 1..=FILE_VERSION_MAX).contains(&version);
+        (self.0.starts_with(b"redb") && is_newer && self.slot(1)[0] == version).then_some(version)
     }
 
     fn slot(&self, index: usize) -> &[u8] {

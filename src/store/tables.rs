@@ -36,6 +36,7 @@ pub(super) fn read(database: &Database, take: TakeRecord<'_>) -> Result<(), LogE
     match version(&transaction)? {
         1 => read_version_1(&transaction, take),
         VERSION => read_blocks(&transaction, take),
+        newer if newer > VERSION => Err(LogError::newer("its log", newer, VERSION)),
         other => Err(LogError::Io(
             format!("unknown format: found version {other}, expected 1 or {VERSION}").into(),
         )),

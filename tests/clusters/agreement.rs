@@ -928,7 +928,7 @@ fn response_to_init_has_to_come_within_ten_seconds() {
         }
     };
     assert_valid(&run_echo(after(8)));
-    assert_invalid(&run_echo(after(12)), "it did not answer `init` within 10 seconds");
+    assert_invalid(&run_echo(after(12)), "it did not respond to `init` within 10 seconds");
 }
 
 /// A set on one node. `show` changes the result of a read, which are numbered from 0.

@@ -88,7 +88,7 @@ fn a_node_that_stops_responding_is_invalid() {
     assert_caught(
         test(&Echo, |place| Unresponsive { place }),
         &[
-            "n1 stopped responding: it answered none of ",
+            "n1 stopped responding: it responded to none of ",
             " since 10.",
             "why: n1 received ",
             "; n1 sent no message after that",

@@ -60,7 +60,7 @@ fn an_unresponsive_node_is_named_in_each_workload() {
             // Clients send nothing else until `topology` is answered.
             let expected = match (name, end) {
                 ("broadcast", Duration::ZERO) => {
-                    "n1 ended the test after 5.000 s: it did not answer `topology`"
+                    "n1 ended the test after 5.000 s: it did not respond to `topology`"
                 }
                 _ => "n1 stopped responding: ",
             };

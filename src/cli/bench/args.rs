@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Args, value_parser};
+use clap::Args;
 
-use crate::args::{seconds, size};
+use crate::args::{seconds, size, whole_number};
 use crate::cli::command_line::ProjectArgs;
 use crate::cli::options::{OneOf, count_to, program, program_parser};
 use crate::cli::terminal::invalid;
@@ -48,7 +48,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = positive_seconds)]
     time_limit: Duration,
     /// Number of turns of each program, each with a new process [default: 1, with --against 3]
-    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(1..=1000))]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number::<u32>(1..=1000))]
     rounds: Option<u32>,
     /// Time after which the response to the oldest pending request is missing
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = positive_seconds)]

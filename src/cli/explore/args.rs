@@ -5,9 +5,9 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::thread;
 
-use clap::{ArgAction, Args, value_parser};
+use clap::{ArgAction, Args};
 
-use crate::args::seconds;
+use crate::args::{seconds, whole_number};
 use crate::cli::browser::Browser;
 use crate::cli::command_line::ProjectArgs;
 use crate::cli::nodes::NodesArgs;
@@ -56,10 +56,10 @@ pub(crate) struct ExploreArgs {
     #[arg(long, value_name = "FOLDER")]
     pub(super) regressions: Option<PathBuf>,
     /// Maximum number of seeds [default: 1000; with --for, no limit]
-    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = whole_number(1..=u64::MAX))]
     seeds: Option<u64>,
     /// First seed [default: 0, or the seed of --plan]
-    #[arg(long, visible_alias = "seed", value_name = "NUMBER")]
+    #[arg(long, visible_alias = "seed", value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
     pub(super) first_seed: Option<u64>,
     /// Stop after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
@@ -74,7 +74,7 @@ pub(crate) struct ExploreArgs {
     #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = Shard::parse)]
     pub(super) shard: Shard,
     /// Number of tests that run in parallel [default: the number of cores]
-    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u16).range(1..=1024))]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number::<u16>(1..=1024))]
     jobs: Option<u16>,
     /// Print the result of each seed as JSON, one seed per line
     #[arg(long)]

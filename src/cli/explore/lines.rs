@@ -11,6 +11,9 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::text::format::counted;
 
+/// The line of a valid search with `--check-determinism`.
+pub(super) const COMPARED: &str = "  compared two runs of each seed, and found no difference";
+
 /// Returns the line that counts seeds, messages and faults.
 pub(super) fn counts(findings: &Findings, elapsed: Duration) -> String {
     let Findings { seeds, unknown, messages, simulated, faults, .. } = findings;

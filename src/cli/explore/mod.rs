@@ -179,6 +179,9 @@ fn search_and_print(
 
     let is_interrupted = interrupt::signal().is_some();
     let reason = if is_interrupted { lines::interrupted(findings) } else { lines::no_failure(findings) };
+    if args.check_determinism && !is_interrupted && findings.verdict() == Verdict::Valid {
+        text.push(lines::COMPARED.to_owned());
+    }
     text.push(reason.clone());
     if findings.seeds > 0 {
         let coverage = Coverage::new(&seeds.swarm.fixed, findings);

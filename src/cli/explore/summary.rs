@@ -18,6 +18,7 @@ use crate::cli::shell::quoted;
 use crate::cli::terminal::invalid;
 use crate::json::text::excerpt;
 use crate::workbench::explore::search::{Findings, Shard};
+use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::text::format::with_path;
 
 const VERSION: u32 = 1;
@@ -93,6 +94,9 @@ pub(super) fn is_replaced(args: &ExploreArgs) -> bool {
 pub(super) fn read(path: &Path) -> io::Result<Summary> {
     let text = read_text(path, SUMMARY_MEBIBYTES_MAX)
         .map_err(|error| invalid(format!("{}: {error}", path.display())))?;
+    if let Some(version) = newer_version(&text) {
+        return Err(invalid(format!("{}: {}", path.display(), newer_format(version, VERSION))));
+    }
     parse(&text).map_err(|error| {
         invalid(format!("{}: expected a file of `explore --summary`: {error}", path.display()))
     })
@@ -106,6 +110,13 @@ struct Identity<'a> {
     shard: Option<IgnoredAny>,
     #[serde(borrow)]
     version: Option<&'a RawValue>,
+}
+
+/// Returns the version of a file if it is newer than this program's. Its other fields may have other meanings.
+fn newer_version(text: &str) -> Option<u64> {
+    let identity: Identity<'_> =
+        text.trim_start().starts_with('{').then(|| serde_json::from_str(text))?.ok()?;
+    identity.version?.get().parse().ok().filter(|&version| version > u64::from(VERSION))
 }
 
 fn parse(text: &str) -> Result<Summary, String> {
@@ -125,7 +136,7 @@ fn parse(text: &str) -> Result<Summary, String> {
     if let Some((name, _)) = required.into_iter().find(|(_, is_present)| !is_present) {
         return Err(format!("missing field `{name}`"));
     }
-    serde_json::from_str(text).map_err(|error| error.to_string())
+    serde_json::from_str(text).map_err(json_error)
 }
 
 /// Returns the options that decide the tests. Of a program it keeps only the name, because its folder depends on the machine.

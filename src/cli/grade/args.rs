@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::thread;
 
 use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
-use clap::{Arg, Args, value_parser};
+use clap::{Arg, Args};
 
-use crate::args::seconds;
+use crate::args::{seconds, whole_number};
 use crate::cli::browser::Browser;
 use crate::cli::command_line::ProjectArgs;
 use crate::cli::exercise::FIRST_SEED;
@@ -41,7 +41,7 @@ pub(crate) struct GradeArgs {
     pub(super) list: bool,
     /// Tasks to grade at the same time; more than one can make tests in real time with latency limits fail [default: 1, with
     /// --sim the number of cores]
-    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u8).range(1..=64))]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number::<u8>(1..=64))]
     jobs: Option<u8>,
     /// Run the tests in virtual time
     #[arg(long)]
@@ -50,10 +50,10 @@ pub(crate) struct GradeArgs {
     #[arg(long = "no-sim", conflicts_with = "sim")]
     _no_sim: bool,
     /// First seed of each task, unless the task has its own
-    #[arg(long, value_name = "NUMBER", default_value_t = FIRST_SEED)]
+    #[arg(long, value_name = "NUMBER", default_value_t = FIRST_SEED, value_parser = whole_number(0..=u64::MAX))]
     pub(super) seed: u64,
     /// Tests that each task has to pass, each with the next seed [default: 1; with --sim, the task's number or 3]
-    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = value_parser!(u64).range(1..=SEEDS_MAX))]
+    #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = whole_number::<u64>(1..=SEEDS_MAX))]
     pub(super) seeds: Option<u64>,
     /// Maximum real time for one test [default: 600 plus 30 times its time limit and --init-timeout]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]

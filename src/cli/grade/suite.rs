@@ -8,6 +8,7 @@ use crate::cli::input::{line_at, read_text};
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal::invalid;
 use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
+use crate::workbench::text::file_error::toml_error;
 use crate::workbench::traced;
 
 const SUITE_MEBIBYTES_MAX: usize = 4;
@@ -36,7 +37,7 @@ pub(super) fn load(args: &GradeArgs) -> io::Result<Suite> {
 fn describe(error: &SuiteError, text: &str) -> String {
     let SuiteError::Toml(error) = error else { return error.to_string() };
     let line = line_at(text, error.span().map_or(0, |span| span.start));
-    format!("line {line}: {}", error.message())
+    format!("line {line}: {}", toml_error(error.message()))
 }
 
 /// Checks all tasks. Returns those of `--task` in the order of the suite, or all without this option.

@@ -16,6 +16,7 @@ use clap::Args;
 
 use self::hosts::Hosts;
 use self::http::{HTML, Response, TEXT};
+use crate::args::whole_number;
 use crate::workbench::text::format::Escaped;
 
 #[derive(Args)]
@@ -28,7 +29,7 @@ pub(super) struct ServeArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = hosts::parse)]
     allow_host: Vec<String>,
     /// Port to listen on; 0 takes a free one
-    #[arg(short, long, value_name = "PORT", default_value_t = 8080)]
+    #[arg(short, long, value_name = "PORT", default_value_t = 8080, value_parser = whole_number(0..=u16::MAX))]
     port: u16,
     /// Folder of the reports
     #[arg(long, value_name = "FOLDER", default_value = "store")]

@@ -4,8 +4,9 @@ use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 
-use clap::{Args, value_parser};
+use clap::Args;
 
+use crate::args::whole_number;
 use crate::cli::browser::Browser;
 use crate::cli::command_line::ProjectArgs;
 use crate::cli::nodes::{NodesArgs, check_fault_nodes};
@@ -43,10 +44,10 @@ pub(crate) struct TestArgs {
     #[command(flatten)]
     pub(super) logging: LoggingArgs,
     /// Number of tests, each with the next seed; stops at the first that is not valid
-    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = whole_number(1..=u64::MAX))]
     pub(super) test_count: u64,
     /// Seed of operations, latencies and faults, and with --sim of the nodes [default: random]
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
     pub(super) seed: Option<u64>,
     /// Run the nodes in virtual time: a minute takes seconds, and the same seed gives the same test
     #[arg(long)]

@@ -209,8 +209,8 @@ fn in_json(expected: &str) -> Cow<'static, str> {
         "a char" | "a character" => "a string of one character".into(),
         "unit" | "null" => "null".into(),
         "variant identifier" | "field identifier" => "a string".into(),
-        "string or map" => "a name, or an object with one member".into(),
-        _ if starts_with(&["enum "]) => "a name, or an object with one member".into(),
+        "string or map" => "a name, or an object with one field".into(),
+        _ if starts_with(&["enum "]) => "a name, or an object with one field".into(),
         _ if starts_with(&["unit struct "]) => "null".into(),
         _ if starts_with(&["tuple struct ", "tuple variant "]) => "an array".into(),
         _ if starts_with(&["struct ", "a map", "internally tagged ", "adjacently tagged "]) => {

@@ -209,7 +209,7 @@ impl<'de, 't> Reader<'de, 't> {
         let value = visitor.visit_map(&mut object)?;
         match object.pairs.next() {
             None => Ok(value),
-            Some(_) => Err(Error::expected("an object with fewer members")),
+            Some(_) => Err(Error::expected("an object with fewer fields")),
         }
     }
 
@@ -224,7 +224,7 @@ impl<'de, 't> Reader<'de, 't> {
             let key = Tree::leaf(key);
             return visitor.visit_enum(Variant { name: Reader::new(self.source, &key), value: Some(&value) });
         }
-        Err(Error::expected("a name, or an object with one member"))
+        Err(Error::expected("a name, or an object with one field"))
     }
 }
 
@@ -528,12 +528,12 @@ impl<'de> VariantAccess<'de> for Variant<'de, '_> {
 
     #[inline]
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
-        self.value("an object with one member")?.read_part(seed)
+        self.value("an object with one field")?.read_part(seed)
     }
 
     #[inline]
     fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
-        self.value("an object with one member, whose value is an array")?.deserialize_seq(visitor)
+        self.value("an object with one field, whose value is an array")?.deserialize_seq(visitor)
     }
 
     #[inline]
@@ -542,6 +542,6 @@ impl<'de> VariantAccess<'de> for Variant<'de, '_> {
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.value("an object with one member, whose value is an object")?.deserialize_map(visitor)
+        self.value("an object with one field, whose value is an object")?.deserialize_map(visitor)
     }
 }

@@ -131,7 +131,7 @@ impl<E> Cluster<E> {
     /// time.
     pub(crate) fn fail_for_timeout(&mut self, node: usize, request: &'static str, waited: Duration) {
         let seconds = millis(waited) / 1e3;
-        let reason = format!("it did not answer `{request}` within {seconds} seconds");
+        let reason = format!("it did not respond to `{request}` within {seconds} seconds");
         if self.nodes[node].is_slow {
             let reason =
                 format!("{reason}, but it has not read the request or lacks CPU time: try fewer nodes");

@@ -58,6 +58,6 @@ impl Written {
         };
 
         let seconds = elapsed.as_micros() / 1_000_000;
-        Some(format!("{seconds} s after its start n{node} has not answered `init`: {read} {wrote}"))
+        Some(format!("{seconds} s after its start n{node} has not responded to `init`: {read} {wrote}"))
     }
 }

@@ -115,7 +115,10 @@ fn shim_advice(path: &Path) -> Option<String> {
     let (name, folder, manager) = (names.next()?, names.next()?, names.next()?);
     let manager = manager.trim_start_matches('.');
     (folder == "shims").then(|| {
-        format!("{name} is a shim of {manager}; run the program that `{manager} which {name}` prints")
+        format!(
+            "{name} is a shim of {manager}; put the path that `{manager} which {name}` prints into the `#!` line of \
+             the script, or into the command that starts it"
+        )
     })
 }
 
@@ -142,7 +145,11 @@ mod tests {
         assert!(command_advice(&["/usr/bin/go", "run", "."]).unwrap().contains("go build"));
         assert!(command_advice(&["/usr/bin/go", "tool"]).is_none());
         assert!(script_advice("#!/bin/sh\ncd src\nexec npx tsx node.ts\n").unwrap().starts_with("`npx`"));
-        assert!(script_advice("#!/home/a/.pyenv/shims/python3\n").unwrap().contains("`pyenv which python3`"));
+        assert!(
+            script_advice("#!/home/a/.pyenv/shims/python3\n")
+                .unwrap()
+                .contains("`pyenv which python3` prints into the `#!` line")
+        );
         assert!(script_advice("#!/usr/bin/python3\nnpx = 1\n").is_none());
     }
 

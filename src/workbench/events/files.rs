@@ -10,13 +10,14 @@ use serde::de::DeserializeOwned;
 use super::log::Message;
 use super::moment::Moment;
 use super::record::{self, Record};
+use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::text::format::{thousands, with_path};
 use crate::workbench::text::lines::{Event, read_lines};
 
 pub(crate) const JOURNAL: &str = "journal.jsonl";
 
 /// The newest version of each file that this program reads.
-const VERSION: u32 = 1;
+const VERSION: u64 = 1;
 
 /// Maximum bytes of a file. A test writes less than half as many.
 const BYTES_MAX: u64 = 1 << 30;
@@ -47,7 +48,14 @@ pub(crate) struct Fault {
 
 #[derive(Deserialize)]
 struct Version {
-    version: Option<u32>,
+    version: Option<u64>,
+}
+
+impl Version {
+    /// Returns the error for a file of a newer format, whose other fields may have other meanings.
+    fn error(self) -> Option<String> {
+        self.version.filter(|&found| found > VERSION).map(|found| newer_format(found, VERSION))
+    }
 }
 
 pub(crate) fn read_journal(folder: &Path) -> io::Result<Vec<Message>> {
@@ -72,7 +80,13 @@ pub(crate) fn read_results(folder: &Path) -> io::Result<Results> {
         return Ok(Results::default());
     }
 
-    let read = || serde_json::from_reader(io::BufReader::new(open(&path)?)).map_err(damaged_results);
+    let reader = || open(&path).map(io::BufReader::new);
+    let read = || {
+        if let Some(error) = serde_json::from_reader(reader()?).ok().and_then(Version::error) {
+            return Err(io::Error::new(ErrorKind::InvalidData, error));
+        }
+        serde_json::from_reader(reader()?).map_err(damaged_results)
+    };
     read().map_err(with_path(&path))
 }
 
@@ -80,13 +94,9 @@ pub(crate) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Ve
     let mut items = Vec::new();
     for_each_line(path, |number, line| {
         if number == 1
-            && let Ok(Version { version: Some(found) }) = serde_json::from_slice(line)
-            && found > VERSION
+            && let Some(error) = serde_json::from_slice(line).ok().and_then(Version::error)
         {
-            return Err(bad_line(
-                number,
-                &format!("version {found} needs a newer messenger; this one reads {VERSION}"),
-            ));
+            return Err(bad_line(number, &error));
         }
 
         items.push(serde_json::from_slice(line).map_err(|error| bad_json(number, &error))?);
@@ -142,7 +152,7 @@ fn damaged_results(error: serde_json::Error) -> io::Error {
 
 fn bad_json(number: u64, error: &serde_json::Error) -> io::Error {
     // The parser has seen only this line, so its own line number is always 1.
-    let text = error.to_string();
+    let text = json_error(error);
     bad_line(number, text.rsplit_once(" at line ").map_or(&text, |(cause, _)| cause))
 }
 

@@ -28,6 +28,7 @@ use self::points::Points;
 use self::session::{Session, Step};
 use crate::workbench::checker::requirement::Requirements;
 use crate::workbench::report::junit::CaseOutcome;
+use crate::workbench::text::file_error::toml_error;
 
 /// The built-in suites by name.
 #[doc(hidden)]
@@ -126,7 +127,7 @@ pub struct Script(Vec<Step>);
 #[non_exhaustive]
 pub enum SuiteError {
     /// The text is not TOML, or has wrong fields.
-    #[error("{0}")]
+    #[error("{}", toml_error(.0))]
     Toml(#[from] toml::de::Error),
     /// A task has neither a test nor a conversation.
     #[error("task {0:?}: expected a test or a conversation, found neither")]

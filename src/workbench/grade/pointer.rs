@@ -45,7 +45,7 @@ impl ResultsShape {
                 Value::Null | Value::Array(_) | Value::Object(_) => return Ok(()),
                 _ => {
                     return Err(format!(
-                        "the results have no member {key:?}: expected the pointer to end before it"
+                        "the results have no field {key:?}: expected the pointer to end before it"
                     ));
                 }
             };

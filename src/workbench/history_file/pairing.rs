@@ -8,7 +8,7 @@ use foldhash::fast::RandomState;
 use super::clock::{Clock, sort_events};
 use super::content::Content;
 use super::error::{InvalidEvent, ReadError};
-use super::event::{Event, Process, Reason, reason_in_value};
+use super::event::{Event, Members, Process, Reason, reason_in_value};
 use super::memory::Memory;
 use super::queues::{self, ByField};
 use super::registers::KeyCheck;
@@ -119,7 +119,6 @@ impl<'a> Pairing<'a> {
     }
 
     pub(super) fn add(&mut self, mut event: Event) -> Result<(), InvalidEvent> {
-        self.check_version(&event)?;
         if event.process == Process::Nemesis {
             return self.check_not_cut(&event);
         }
@@ -155,10 +154,14 @@ impl<'a> Pairing<'a> {
     }
 
     /// Refuses another version of `history.jsonl`, which has it in its first record. In later records the field is ignored.
-    fn check_version(&self, event: &Event) -> Result<(), InvalidEvent> {
-        match event.more.iter().find(|(name, _)| &**name == "version") {
+    pub(super) fn check_version(&self, members: &Members) -> Result<(), InvalidEvent> {
+        match members.iter().find(|(name, _)| name.trim_start_matches(':') == "version") {
             Some((_, Data::Int(version))) if *version != VERSION && self.first.is_none() => {
-                Err(InvalidEvent::new(format!("version {VERSION} of history.jsonl"), version))
+                let remark = if *version > VERSION { ", which needs a newer messenger" } else { "" };
+                Err(InvalidEvent::new(
+                    format!("version {VERSION} of history.jsonl"),
+                    format!("{version}{remark}"),
+                ))
             }
             _ => Ok(()),
         }

@@ -62,7 +62,11 @@ fn only_a_line_with_a_prefix_can_be_another_message() {
 fn another_version_is_refused() {
     let with_version = |version| error(&[&format!("{{:type :invoke :f :read :version {version}}}")]);
     assert_eq!(with_version(1), None);
-    assert_eq!(with_version(2).unwrap(), "line 1: expected version 1 of history.jsonl, found 2");
+    assert_eq!(
+        with_version(2).unwrap(),
+        "line 1: expected version 1 of history.jsonl, found 2, which needs a newer messenger"
+    );
+    assert_eq!(error(&["{:version 2 :kind :begin}"]), with_version(2));
 }
 
 #[test]

@@ -40,6 +40,11 @@ pub(crate) fn list_link(workload: &str) -> Markup {
     }
 }
 
+/// The last line of a report, with the version of this program.
+pub(crate) fn version_note() -> Markup {
+    html! { p.note { "Written by messenger " (env!("CARGO_PKG_VERSION")) "." } }
+}
+
 /// A list of sentences, or nothing if there is none.
 pub(crate) fn bullet_list(sentences: &[String]) -> Markup {
     html! {

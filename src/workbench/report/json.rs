@@ -20,6 +20,7 @@ pub(super) fn results(report: &Report<'_>) -> Value {
 
     json!({
         "version": 1,
+        "messenger_version": env!("CARGO_PKG_VERSION"),
         "valid": verdict_json(verdict),
         "verdict": report.verdict(),
         "program": report.program,

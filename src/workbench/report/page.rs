@@ -4,7 +4,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
 use super::header::{header, leads_with_picture};
-use super::html::{figure, head, list_link};
+use super::html::{figure, head, list_link, version_note};
 use super::pictures::Pictures;
 use super::timeline;
 use crate::time::Duration;
@@ -62,6 +62,7 @@ pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String], pl
                     }
                     (header(report, leading.first()))
                     @for (name, content) in &sections { div id=(id(name)) { (content) } }
+                    (version_note())
                 }
             }
         }

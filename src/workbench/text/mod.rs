@@ -1,6 +1,7 @@
 //! Numbers, escapes, encodings and SVG.
 
 pub(crate) mod chart;
+pub(crate) mod file_error;
 pub(crate) mod format;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod lines;

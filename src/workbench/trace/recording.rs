@@ -31,6 +31,10 @@ use crate::json::value::{Kind, Value};
 use crate::time::Instant;
 use crate::wire::envelope::SchemaError;
 use crate::wire::lines::Line;
+use crate::workbench::text::file_error::newer_format;
+
+/// The newest version of traces and journals that this program reads.
+const VERSION: u64 = 1;
 
 /// Maximum characters of a body that are kept.
 const BODY_KEPT: usize = 200;
@@ -45,6 +49,9 @@ pub enum RecordError {
     /// The JSON is not a record.
     #[error("not a record: {0}")]
     Schema(#[from] SchemaError),
+    /// The record has this version of the format, which only a newer program reads.
+    #[error("{}", newer_format(.0, VERSION))]
+    Newer(u64),
 }
 
 /// The records of any number of nodes.
@@ -162,12 +169,12 @@ impl Pairing {
     }
 }
 
-fn check_version(record: Value<'_>) -> Result<(), SchemaError> {
-    match record.member("version") {
-        Some(version) if version.raw() != "1" => {
-            Err(SchemaError::new("version", "version 1 of traces and journals", Some(version.raw())))
-        }
-        _ => Ok(()),
+fn check_version(record: Value<'_>) -> Result<(), RecordError> {
+    let Some(version) = record.member("version") else { return Ok(()) };
+    match version.raw().parse() {
+        Ok(VERSION) => Ok(()),
+        Ok(newer) if newer > VERSION => Err(RecordError::Newer(newer)),
+        _ => Err(SchemaError::new("version", "version 1 of traces and journals", Some(version.raw())).into()),
     }
 }
 

@@ -182,7 +182,7 @@ impl Results {
             let threads = self.threads.get(&node).map(|threads| format!("; {threads}")).unwrap_or_default();
             let in_time = if self.late_answers.count > 0 { " in time" } else { "" };
             sentences.push(format!(
-                "n{node} stopped responding: it answered none of {}{in_time} since {}, and no fault affected the last \
+                "n{node} stopped responding: it responded to none of {}{in_time} since {}, and no fault affected the last \
                  requests{threads}{remark}",
                 counted(requests, "request"),
                 Seconds(since)

@@ -260,6 +260,7 @@ impl Judgement {
             "not": self.finding.refuted(),
             "explanations": self.explain(),
             "details": details,
+            "messenger_version": env!("CARGO_PKG_VERSION"),
         })
     }
 }

@@ -39,6 +39,7 @@ use crate::workbench::environment::network::Distribution;
 use crate::workbench::environment::settings::{Settings, Topology};
 use crate::workbench::history::Operation;
 use crate::workbench::history::data::Data;
+use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::workload::{self, Workload};
 
 /// See the [module](self).
@@ -67,8 +68,20 @@ pub struct PlannedOperation {
 
 /// Why a text is not a plan: the member, what was expected and what was found.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
-#[error("invalid plan: {0}")]
-pub struct PlanError(String);
+#[error("{0}")]
+pub struct PlanError(Cause);
+
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+enum Cause {
+    #[error("invalid plan: {0}")]
+    Invalid(String),
+    #[error("{}", newer_format(.0, VERSION))]
+    Newer(u64),
+}
+
+fn invalid_plan(reason: String) -> PlanError {
+    PlanError(Cause::Invalid(reason))
+}
 
 impl Plan {
     /// Writes the plan as JSON.
@@ -179,15 +192,15 @@ impl Plan {
     /// See [`from_json`](Self::from_json).
     pub fn of_workloads(workloads: &[&'static dyn Workload], text: &str) -> Result<Self, PlanError> {
         check_version(text)?;
-        let mut file: File = serde_json::from_str(text).map_err(|error| PlanError(error.to_string()))?;
+        let mut file: File = serde_json::from_str(text).map_err(|error| invalid_plan(json_error(error)))?;
         let workload = find_workload(workloads, &file.workload)?;
         file.require
             .check_workload(workload.name())
-            .map_err(|error| PlanError(format!("require: {error}")))?;
+            .map_err(|error| invalid_plan(format!("require: {error}")))?;
         let rows = file.operations.take();
 
         let settings = file.settings()?;
-        settings.check().map_err(|error| PlanError(error.to_string()))?;
+        settings.check().map_err(|error| invalid_plan(error.to_string()))?;
 
         let operations = match rows {
             Some(rows) => Some(parse_operations(rows, workload, settings.workers)?),
@@ -200,7 +213,8 @@ impl Plan {
 /// Rejects a plan of an unknown version, whose other members may have other meanings.
 fn check_version(text: &str) -> Result<(), PlanError> {
     match serde_json::from_str(text) {
-        Ok(Format { version: Some(version) }) if !(1..=VERSION).contains(&version) => {
+        Ok(Format { version: Some(version) }) if version > VERSION => Err(PlanError(Cause::Newer(version))),
+        Ok(Format { version: Some(version @ 0) }) => {
             let supported = format!("1 to {VERSION}, the formats of this program's plans");
             Err(expected("version", &supported, version))
         }
@@ -253,7 +267,7 @@ fn write_rows<T>(
 }
 
 fn expected(name: &str, expected: &str, found: impl std::fmt::Display) -> PlanError {
-    PlanError(format!("{name}: expected {expected}; found {found}"))
+    invalid_plan(format!("{name}: expected {expected}; found {found}"))
 }
 
 fn time(name: &str, text: &str) -> Result<Duration, PlanError> {
@@ -413,12 +427,12 @@ impl File {
         }
         if let Some(names) = &self.consistency_models {
             settings.transactions.models = Model::parse_list(names)
-                .map_err(|error| PlanError(format!("consistency_models: {error}")))?;
+                .map_err(|error| invalid_plan(format!("consistency_models: {error}")))?;
         }
 
         for text in &self.faults {
             let fault =
-                text.parse::<PlannedFault>().map_err(|error| PlanError(format!("faults: {error}")))?;
+                text.parse::<PlannedFault>().map_err(|error| invalid_plan(format!("faults: {error}")))?;
             settings.planned_faults.push(fault);
         }
         Ok(settings)

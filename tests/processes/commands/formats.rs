@@ -140,16 +140,48 @@ fn an_unknown_version_is_refused() {
     let history =
         file("history.jsonl", r#"{"index":0,"type":"invoke","process":0,"f":"echo","value":1,"version":2}"#);
     let trace = file("trace.jsonl", r#"{"version":2,"ts_us":1}"#);
+    let summary = file("summary.json", r#"{"version":2,"seed":1,"later":1}"#);
     for (args, expected) in [
+        (&["test", "--sim", "--plan", &plan][..], "plan.json: version 3 needs a newer messenger"),
         (
-            &["test", "--sim", "--plan", &plan][..],
-            "version: expected 1 to 2, the formats of this program's plans; found 3",
+            &["check", "-w", "echo", &history],
+            "version 1 of history.jsonl, found 2, which needs a newer messenger",
         ),
-        (&["check", "-w", "echo", &history], "version 1 of history.jsonl"),
-        (&["trace", &trace], "version: expected version 1 of traces and journals, found 2"),
+        (&["trace", &trace], "trace.jsonl: line 1: version 2 needs a newer messenger"),
+        (&["merge", &summary], "summary.json: version 2 needs a newer messenger"),
     ] {
         let output = run(messenger(args), b"");
         let stderr = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && stderr.contains(expected), "{stderr}");
+    }
+}
+
+#[test]
+fn a_report_has_the_version_of_the_program() {
+    let store = folder("program-version");
+    let args = ["test", "-w", "echo", "--sim", "--time-limit", "1", "--store", store.to_str().unwrap()];
+    assert!(run(messenger(&args), b"").status.success());
+
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(read_json(&store.join("latest/results.json"))["messenger_version"], version);
+    let page = fs::read_to_string(store.join("latest/index.html")).unwrap();
+    assert!(page.contains(&format!("Written by messenger {version}.")));
+}
+
+#[test]
+fn errors_do_not_name_the_types_of_rust() {
+    let folder = folder("types");
+    let (plan, suite) = (folder.join("plan.json"), folder.join("suite.toml"));
+    fs::write(&plan, r#"{"workload": "echo", "seed": "x"}"#).unwrap();
+    fs::write(&suite, "[[task]]\nseeds = 1.5\n").unwrap();
+
+    for (args, expected) in [
+        (&["test", "--sim", "--plan", plan.to_str().unwrap()][..], "expected a whole number (0 or more)"),
+        (&["grade", "--sim", suite.to_str().unwrap()], "expected a whole number (0 or more)"),
+        (&["test", "--seed", "x"], "expected a whole number\n"),
+        (&["explore", "--jobs", "0"], "expected a whole number from 1 to 1024"),
+    ] {
+        let stderr = String::from_utf8(run(messenger(args), b"").stderr).unwrap();
         assert!(stderr.contains(expected), "{stderr}");
     }
 }

@@ -135,7 +135,7 @@ fn files_that_are_not_shards_of_one_search_are_refused() {
         ("seeds", "seeds: expected a file of `explore --summary`: found the result of one seed"),
         ("cut", "cut: expected a file of `explore --summary`: EOF"),
         ("empty", "the file is empty"),
-        ("newer", "found version 2"),
+        ("newer", "newer: version 2 needs a newer messenger"),
         ("absent", "absent: "),
         (".", "no summary found"),
     ] {

@@ -284,7 +284,7 @@ fn an_interrupted_test_ends_its_nodes_and_their_children() {
 #[test]
 #[ignore = "slow"]
 fn a_node_that_does_not_answer_init_gets_advice() {
-    let error = "it did not answer `init` within 10 seconds";
+    let error = "it did not respond to `init` within 10 seconds";
     thread::scope(|scope| {
         for (name, replaced, by, status, words) in [
             (
@@ -295,7 +295,7 @@ fn a_node_that_does_not_answer_init_gets_advice() {
                 255,
                 [
                     error,
-                    " s after its start n0 has not answered `init`: it has read its stdin and wrote nothing: does it flush",
+                    " s after its start n0 has not responded to `init`: it has read its stdin and wrote nothing: does it flush",
                 ],
             ),
             (
@@ -342,7 +342,7 @@ fn a_node_that_stops_responding_is_invalid() {
     let args = "-w echo --node-count 1 --concurrency 2 --time-limit 3 --rate 20 --bin".split(' ');
     let (status, stdout) = outcome(&test(&folder, &args.chain([&*node]).collect::<Vec<_>>()));
     assert_eq!(status, Some(1), "{stdout}");
-    assert!(stdout.contains("n0 stopped responding: it answered none of "), "{stdout}");
+    assert!(stdout.contains("n0 stopped responding: it responded to none of "), "{stdout}");
 }
 
 #[test]

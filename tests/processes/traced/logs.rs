@@ -267,6 +267,8 @@ fn a_damaged_file_is_named_with_its_line() {
         fs::write(tested.file("results.json"), text).unwrap();
         tested.assert_error("--moment", 255, "results.json: line 2: the file is damaged: run the test again");
     }
+    fs::write(tested.file("results.json"), r#"{"moment": 5, "version": 2}"#).unwrap();
+    tested.assert_error("--moment", 255, "results.json: version 2 needs a newer messenger");
     fs::remove_file(tested.file("results.json")).unwrap();
     tested.logs("");
 

@@ -46,6 +46,7 @@ impl Report<'_> {
     pub(crate) fn json(&self) -> Value {
         let mut json = json!({
             "kind": "bench",
+            "messenger_version": env!("CARGO_PKG_VERSION"),
             "workload": { "name": self.settings.mix.workload().name() },
             "echo_bytes": self.echo_size(),
             "rounds": self.settings.rounds,

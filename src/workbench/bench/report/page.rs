@@ -7,7 +7,7 @@ use super::table::{self, HEADINGS};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
 use crate::workbench::bench::flamegraph::Flamegraph;
-use crate::workbench::report::html::{bullet_list, head, list_link, output_lines};
+use crate::workbench::report::html::{bullet_list, head, list_link, output_lines, version_note};
 use crate::workbench::text::format::{counted, printable};
 
 const STYLE: &str = "h2, p, li { overflow-wrap: anywhere; }
@@ -33,6 +33,7 @@ pub(super) fn page(title: &str, workload: &str, outcome: Result<&[ProgramFigures
                     h1 { (title) }
                     (content)
                     p.note { a href="results.json" { "results.json" } }
+                    (version_note())
                 }
             }
         }

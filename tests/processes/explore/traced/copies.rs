@@ -58,6 +58,7 @@ fn explore_python(behaviour: &str, options: &str, status: i32) -> Option<Search>
 #[track_caller]
 fn assert_copies_equal_new_starts(search: &Search, nodes: usize) {
     assert_eq!(search.status, Some(0), "{}", search.output);
+    assert!(search.output.contains("compared two runs of each seed"), "{}", search.output);
     assert!(search.starts / nodes < CHECK_STARTS + 2 * SEEDS, "{} starts: {}", search.starts, search.output);
 }
 
