@@ -1,30 +1,53 @@
 //! The manual: how to write a node, test it, and read the results. The tests compile and run its code.
 //!
+//! # Guide
+//!
+//! 1. [Your first node](first_node), in Python, Go, JavaScript or Rust
+//! 2. [Read a failure](read_a_failure)
+//! 3. [Search for a bug, and keep its test](search)
+//! 4. [A node in Rust](rust_node)
+//! 5. [Measure and profile](measure)
+//!
+//! # Exercises
+//!
 //! | page | content |
 //! | --- | --- |
-//! | [start] | first node in Python, Go, JavaScript or Rust; reading a verdict |
-//! | [project] | `messenger.toml`, exercises, saved failures, a small store |
-//! | [any_language] | the rules for a node without a starter |
-//! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the exercises: task, usual mistake, fix |
-//! | [course] | the fifteen tasks of "The Messenger": requests, responses, library features |
-//! | [protocol] | messages of each workload and service, error codes, the data folder |
+//! | [echo], [unique_ids], [broadcast], [counter], [kafka], [transactions], [raft] | the task, the usual mistake, the fix |
+//! | [course] | the fifteen tasks of "The Messenger" |
+//!
+//! # Tasks
+//!
+//! | page | to |
+//! | --- | --- |
+//! | [ci] | test a node on each commit |
+//! | [grade] | grade programs with a suite of tests |
+//! | [batches] | divide a long search among machines |
+//! | [servers] | test Redis, etcd or another unmodified server |
+//! | [disk] | inject power losses and disk errors |
+//! | [check] | check a history that Jepsen, Maelstrom or Porcupine recorded |
+//! | [any_language] | write a node without a starter |
+//!
+//! # Reference
+//!
+//! | page | content |
+//! | --- | --- |
+//! | [protocol] | the messages of each workload and service, error codes, the data folder |
 //! | [test](mod@test) | flags, faults, plans, exit status |
-//! | [check] | recorded histories of Jepsen, Maelstrom and Porcupine |
-//! | [explore] | many seeds, smaller failing tests, assertions |
-//! | [debugging] | one bug from the search to the fix; the state of nodes; `messenger logs` |
-//! | [bench](mod@bench) | throughput, CPU time, memory and latency of one node |
-//! | [report] | the page, files for programs, traces |
-//! | [verdicts] | every verdict and anomaly: meaning, usual cause, next step |
-//! | [maelstrom] | differences from Maelstrom |
-//! | [grade] | suites, CI, untrusted programs |
-//! | [batches] | a class in one table, a search on many machines |
+//! | [project] | `messenger.toml`, saved failures, the size of the store |
+//! | [explore] | the search, the reduction, assertions |
+//! | [debugging] | `messenger logs`, the state of nodes, causes |
+//! | [verdicts] | each finding, with its usual cause and the next step |
+//! | [report] | the page, and the files for programs |
+//! | [virtual_time] | what a program needs, and which bugs stay hidden |
 //! | [library] | handlers, types, calls, timers, persistence, options |
-//! | [replication] | quorums, conditions, time limits, handles of tasks; Paxos |
-//! | [simulate] | tests of your own node in virtual time |
-//! | [virtual_time] | programs in any language in virtual time: requirements, limits |
-//! | [upgrades] | what each version keeps, and the steps for the exceptions |
+//! | [replication] | quorums, conditions, time limits |
+//! | [simulate] | tests of a Rust node in `cargo test` |
+//! | [bench](mod@bench) | loads, figures, flamegraphs |
+//! | [maelstrom] | the differences from Maelstrom |
+//! | [performance] | measured figures, with their commands |
+//! | [limits] | all limits, and the supported platforms |
+//! | [upgrades] | the steps from one version to the next |
 //! | [architecture] | modules, the path of a message and of an operation, how to add parts |
-//! | [performance] | method, figures, limits |
 
 macro_rules! pages {
     ($($name:ident: $file:literal,)+) => {
@@ -33,9 +56,11 @@ macro_rules! pages {
 }
 
 pages! {
-    start: "start.md",
-    project: "project.md",
-    any_language: "any-language.md",
+    first_node: "guide/1-first-node.md",
+    read_a_failure: "guide/2-read-a-failure.md",
+    search: "guide/3-search.md",
+    rust_node: "guide/4-rust-node.md",
+    measure: "guide/5-measure.md",
     echo: "exercises/echo.md",
     unique_ids: "exercises/unique-ids.md",
     broadcast: "exercises/broadcast.md",
@@ -44,30 +69,36 @@ pages! {
     transactions: "exercises/transactions.md",
     raft: "exercises/raft.md",
     course: "course.md",
-    protocol: "protocol.md",
-    test: "test.md",
-    check: "check.md",
-    explore: "explore.md",
-    debugging: "debugging.md",
-    bench: "bench.md",
-    report: "report.md",
-    verdicts: "verdicts.md",
-    maelstrom: "maelstrom.md",
+    ci: "ci.md",
     grade: "grade.md",
     batches: "batches.md",
+    servers: "servers.md",
+    disk: "disk.md",
+    check: "check.md",
+    any_language: "any-language.md",
+    protocol: "protocol.md",
+    test: "test.md",
+    project: "project.md",
+    explore: "explore.md",
+    debugging: "debugging.md",
+    verdicts: "verdicts.md",
+    report: "report.md",
+    virtual_time: "virtual-time.md",
     library: "library.md",
     replication: "replication.md",
     simulate: "simulate.md",
-    virtual_time: "virtual-time.md",
+    bench: "bench.md",
+    maelstrom: "maelstrom.md",
+    performance: "performance.md",
+    limits: "limits.md",
     upgrades: "upgrades.md",
     architecture: "architecture.md",
-    performance: "performance.md",
 }
 
 /// Earlier names of pages.
 #[doc(hidden)]
 pub use self::{
-    architecture as tour, counter as counters, library as background, library as calls, library as options,
-    library as state, library as types, maelstrom as strictness, protocol as messages, report as reports,
-    start as languages, test as testing,
+    architecture as tour, counter as counters, first_node as languages, first_node as start,
+    library as background, library as calls, library as options, library as state, library as types,
+    maelstrom as strictness, protocol as messages, report as reports, test as testing,
 };

@@ -2,6 +2,7 @@
 
 mod course_page;
 mod examples;
+mod links;
 mod protocols;
 mod readme;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]

@@ -1,10 +1,11 @@
-//! The README and `docs/`: examples run, commands and linked files exist.
+//! The README and `docs/`: examples run, and commands exist.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::links::pages;
 use crate::support::{example, message, messenger, run};
 use messenger::workbench::workload;
 use serde_json::Value;
@@ -31,21 +32,8 @@ fn the_node_in_the_readme_is_the_compiled_one() {
 }
 
 #[test]
-fn the_readme_is_short_and_its_links_lead_to_files() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+fn the_readme_is_short() {
     assert!(README.lines().count() <= 120, "{} lines", README.lines().count());
-    for (folder, text) in [
-        ("", README),
-        ("examples", include_str!("../../../examples/README.md")),
-        ("packaging", include_str!("../../../packaging/README.md")),
-    ] {
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        let files: Vec<_> = links.filter(|link| !link.starts_with("http")).collect();
-        assert!(!files.is_empty());
-        for file in files {
-            assert!(root.join(folder).join(file).exists(), "{folder}/README.md leads to {file}");
-        }
-    }
 }
 
 #[test]
@@ -91,17 +79,14 @@ fn the_protocol_page_has_the_messages_of_every_workload() {
 
 #[test]
 fn commands_in_the_docs_exist() {
-    let files =
-        [docs(), docs().join("exercises")].into_iter().flat_map(|folder| fs::read_dir(folder).unwrap());
-    let pages = files
-        .map(|file| file.unwrap().path())
-        .filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    let pages: Vec<String> =
-        pages.map(|page| fs::read_to_string(page).unwrap()).chain([README.to_owned()]).collect();
+    let pages = pages().into_iter().filter(|(page, _)| page.starts_with(docs()));
+    let pages: Vec<String> = pages.map(|(_, text)| text).chain([README.to_owned()]).collect();
     let mut flags: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for line in pages.iter().flat_map(|page| page.lines()) {
         for command in line.split("&& ").flat_map(|line| line.split('`')) {
-            let Some(words) = command.trim().strip_prefix("messenger ") else { continue };
+            let Some(words) = command.trim().trim_start_matches("$ ").strip_prefix("messenger ") else {
+                continue;
+            };
             let words = words.split(" -- ").next().unwrap();
             let subcommand = words.split(' ').next().unwrap();
             if !subcommand.starts_with(|c: char| c.is_ascii_lowercase()) {

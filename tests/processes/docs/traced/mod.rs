@@ -1,5 +1,5 @@
 //! Pages whose commands run programs in virtual time.
 
-mod debugging_page;
 mod exercises;
+mod guide;
 mod servers;
