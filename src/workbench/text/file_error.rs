@@ -13,6 +13,7 @@ pub(crate) fn json_error(error: impl Display) -> String {
 }
 
 /// Returns an error of `toml` without the names of Rust's types.
+#[cfg(unix)]
 pub(crate) fn toml_error(error: impl Display) -> String {
     with_plain_type(error.to_string(), "a table")
 }
