@@ -108,7 +108,7 @@ impl Reader {
                     }
                 }
                 "python" => {
-                    self.edit(|node| [node.split_once(YOUR_CODE).unwrap().0, YOUR_CODE, text].concat())
+                    self.edit(|node| [node.split_once(YOUR_CODE).unwrap().0, YOUR_CODE, text].concat());
                 }
                 "py" => assert!(self.node().contains(text), "expected in the starter:\n{text}"),
                 "diff" => {
