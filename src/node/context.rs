@@ -164,8 +164,8 @@ impl<H> Context<'_, H> {
     /// returned value is dropped instead, or the node ends first, the client gets error 13.
     ///
     /// With `--drain-timeout 0`, the node ends without these errors. After the end of stdin, a client gets the error only if
-    /// the drain timeout is shorter than [`Config::answer_within`](crate::Config::answer_within). With the defaults it is
-    /// not: the node waits for 5 s, and drops responses after 4.5 s.
+    /// the drain timeout is shorter than [`Config::answer_within`](crate::Config::answer_within). The default drain
+    /// timeout is longer.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
@@ -210,8 +210,8 @@ impl<H> Context<'_, H> {
     /// Runs `callback` once after a delay, at the earliest in the next turn.
     ///
     /// A timer, a sleep and the timeout of a call count from the end of their turn. A turn ends when its records are on
-    /// disk, and its messages are written or wait for a full stdout. So slow handlers and disks make a timer later, never
-    /// shorter. The later periods of [`every`](Self::every) count from the previous deadline.
+    /// disk, and its messages are written or wait for a full stdout. So slow handlers and disks can delay a timer, but it
+    /// never fires early. The later periods of [`every`](Self::every) count from the previous deadline.
     pub fn after(
         &mut self,
         delay: impl Into<Duration>,

@@ -43,8 +43,8 @@ pub trait Handler: Sized + 'static {
     /// A copy lacks the records that were persisted after the copy was made. Return `true` only if this cannot lose an
     /// acknowledged write, for instance because each start stores its state under a new name and the nodes merge them.
     ///
-    /// The sets and counters of this crate do that. With [`at_init`](super::at_init), call `.accepting_copied_data()`
-    /// instead.
+    /// The sets and counters of this crate do that. If [`at_init`](crate::at_init()) creates the handler, call
+    /// `.accepting_copied_data()` on its result in place of implementing this method.
     ///
     /// A copy is recognised by the creation time of its file. So a backup that is copied over the existing file is not
     /// recognised: remove the folder before you restore it.

@@ -106,7 +106,7 @@ impl Request<'_> {
     /// Reads the request as an enum, or returns `None` if the enum has no variant for the request's `type`.
     ///
     /// An enum with `#[serde(untagged)]` around several enums works too, but serde then buffers the body. That is slower,
-    /// allows no borrowed `Value` (as in `messages::echo`), and gives code 12 without a place for any error.
+    /// and the enums cannot borrow a `Value`, as `messages::echo` does. Each error then has code 12, and names no field.
     ///
     /// Use this method for a node with several enums, such as the requests of a workload and messages between nodes:
     ///

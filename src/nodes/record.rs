@@ -17,7 +17,7 @@ const LENGTH_MIN: usize = 32 << 10;
 /// Most records have at most this many bytes, so their buffer is allocated once.
 const RECORD_USUAL: usize = 120;
 
-/// Maximum nesting of a record that is read. Versions up to 0fd28b9 store each value that a message can have.
+/// Maximum nesting of a record that is read. Versions up to 0.1.4 store each value that a message can have.
 const RECORD_DEPTH_MAX: usize = MAX_DEPTH + WRAPPING_MAX;
 
 /// A log that is replaced by a snapshot when it gets long.

@@ -24,7 +24,7 @@ pub(super) struct Mark(String);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Found {
     Same,
-    /// No mark, or a part of this mark. Versions up to 0fd28b9 write a mark in place, so a power loss can tear it.
+    /// No mark, or a part of this mark. Versions up to 0.1.4 write a mark in place, so a power loss can tear it.
     MissingOrTorn,
     /// The mark of another file.
     Other,

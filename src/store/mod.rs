@@ -28,8 +28,8 @@
 //! If a write or a sync fails, for instance on a full disk, the node exits without the responses of that turn. The next
 //! start finds all records of that turn or none.
 //!
-//! After a failed sync, a second sync does not save the file. So after a kill or an error, the next start writes the whole
-//! log again, and syncs it before the node sends a message.
+//! After a failed sync, a second sync can succeed although the data is not on the disk. So after a kill or an error, the next
+//! start writes the whole log again, and syncs it before the node sends a message.
 //!
 //! # The log of another node
 //!

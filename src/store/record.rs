@@ -100,7 +100,7 @@ impl std::error::Error for BadRecord {}
 /// To distinguish floats from other `null`s, the writer puts a tab after the `null` of each float. It does so only if the
 /// record has more than six `null`s, or a raw value in which a tab follows a `null`.
 ///
-/// These tabs are missing if the float passed through `serde_json`, and in the records of release `0fd28b9`. If such a
+/// These tabs are missing if the float passed through `serde_json`, and in the records of versions up to 0.1.4. If such a
 /// record has more than six `null`s inside `tag`, `untagged` or `flatten`, this function searches for the floats by reading
 /// the record repeatedly. The search fails after 100 reads or 256 MiB, whichever is more. It can also fail beside a `None`
 /// in an `untagged` enum. If it fails, read the float as an `Option<f64>`.

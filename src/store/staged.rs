@@ -132,7 +132,7 @@ impl Held {
 
     /// Reads zeros beyond the end of the file, where redb expects an error.
     ///
-    /// Versions up to 0fd28b9 sync a longer file together with its commit, so a power loss can keep the header and lose the
+    /// Versions up to 0.1.4 sync a longer file together with its commit, so a power loss can keep the header and lose the
     /// length. An error would stop redb. For zeros it finds a wrong checksum, and drops the unfinished commit.
     fn read(&mut self, file: &dyn StorageBackend, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let end = offset.saturating_add(out.len() as u64);

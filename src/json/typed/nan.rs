@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | at most [`FEW_NULLS`] nulls | it has the bytes of `serde_json`, and the reader tries each choice |
 //! | more nulls | each float has a [mark](super::mark) |
-//! | more nulls, from `serde_json` or a version up to 0fd28b9 | a [`Search`] with a limit |
+//! | more nulls, from `serde_json` or a version up to 0.1.4 | a [`Search`] with a limit |
 
 use std::collections::BTreeSet;
 use std::iter;
