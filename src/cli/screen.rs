@@ -1,4 +1,7 @@
 //! A summary that fits a terminal. Its parts get rows in the order of their ranks, until the screen is full.
+//!
+//! The verdict, the finding, `help:`, `repeat with:` and `report:` always stay, and a command is never cut. So only a command
+//! that fills much of the screen can move the verdict off it.
 
 use std::io;
 

@@ -1,6 +1,13 @@
 //! Selects the few events that show the [moment](super::moment) at which a test went wrong.
 //!
 //! Each event comes with its *step*: the message that its node had just received, and what the node then wrote and sent.
+//!
+//! The events come from four groups, in this order:
+//!
+//! 1. evidence: the moment, the first difference, the operations and messages of the anomaly, earlier faults, the first drops
+//! 2. related events: what the nodes did during these operations, arrivals of the lost value, and irregular messages
+//! 3. lines of stderr before the end of the wrong operation
+//! 4. other messages between nodes and services before that time
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,6 @@
 //! The errors that nodes wrote to stderr, and whether they can be the cause of the verdict.
+//!
+//! The lines that the starters log for normal errors, such as a timeout, are not listed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,6 @@
 //! Reduces the failed test of a search, and confirms that the smaller test fails.
+//!
+//! In real time, a test can fail by chance. So a smaller plan is accepted only if it fails in two of three runs.
 
 use std::time::{Duration as RealDuration, Instant};
 use std::{io, thread};

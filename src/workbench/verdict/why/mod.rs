@@ -8,8 +8,8 @@
 //! - the nodes that a message can have reached since a write, directly or through other nodes
 //! - a value that is unique in the test: an element of a set that is at least 100, and was in no message before its `add`
 //!
-//! Keys, offsets and other small numbers are no evidence, because they occur in many fields. Of a set, only lost values are
-//! explained, not those that were in transit during a read.
+//! Keys, offsets and other small numbers are no evidence, because they occur in many fields. The lost values of a set are
+//! explained, but not the values that were in transit during a read.
 
 mod calls;
 mod chain;
