@@ -22,6 +22,8 @@ use crate::workbench::explore::search::{EndedSeed, Findings, Observer, Reference
 use crate::workbench::report::{Report, write_recordings};
 
 /// Time after which the next seed updates the file of `--summary`.
+///
+/// The file is also written at the start, at each new kind of failure, and at the end.
 const SUMMARY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Rows above the summary of a test that is not reduced, for the lines that say why.

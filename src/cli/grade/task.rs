@@ -113,6 +113,7 @@ impl Attempt<'_> {
                 fs::remove_dir_all(folder).map_err(with_path(folder))?;
             }
 
+            // If stderr is a terminal, it shows the running step of each task.
             let step = format!("{name}: test {number} of {}, seed {seed}", test.seeds.len());
             let outcome = progress.step(&step, || self.run_seed(test, seed, graded))?;
             if outcome != CaseOutcome::Passed {

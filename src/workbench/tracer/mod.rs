@@ -8,7 +8,7 @@
 //! - It starts without blocked signals, and has two processors, or four in a test with stalls. Its processes end with the
 //!   test, also if `messenger` is killed. A daemon, and the child of a process that computes at a kill, stay zombies until
 //!   the first process of the machine reaps them.
-//! - Clocks start on 2026-01-01, at a time that follows from the seed. `times`, `getrusage`, the uptime and the times of
+//! - Clocks start on a fixed day, at a time that follows from the seed. `times`, `getrusage`, the uptime and the times of
 //!   changed files follow them.
 //! - `/dev/urandom`, `std::random_device` and `boot_id` follow from the seed.
 //! - Process ids have seven digits, and differ between nodes, restarts and seeds. The renaming of files with such ids by
@@ -19,8 +19,8 @@
 //! # Calls whose results differ between runs
 //!
 //! - RDRAND and RDSEED, and `std::random_device` in a stripped program that contains libstdc++. A test has a note if a
-//!   program of up to 512 MiB contains them, also if it never executes them. They get no note in a shared library, or in a
-//!   program that contains libstdc++ with its symbols, OpenSSL or libsodium.
+//!   program contains them, also if it never executes them. They get no note in a shared library, in a very large program, or
+//!   in a program that contains libstdc++ with its symbols, OpenSSL or libsodium.
 //! - Real process ids appear in listings of `/proc`, in its files other than `stat` and `status`, and in `F_GETLK`,
 //!   `F_GETOWN` and `SCM_CREDENTIALS`.
 //! - Inode numbers are real, except those that `stat` reports for pipes. These follow from the seed, differ from those in the

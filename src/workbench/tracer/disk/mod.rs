@@ -10,8 +10,8 @@
 //!   a time of modification that it had before.
 //! - Half of the failing writes that need new space store a part of their bytes: the call returns a short count, and the next
 //!   write fails.
-//! - The tracer cannot see a store of the same bytes. So a repeated sync saves a file that the node has mapped for writing or
-//!   written by AIO since its start. A sync of such a file reads all data in its range, apart from holes.
+//! - If a node has mapped a file for writing or written it by AIO since its start, the tracer cannot see whether it writes the
+//!   same bytes again. So a repeated sync saves such a file. Each sync of it reads all data in its range, apart from holes.
 
 mod change;
 mod contents;

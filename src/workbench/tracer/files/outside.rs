@@ -10,6 +10,8 @@ use crate::workbench::tracer::Tracer;
 use crate::workbench::tracer::node::Node;
 
 /// Real time in which a program outside the test may end a blocked call, after the end of the test.
+///
+/// If the call succeeds in this time, missing responses make the verdict unknown.
 const GRACE: time::Duration = time::Duration::from_millis(250);
 
 impl Tracer {

@@ -9,9 +9,9 @@
 //! The number of calls repeats with the seed, and CPU time does not. So a node that has only made many calls keeps the
 //! first limits of CPU time.
 //!
-//! The first 2 s of computing pass about as fast as in real time. Before a node first reads stdin, computing takes a fiftieth
-//! of its time, so that a compiler does not use up the time for `init`. Instants at which a node reaches the limit of calls
-//! count as one for the limit of CPU time, until all its threads wait for 10 ms.
+//! The first 2 s of computing pass about as fast as in real time. Before a node first reads stdin, the virtual time
+//! advances by only a fiftieth of the CPU time, so that a compiler does not use up the time for `init`. If a node reaches the
+//! limit of calls at several instants, their CPU time adds up until all its threads wait for a [`DELAY`].
 
 use crate::workbench::tracer::ptrace::memory::{MILLISECOND, SECOND};
 
