@@ -45,7 +45,7 @@
 //! | [`bench`](mod@bench) | loads, figures, flamegraphs |
 //! | [`maelstrom`] | the differences from Maelstrom |
 //! | [`performance`] | measured figures, with their commands |
-//! | [`limits`] | all limits, and the supported platforms |
+//! | [`limits`] | the limits of tests, and the supported platforms |
 //! | [`upgrades`] | the steps from one version to the next |
 //! | [`architecture`] | modules, the path of a message and of an operation, how to add parts |
 

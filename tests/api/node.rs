@@ -219,7 +219,7 @@ fn invalid_lines_are_counted() {
     assert_eq!(
         node.counters().to_string(),
         "6 lines in, 2 messages out, 1 not JSON, 1 malformed, 1 too long, 1 for another node, \
-         1 error responses, 1 handlers panicked"
+         1 answered with an error, 1 handlers panicked"
     );
 }
 

@@ -174,7 +174,7 @@ fn command_line_options_enable_chaos_and_dedup() {
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert!(output.stdout.starts_with(br#"{"src":"n1","dest":"c0","body":{"type":"init_ok""#));
     assert_eq!(output.stdout.split_inclusive(|&byte| byte == b'\n').count(), 1);
-    assert!(stderr.contains("1 duplicates served from the cache, 2 dropped by chaos"), "{stderr}");
+    assert!(stderr.contains("1 duplicates answered from the cache, 2 dropped by chaos"), "{stderr}");
 }
 
 #[test]

@@ -141,18 +141,20 @@ fn an_unknown_version_is_refused() {
         file("history.jsonl", r#"{"index":0,"type":"invoke","process":0,"f":"echo","value":1,"version":2}"#);
     let trace = file("trace.jsonl", r#"{"version":2,"ts_us":1}"#);
     let summary = file("summary.json", r#"{"version":2,"seed":1,"later":1}"#);
-    for (args, expected) in [
-        (&["test", "--sim", "--plan", &plan][..], "plan.json: version 3 needs a newer messenger"),
+    for (args, status, expected) in [
+        (&["test", "--sim", "--plan", &plan][..], 254, "plan.json: version 3 needs a newer messenger"),
         (
             &["check", "-w", "echo", &history],
+            254,
             "version 1 of history.jsonl, found 2, which needs a newer messenger",
         ),
-        (&["trace", &trace], "trace.jsonl: line 1: version 2 needs a newer messenger"),
-        (&["merge", &summary], "summary.json: version 2 needs a newer messenger"),
+        (&["trace", &trace], 255, "trace.jsonl: line 1: version 2 needs a newer messenger"),
+        (&["merge", &summary], 254, "summary.json: version 2 needs a newer messenger"),
     ] {
         let output = run(messenger(args), b"");
         let stderr = String::from_utf8(output.stderr).unwrap();
-        assert!(!output.status.success() && stderr.contains(expected), "{stderr}");
+        assert_eq!(output.status.code(), Some(status), "{stderr}");
+        assert!(stderr.contains(expected), "{stderr}");
     }
 }
 
