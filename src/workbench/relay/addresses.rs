@@ -190,8 +190,7 @@ impl Addresses {
     /// The sender must have a port that the other node lacks. With equal ports, it waits for its own server to start.
     fn neighbour(&self, from: usize, protocol: Protocol, to: SocketAddr) -> Option<usize> {
         let has = |node, bindings: &[Binding]| bindings.iter().any(|binding| binding.node == node);
-        // A port that the test chose belongs to its latest socket, because such ports are used again.
-        if !CHOSEN_PORTS.contains(&to.port()) && has(from, self.by_port.get(&(protocol, to.port()))?) {
+        if has(from, self.by_port.get(&(protocol, to.port()))?) {
             return None;
         }
         let other = self.find(protocol, to).next()?.node;

@@ -241,7 +241,6 @@ impl Table {
         if let Route::Node(node) = route
             && !self.addresses.hosts.share_ports(from, node)
             && !is_in_network(to.ip())
-            && !CHOSEN_PORTS.contains(&to.port())
         {
             self.incidents.note_crossing(from, protocol, Endpoint { node, address: to });
         }
