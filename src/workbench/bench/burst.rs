@@ -3,7 +3,7 @@
 //! Writing a request and checking its response take longer than a fast node needs. In a burst, the driver only copies bytes.
 //!
 //! The wait for pending responses before the first burst is measured, but the time between two bursts is not.
-//! `BURST_TIME` in `session.rs` sets the length of a burst, and the constants below limit it.
+//! `BURST_TIME` in `session.rs` sets the length of a burst, and the constants of this module limit it.
 //!
 //! Bursts start when two conditions hold. The driver has used more than half as much CPU time as the node; without `/proc`,
 //! real time counts as the node's CPU time. And the last 50 ms had at least 8,192 responses, none of them slower than 20 ms.

@@ -3,7 +3,7 @@
 //! At the end of a collection, Go's sweeper spins without a system call until each processor has confirmed the end. With a
 //! stalled thread it would spin until a tick of real time stops it, at another instruction in each run.
 //!
-//! No thread is stalled while the runtime stops all goroutines either, as for `runtime.ReadMemStats`. The tracer needs a
+//! Nor is a thread stalled while the runtime stops all goroutines, as for `runtime.ReadMemStats`. The tracer needs a
 //! symbol to recognise these phases, so a program without symbols has no such protection.
 
 use nix::unistd::Pid;
