@@ -10,7 +10,7 @@ use std::{env, io};
 use clap::Args;
 
 use super::interrupt::check_signal;
-use super::terminal::print_note;
+use crate::cli::print::terminal::print_note;
 use crate::workbench::checker::Verdict;
 
 #[derive(Args)]

@@ -8,13 +8,13 @@ use std::sync::Arc;
 
 use clap::Args;
 
-use super::brief::add_meaning;
-use super::options::{count_to, workloads};
-use super::screen::{Rank, Screen};
-use super::shell::program_name;
-use super::terminal::{invalid, print, print_styled, verdict_status};
-use super::text::Text;
 use crate::args::whole_number;
+use crate::cli::job::options::{count_to, workloads};
+use crate::cli::print::brief::add_meaning;
+use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::shell::program_name;
+use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
+use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::models::Model;
 use crate::workbench::environment::settings::{InitialState, Settings, TxnOptions};

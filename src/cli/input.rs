@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-use super::terminal::invalid;
+use crate::cli::print::terminal::invalid;
 use crate::workbench::text::text_file;
 
 /// Reads a text file, or stdin if the path is `-`. The limit applies after decompression.

@@ -9,7 +9,7 @@ use signal_hook::consts::SIGXFSZ;
 use signal_hook::iterator::Signals;
 use signal_hook::{flag, low_level};
 
-use super::terminal::{NO_VERDICT, print_error};
+use crate::cli::print::terminal::{NO_VERDICT, print_error};
 use crate::reactor::ending_signals;
 use crate::workbench::driver::running::Running;
 use crate::workbench::driver::subject::Driver;

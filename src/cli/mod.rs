@@ -1,43 +1,26 @@
 //! The command line of `messenger` (feature `cli`): one file per subcommand.
 
-mod anomalies;
-mod args;
 mod bench;
-mod brief;
 mod browser;
 mod check;
-mod command_line;
-mod exercise;
 mod explore;
-mod faults;
 mod grade;
 mod help;
 mod input;
 mod interrupt;
+mod job;
 mod logs;
 mod new;
 mod node;
 mod node_program;
-mod nodes;
-mod options;
 mod outcome;
-mod own_node;
 mod parse;
-mod progress;
-mod project;
-mod screen;
+mod print;
 mod serve;
-mod shell;
-mod short_help;
-mod slips;
 mod store;
-mod terminal;
 mod test;
-mod tested;
-mod text;
 mod trace;
 mod workbench;
-mod wrap;
 
 use std::ffi::OsString;
 use std::io;
@@ -45,12 +28,12 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::args::parse_command_line;
 use self::interrupt::survive_file_size_limit;
+use self::job::args::parse_command_line;
+use self::job::own_node::{Choice, OwnNode};
 pub use self::node_program::NodeProgram;
-use self::own_node::{Choice, OwnNode};
-use self::shell::program_name;
-use self::terminal::{INVALID_ARGUMENTS, exit_code, invalid, node_exit_code, print};
+use self::print::shell::program_name;
+use self::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, node_exit_code, print};
 use self::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
 use crate::workbench::workload;
@@ -128,7 +111,7 @@ pub fn main() -> ExitCode {
 
     // The options of `node` also work without `node`, but only the help of `node` lists them.
     let command = help::with_topics(Cli::command().mut_args(|arg| arg.hide(true)), &workload::ALL);
-    if let Err(error) = project::apply(&command) {
+    if let Err(error) = job::project::apply(&command) {
         return exit_code(Err(error));
     }
     match parse_command_line(&command) {

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use super::command_line::PROJECT_FILE;
-use super::shell::quoted;
-use super::terminal::{invalid, print};
+use crate::cli::job::command_line::PROJECT_FILE;
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::{invalid, print};
 use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
 

@@ -4,8 +4,8 @@ use std::io;
 
 use clap::ValueEnum;
 
-use super::terminal::{invalid, log_usage_hint};
 use crate::args::NodeArgs;
+use crate::cli::print::terminal::{invalid, log_usage_hint};
 use crate::node::{Config, Handler, Node};
 use crate::nodes::broadcast::Broadcast;
 use crate::nodes::counter::Counter;

@@ -4,14 +4,14 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use super::args::parse_command_line;
 use super::help;
 use super::interrupt::survive_file_size_limit;
-use super::own_node::{Choice, OwnNode};
-use super::shell::program_name;
-use super::terminal::{exit_code, log_usage_hint, node_exit_code};
 use super::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
+use crate::cli::job::args::parse_command_line;
+use crate::cli::job::own_node::{Choice, OwnNode};
+use crate::cli::print::shell::program_name;
+use crate::cli::print::terminal::{exit_code, log_usage_hint, node_exit_code};
 use crate::node::{Config, Handler, Node};
 use crate::reactor;
 use crate::workbench::simulation;

@@ -6,9 +6,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use super::shell::quoted;
-use super::terminal::print_error;
-use super::text::Text;
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::print_error;
+use crate::cli::print::text::Text;
 use crate::time::Duration;
 use crate::workbench::checker::Verdict;
 use crate::workbench::checker::stats::Counts;

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use clap::Args;
 use log::warn;
 
-use super::args::LogArgs;
 use crate::args::size;
+use crate::cli::job::args::LogArgs;
 use crate::json::parser::Parser;
 use crate::reactor;
 use crate::wire::envelope::{SchemaError, UncheckedEnvelope};

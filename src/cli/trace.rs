@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use log::warn;
 
-use super::args::LogArgs;
 use crate::args::whole_number;
+use crate::cli::job::args::LogArgs;
 use crate::reactor;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::lines::{Event, read_lines};

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
-use super::own_node::OwnNode;
 use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
+use crate::cli::job::own_node::OwnNode;
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]

@@ -8,9 +8,9 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::args::{seconds, size, whole_number};
-use crate::cli::command_line::ProjectArgs;
-use crate::cli::options::{OneOf, count_to, program, program_parser};
-use crate::cli::terminal::invalid;
+use crate::cli::job::command_line::ProjectArgs;
+use crate::cli::job::options::{OneOf, count_to, program, program_parser};
+use crate::cli::print::terminal::invalid;
 use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
 
 /// Maximum uses of `--against`. The chart has a colour for each program.

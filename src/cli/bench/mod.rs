@@ -12,10 +12,10 @@ use self::args::CommandLine;
 use self::progress::Progress;
 use super::interrupt::{catch_signals, check_signal};
 use super::outcome::{create_folder, publish};
-use super::own_node::OwnNode;
-use super::shell::{program_name, quoted_command};
-use super::terminal::{print, print_note, print_styled, verdict_status};
-use super::text::Text;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::shell::{program_name, quoted_command};
+use crate::cli::print::terminal::{print, print_note, print_styled, verdict_status};
+use crate::cli::print::text::Text;
 use crate::workbench::bench::{self, Candidate, Report, Settings};
 use crate::workbench::processes::Program;
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::args::{print_line, print_text};
 use super::output::{Output, Size};
 use super::steps::size;
-use crate::cli::text::Text;
+use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::FoundFailure;
 use crate::workbench::explore::search::{Failures, Runner};

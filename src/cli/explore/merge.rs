@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::summary::{self, Summary};
 use super::{coverage, lines};
-use crate::cli::terminal::{invalid, print, print_styled, verdict_status};
+use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
 use crate::workbench::text::format::{counted, with_path};

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use super::args::{print_line, print_text};
 use super::output::{Output, Size};
-use crate::cli::faults::check_driver;
-use crate::cli::options::{plan_files, read_plan};
+use crate::cli::job::faults::check_driver;
+use crate::cli::job::options::{plan_files, read_plan};
 use crate::cli::outcome::replace_file;
-use crate::cli::terminal::print_error;
+use crate::cli::print::terminal::print_error;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runner, Seeds, fits, run_saved};

@@ -3,10 +3,10 @@
 use std::io;
 
 use super::args::ExploreArgs;
-use crate::cli::faults::check_driver;
-use crate::cli::nodes::check_fault_nodes;
-use crate::cli::options::Concurrency;
-use crate::cli::terminal::invalid;
+use crate::cli::job::faults::check_driver;
+use crate::cli::job::nodes::check_fault_nodes;
+use crate::cli::job::options::Concurrency;
+use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::Fault;

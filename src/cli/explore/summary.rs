@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::args::ExploreArgs;
-use crate::cli::command_line;
 use crate::cli::input::read_text;
+use crate::cli::job::command_line;
 use crate::cli::outcome::replace_file;
-use crate::cli::shell::quoted;
-use crate::cli::terminal::invalid;
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::invalid;
 use crate::json::text::excerpt;
 use crate::workbench::explore::search::{Findings, Shard};
 use crate::workbench::text::file_error::{json_error, newer_format};

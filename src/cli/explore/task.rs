@@ -5,11 +5,11 @@ use std::{io, slice};
 use clap::Parser;
 
 use super::args::{ExploreArgs, print_line};
-use crate::cli::exercise;
-use crate::cli::faults::Nemesis;
-use crate::cli::nodes::NodesArgs;
-use crate::cli::options::{LoadArgs, WorkloadArgs};
-use crate::cli::terminal::invalid;
+use crate::cli::job::exercise;
+use crate::cli::job::faults::Nemesis;
+use crate::cli::job::nodes::NodesArgs;
+use crate::cli::job::options::{LoadArgs, WorkloadArgs};
+use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::Task;
 use crate::workbench::workload::Workload;
 

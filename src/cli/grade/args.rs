@@ -9,8 +9,8 @@ use clap::{Arg, Args};
 
 use crate::args::{seconds, whole_number};
 use crate::cli::browser::Browser;
-use crate::cli::command_line::ProjectArgs;
-use crate::cli::exercise::FIRST_SEED;
+use crate::cli::job::command_line::ProjectArgs;
+use crate::cli::job::exercise::FIRST_SEED;
 use crate::cli::store::clean::StoreLimit;
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;

@@ -1,9 +1,9 @@
 //! A grade on a terminal: the diagnostic of each failed task, and then a table of all tasks.
 
 use super::output::verdict_word;
-use crate::cli::brief::add_stderr;
-use crate::cli::screen::{Rank, Screen};
-use crate::cli::text::Text;
+use crate::cli::print::brief::add_stderr;
+use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::table::Graded;
 use crate::workbench::verdict::diagnostic::Diagnostic;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::args::GradeArgs;
-use crate::cli::exercise::SUITE;
+use crate::cli::job::exercise::SUITE;
 use crate::cli::store::failure::{Repetition, is_new_failure, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;

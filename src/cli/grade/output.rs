@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::args::GradeArgs;
 use super::suite::Checked;
-use crate::cli::text::Text;
+use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::Task;
 use crate::workbench::grade::table::{Graded, Row, Table};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::GradeArgs;
 use crate::cli::outcome::SUBMISSIONS;
-use crate::cli::terminal::invalid;
+use crate::cli::print::terminal::invalid;
 
 const SUBMISSIONS_MAX: usize = 10_000;
 

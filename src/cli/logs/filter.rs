@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::states::is_state;
 use crate::args::seconds;
-use crate::cli::terminal::{invalid, print_note};
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::events::log::{Log, is_client};
 use crate::workbench::events::record::{Kind, Record};

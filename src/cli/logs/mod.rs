@@ -13,9 +13,9 @@ use clap::Args;
 
 use self::filter::Filter;
 use self::print::Bodies;
-use super::screen::Screen;
-use super::terminal::{invalid, print_note};
 use crate::args::seconds;
+use crate::cli::print::screen::Screen;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind, Record};

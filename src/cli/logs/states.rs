@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::print::Bodies;
-use crate::cli::terminal::{invalid, print_note};
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::environment::fault::Fault;
 use crate::workbench::environment::journal::Address;

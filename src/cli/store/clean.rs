@@ -12,8 +12,8 @@ use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, 
 use super::failure::{Failure, has_begun_since, read};
 use super::size::{self, megabytes};
 use crate::cli::outcome::{SUBMISSIONS, report_time};
-use crate::cli::terminal::{print_error, print_styled};
-use crate::cli::text::Text;
+use crate::cli::print::terminal::{print_error, print_styled};
+use crate::cli::print::text::Text;
 use crate::workbench::report::runs::write_index;
 use crate::workbench::report::store::finished_reports;
 use crate::workbench::text::format::{counted, with_path};

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::outcome::{replace_file, report_time};
-use crate::cli::terminal::print_error;
+use crate::cli::print::terminal::print_error;
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::store::finished_reports;
 use crate::workbench::text::format::with_path;

@@ -8,12 +8,14 @@ use clap::Args;
 
 use crate::args::whole_number;
 use crate::cli::browser::Browser;
-use crate::cli::command_line::ProjectArgs;
-use crate::cli::nodes::{NodesArgs, check_fault_nodes};
-use crate::cli::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan};
+use crate::cli::job::command_line::ProjectArgs;
+use crate::cli::job::nodes::{NodesArgs, check_fault_nodes};
+use crate::cli::job::options::{
+    LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser, read_plan,
+};
+use crate::cli::print::terminal::{print_note, print_styled};
+use crate::cli::print::text::Text;
 use crate::cli::store::clean::StoreLimit;
-use crate::cli::terminal::{print_note, print_styled};
-use crate::cli::text::Text;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::network::Distribution;
 use crate::workbench::environment::settings::Settings;

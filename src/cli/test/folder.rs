@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use super::args::TestArgs;
 use super::runner::run_all;
-use crate::cli::faults::check_driver;
 use crate::cli::interrupt::check_signal;
-use crate::cli::options::{plan_file, plan_files, read_plan};
-use crate::cli::own_node::OwnNode;
-use crate::cli::terminal::{invalid, verdict_status};
+use crate::cli::job::faults::check_driver;
+use crate::cli::job::options::{plan_file, plan_files, read_plan};
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::terminal::{invalid, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::report::junit::Case;
 use crate::workbench::text::format::{counted, with_path};

@@ -6,12 +6,12 @@ use std::io;
 use super::args::TestArgs;
 use super::replay::Origin;
 use super::runner::run_all;
-use crate::cli::command_line::after_build;
-use crate::cli::exercise;
-use crate::cli::own_node::OwnNode;
-use crate::cli::shell::quoted;
+use crate::cli::job::command_line::after_build;
+use crate::cli::job::exercise;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::cli::store::failure::{FailedTask, Failure, Repetition};
-use crate::cli::terminal::{invalid, print_note};
 use crate::workbench::report::junit::Case;
 
 /// Runs the test of the newest failure, and returns its exit status.

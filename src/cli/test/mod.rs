@@ -13,14 +13,14 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 pub(super) use self::args::TestArgs;
-use super::exercise;
 use super::interrupt::pass_on_signal;
-use super::nodes::check_positional;
 use super::outcome::write_junit;
-use super::own_node::OwnNode;
-use super::shell::program_name;
-use super::slips::note_slips;
-use super::terminal::invalid;
+use crate::cli::job::exercise;
+use crate::cli::job::nodes::check_positional;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::slips::note_slips;
+use crate::cli::print::shell::program_name;
+use crate::cli::print::terminal::invalid;
 use crate::reactor;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
-use crate::cli::progress::with_progress_lines;
+use crate::cli::print::progress::with_progress_lines;
 use crate::time::{Duration, Instant};
 use crate::workbench::checker::Completion;
 use crate::workbench::history::Invocation;

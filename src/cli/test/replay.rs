@@ -7,11 +7,11 @@ use std::path::Path;
 use serde::Deserialize;
 
 use crate::cli::input::read_text;
-use crate::cli::options::plan_file;
-use crate::cli::own_node::OwnNode;
-use crate::cli::shell::quoted;
-use crate::cli::terminal::{invalid, print_note};
-use crate::cli::tested::{SubjectRecord, Tested};
+use crate::cli::job::options::plan_file;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::tested::{SubjectRecord, Tested};
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::checker::Verdict;
 
 const RESULTS_MEBIBYTES_MAX: usize = 16;

@@ -7,21 +7,21 @@ use std::{io, iter};
 use super::args::TestArgs;
 use super::progress::Progress;
 use super::replay::{self, Origin};
-use crate::cli::brief;
-use crate::cli::command_line::{self, after_build};
-use crate::cli::exercise::unmet_requirement;
-use crate::cli::faults::check_driver;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
+use crate::cli::job::command_line::{self, after_build};
+use crate::cli::job::exercise::unmet_requirement;
+use crate::cli::job::faults::check_driver;
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::tested::Tested;
 use crate::cli::outcome::{create_folder, link, publish, references, summary};
-use crate::cli::own_node::OwnNode;
-use crate::cli::screen::{Rank, Screen};
-use crate::cli::shell::quoted;
-use crate::cli::store::failure::{Repetition, record_task};
-use crate::cli::terminal::{
+use crate::cli::print::brief;
+use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::{
     NO_VERDICT, invalid, print, print_error, print_note, print_styled, verdict_status,
 };
-use crate::cli::tested::Tested;
-use crate::cli::text::Text;
+use crate::cli::print::text::Text;
+use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::{Driver, Subject};
 use crate::workbench::grade::Task;

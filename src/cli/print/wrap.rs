@@ -4,12 +4,12 @@
 const UNITS: [&str; 3] = ["s", "ms", "%"];
 
 /// Returns the columns that a text takes at most. Each character beyond the alphabets and punctuation counts as wide.
-pub(super) fn width(text: &str) -> usize {
+pub(in crate::cli) fn width(text: &str) -> usize {
     text.chars().map(|c| if matches!(c, ..'\u{1100}' | '\u{2000}'..'\u{2300}') { 1 } else { 2 }).sum()
 }
 
 /// Breaks a text between words. A word or a command in backticks that is wider than `columns` has its own line.
-pub(super) fn wrap(text: &str, columns: usize) -> Vec<&str> {
+pub(in crate::cli) fn wrap(text: &str, columns: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     let (mut start, mut end) = (0, 0);
     for next in breaks(text).chain([text.len()]) {
@@ -41,7 +41,7 @@ fn is_before_unit(text: &str, space: usize) -> bool {
 /// Returns the text if it fits, or else a start of it that fits with an ellipsis. `length_max` bounds the search.
 ///
 /// The start ends after a clause if that keeps a third of it, or else after a word if that keeps two thirds.
-pub(super) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bool) -> String {
+pub(in crate::cli) fn shortened(text: &str, length_max: usize, fits: impl Fn(&str) -> bool) -> String {
     if fits(text) {
         return text.to_owned();
     }

@@ -1,5 +1,8 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
+mod anomalies;
+pub(super) mod short;
+
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fmt::Write as _;
@@ -10,17 +13,16 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Args, Command};
 
-use super::anomalies;
-use super::options::with_workloads;
-use super::screen::Screen;
-use super::terminal::{invalid, print, print_styled};
+use crate::cli::job::options::with_workloads;
+use crate::cli::print::screen::Screen;
+use crate::cli::print::terminal::{invalid, print, print_styled};
 use crate::workbench::history::address::Service;
 use crate::workbench::verdict::catalog;
 use crate::workbench::workload::Workload;
 use crate::workbench::workload::manual::manual;
 
 #[derive(Args, Default)]
-pub(super) struct HelpArgs {
+pub(in crate::cli) struct HelpArgs {
     /// A subcommand; a workload, to list its requests, responses and errors; services, errors, data, project or verdicts; or a finding, such as lost or G1b
     #[arg(value_name = "SUBCOMMAND|WORKLOAD|TOPIC")]
     topic: Option<String>,
@@ -36,21 +38,21 @@ struct Topic {
 const SERVICES: Topic = Topic {
     name: "services",
     about: "Requests of lin-kv, seq-kv, lww-kv and lin-tso",
-    text: include_str!("help/services.txt"),
+    text: include_str!("services.txt"),
 };
 
 const TOPICS: [Topic; 5] = [
     SERVICES,
-    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("help/errors.txt") },
+    Topic { name: "errors", about: "Error codes and their meanings", text: include_str!("errors.txt") },
     Topic {
         name: "data",
         about: "The folder for state that survives a kill",
-        text: include_str!("help/data.txt"),
+        text: include_str!("data.txt"),
     },
     Topic {
         name: "project",
         about: "messenger.toml: your node, its build, and defaults for flags",
-        text: include_str!("help/project.txt"),
+        text: include_str!("project.txt"),
     },
     Topic {
         name: "verdicts",
@@ -60,7 +62,7 @@ const TOPICS: [Topic; 5] = [
 ];
 
 /// Sets the workloads of all subcommands, and the topics that `help` accepts. Shell completions list these names.
-pub(super) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
+pub(in crate::cli) fn with_topics(command: Command, all: &[&'static dyn Workload]) -> Command {
     let command = with_workloads(command, all);
 
     let subcommands = command.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
@@ -111,7 +113,7 @@ impl TypedValueParser for TopicParser {
     }
 }
 
-pub(super) fn run(
+pub(in crate::cli) fn run(
     args: &HelpArgs,
     mut program: Command,
     all: &[&'static dyn Workload],

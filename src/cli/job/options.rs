@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command, Id};
 
-use super::faults::{self, Nemesis};
-use super::input::read_text;
-use super::terminal::invalid;
 use crate::args::{millis, seconds};
+use crate::cli::input::read_text;
+use crate::cli::job::faults::{self, Nemesis};
+use crate::cli::print::terminal::invalid;
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
@@ -34,59 +34,59 @@ const PROGRAM_OPTIONS: [&str; 2] = ["isolate", "init_timeout"];
 
 // The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
 #[derive(Args)]
-pub(super) struct LoadArgs {
+pub(in crate::cli) struct LoadArgs {
     /// Workload to run: its requests and its checker
     #[arg(short, long, display_order = 0, value_parser = workloads(&workload::ALL))]
-    pub(super) workload: &'static dyn Workload,
+    pub(in crate::cli) workload: &'static dyn Workload,
     /// Number of concurrent clients, or 4n for four per node
     #[arg(long, value_name = "COUNT", value_parser = concurrency)]
-    pub(super) concurrency: Option<Concurrency>,
+    pub(in crate::cli) concurrency: Option<Concurrency>,
     /// Operations per second of all clients together; 0: only final reads; max: clients do not pause
     #[arg(long, value_name = "RATE", value_parser = rate)]
-    pub(super) rate: Option<f64>,
+    pub(in crate::cli) rate: Option<f64>,
     /// Duration of a test in seconds, without final reads
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub(super) time_limit: Option<Duration>,
+    pub(in crate::cli) time_limit: Option<Duration>,
     /// Mean latency of messages between nodes, in milliseconds
     #[arg(long, value_name = "MILLIS", value_parser = millis)]
-    pub(super) latency: Option<Duration>,
+    pub(in crate::cli) latency: Option<Duration>,
     /// Distribution of the latencies around that mean
     #[arg(long, value_name = "DISTRIBUTION", value_parser = distributions())]
-    pub(super) latency_dist: Option<Distribution>,
+    pub(in crate::cli) latency_dist: Option<Distribution>,
     /// Deliver the messages of each link between nodes in order and at most once, as TCP does
     #[arg(long)]
     ordered_links: bool,
     /// Give each node its own address, and refuse all peers outside the test; for programs in virtual time
     #[arg(long)]
-    pub(super) isolate: bool,
+    pub(in crate::cli) isolate: bool,
     /// Time for a node to respond to init, also after a restart, in seconds [default: 10]
     #[arg(long, value_name = "SECONDS", value_parser = init_timeout)]
     init_timeout: Option<Duration>,
     /// Faults to inject at random times
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', action = ArgAction::Set, num_args = 1,
         value_parser = nemeses())]
-    pub(super) nemesis: Option<Vec<Nemesis>>,
+    pub(in crate::cli) nemesis: Option<Vec<Nemesis>>,
     /// Mean time until a fault begins, and until it ends, in seconds
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    pub(super) nemesis_interval: Option<Duration>,
+    pub(in crate::cli) nemesis_interval: Option<Duration>,
     /// Fault to inject at a given time: 'partition n1|n2,n3 at 3s for 5s'. Repeatable
     #[arg(long, value_name = "FAULT")]
-    pub(super) fault: Vec<PlannedFault>,
+    pub(in crate::cli) fault: Vec<PlannedFault>,
     /// Consistency models that transactions must satisfy: read-committed,repeatable-read
     #[arg(long, value_name = "MODELS", default_value = "strict-serializable",
         value_parser = Model::parse_list)]
     // clap parses one model per value for a `Vec`, but a whole list for a `std::vec::Vec`.
-    pub(super) consistency_models: std::vec::Vec<Model>,
+    pub(in crate::cli) consistency_models: std::vec::Vec<Model>,
 }
 
 impl LoadArgs {
     /// Whether the clients do not pause between operations.
-    pub(super) fn has_maximum_rate(&self) -> bool {
+    pub(in crate::cli) fn has_maximum_rate(&self) -> bool {
         self.rate == Some(f64::INFINITY)
     }
 
     /// Returns the settings. The caller sets the numbers of nodes and clients.
-    pub(super) fn settings(&self, driver: Driver) -> io::Result<Settings> {
+    pub(in crate::cli) fn settings(&self, driver: Driver) -> io::Result<Settings> {
         if driver != Driver::RealTime && self.has_maximum_rate() {
             return Err(invalid("--rate max needs real time: expected a number"));
         }
@@ -112,7 +112,7 @@ impl LoadArgs {
     }
 
     /// Applies the [`PROGRAM_OPTIONS`] that are given.
-    pub(super) fn apply_program_options(&self, settings: &mut Settings) {
+    pub(in crate::cli) fn apply_program_options(&self, settings: &mut Settings) {
         settings.search.isolates_nodes |= self.isolate;
         settings.search.init_timeout = self.init_timeout.max(settings.search.init_timeout);
     }
@@ -126,13 +126,13 @@ impl LoadArgs {
 }
 
 #[derive(Args)]
-pub(super) struct WorkloadArgs {
+pub(in crate::cli) struct WorkloadArgs {
     /// Neighbours that a broadcast test suggests to the nodes
     #[arg(long, default_value = "grid", value_parser = topologies())]
     topology: Topology,
     /// Operations that must succeed: total, or a fraction such as 0.99
     #[arg(long, value_name = "FRACTION", value_parser = availability)]
-    pub(super) availability: Option<Availability>,
+    pub(in crate::cli) availability: Option<Availability>,
     /// Number of keys in use at a time [default: depends on the workload]
     #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
     key_count: Option<usize>,
@@ -148,7 +148,7 @@ pub(super) struct WorkloadArgs {
 }
 
 impl WorkloadArgs {
-    pub(super) fn apply(&self, settings: &mut Settings) {
+    pub(in crate::cli) fn apply(&self, settings: &mut Settings) {
         settings.topology = self.topology;
         settings.availability = self.availability.unwrap_or_default();
         settings.key_count = self.key_count;
@@ -160,13 +160,13 @@ impl WorkloadArgs {
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
-pub(super) struct LoggingArgs {
+pub(in crate::cli) struct LoggingArgs {
     /// Show what the nodes write to stderr
     #[arg(long)]
-    pub(super) log_stderr: bool,
+    pub(in crate::cli) log_stderr: bool,
     /// Print the full summary on a terminal too
     #[arg(long)]
-    pub(super) verbose: bool,
+    pub(in crate::cli) verbose: bool,
     /// Log each message that is sent
     #[arg(long)]
     log_net_send: bool,
@@ -176,13 +176,13 @@ pub(super) struct LoggingArgs {
 }
 
 impl LoggingArgs {
-    pub(super) const fn messages(&self) -> Logging {
+    pub(in crate::cli) const fn messages(&self) -> Logging {
         Logging { sent: self.log_net_send, received: self.log_net_recv }
     }
 }
 
 /// Returns the options that conflict with `--plan`, because a plan contains their values.
-pub(super) fn options_in_plan() -> Vec<Id> {
+pub(in crate::cli) fn options_in_plan() -> Vec<Id> {
     let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
     let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
     let ids = command.get_arguments().map(|arg| arg.get_id().clone());
@@ -190,7 +190,7 @@ pub(super) fn options_in_plan() -> Vec<Id> {
 }
 
 /// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.
-pub(super) fn plan_file(path: &Path) -> PathBuf {
+pub(in crate::cli) fn plan_file(path: &Path) -> PathBuf {
     if path.is_dir() {
         path.join("plan.json")
     } else if path.ends_with("index.html") {
@@ -201,7 +201,7 @@ pub(super) fn plan_file(path: &Path) -> PathBuf {
 }
 
 /// Returns the files `*.json` of a folder in the order of their names, without hidden files.
-pub(super) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in folder.read_dir().map_err(with_path(folder))? {
         let name = entry.map_err(with_path(folder))?.file_name();
@@ -220,7 +220,7 @@ pub(super) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Reads the plan of `--plan`.
-pub(super) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
+pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
     if path.is_dir() && !plan_file(path).exists() {
         return Err(invalid(format!(
             "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
@@ -234,26 +234,26 @@ pub(super) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io:
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Concurrency {
+pub(in crate::cli) struct Concurrency {
     clients: usize,
     is_per_node: bool,
 }
 
 impl Concurrency {
     /// The number of clients for this number of nodes.
-    pub(super) const fn clients(self, nodes: usize) -> usize {
+    pub(in crate::cli) const fn clients(self, nodes: usize) -> usize {
         if self.is_per_node { self.clients * nodes } else { self.clients }
     }
 
     /// The number of clients for each node, if the number of clients depends on the nodes.
-    pub(super) fn per_node(self) -> Option<usize> {
+    pub(in crate::cli) fn per_node(self) -> Option<usize> {
         self.is_per_node.then_some(self.clients)
     }
 }
 
 /// Parses a name from a list. `--help` and shell completions show the list.
 #[derive(Clone)]
-pub(super) struct OneOf<T>(pub Vec<(PossibleValue, T)>);
+pub(in crate::cli) struct OneOf<T>(pub Vec<(PossibleValue, T)>);
 
 impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     type Value = T;
@@ -275,7 +275,7 @@ impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     }
 }
 
-pub(super) fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Workload> {
+pub(in crate::cli) fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Workload> {
     let choices = all.iter().map(|&workload| {
         let name = PossibleValue::new(workload.name()).aliases(workload.aliases());
         (name, workload)
@@ -293,18 +293,18 @@ fn nemeses() -> OneOf<Nemesis> {
 }
 
 /// Parses `--bin`.
-pub(super) fn program_parser() -> impl TypedValueParser<Value = PathBuf> {
+pub(in crate::cli) fn program_parser() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().map(program)
 }
 
 /// Returns the path of a program. A file in the current folder takes precedence over a program on `PATH`.
-pub(super) fn program(name: PathBuf) -> PathBuf {
+pub(in crate::cli) fn program(name: PathBuf) -> PathBuf {
     let is_bare = name.components().count() == 1 && !name.starts_with(".");
     if is_bare && name.is_file() { Path::new(".").join(name) } else { name }
 }
 
 /// Sets the workloads that `-w` accepts in each subcommand.
-pub(super) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
+pub(in crate::cli) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]) -> Command {
     for name in ["test", "explore", "check"] {
         let accepted = if name == "check" { workload::checkable(all) } else { all.to_vec() };
         command = command.mut_subcommand(name, |subcommand| {
@@ -314,11 +314,11 @@ pub(super) fn with_workloads(mut command: Command, all: &[&'static dyn Workload]
     command
 }
 
-pub(super) fn count(text: &str) -> Result<usize, String> {
+pub(in crate::cli) fn count(text: &str) -> Result<usize, String> {
     count_to(1_000, text)
 }
 
-pub(super) fn count_to(max: usize, text: &str) -> Result<usize, String> {
+pub(in crate::cli) fn count_to(max: usize, text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(count) if (1..=max).contains(&count) => Ok(count),
         _ => Err(format!("expected 1 to {max}")),

@@ -9,15 +9,15 @@ use crate::workbench::text::format::{printable, printable_with_tabs};
 
 /// Whole lines, whose only control characters are their line breaks, tabs and the colours of verdicts and labels.
 #[derive(Clone, Default)]
-pub(super) struct Text(String);
+pub(in crate::cli) struct Text(String);
 
 impl Text {
-    pub(super) fn from_line(line: impl Display) -> Self {
+    pub(in crate::cli) fn from_line(line: impl Display) -> Self {
         Self::from_iter([line])
     }
 
     /// Creates a text of one line, which has a word in the colour of a verdict.
-    pub(super) fn from_verdict(before: &str, verdict: Verdict, word: &str, after: &str) -> Self {
+    pub(in crate::cli) fn from_verdict(before: &str, verdict: Verdict, word: &str, after: &str) -> Self {
         let colour = match verdict {
             Verdict::Valid => AnsiColor::Green,
             Verdict::Invalid => AnsiColor::Red,
@@ -29,27 +29,27 @@ impl Text {
     }
 
     /// Appends a line.
-    pub(super) fn push(&mut self, line: impl Display) {
+    pub(in crate::cli) fn push(&mut self, line: impl Display) {
         let _ = writeln!(self.0, "{}", printable(&line.to_string()));
     }
 
     /// Appends an indented line that starts with a coloured label, such as `why: `. The label can be empty.
-    pub(super) fn push_labelled(&mut self, indent: usize, label: &str, rest: &str) {
+    pub(in crate::cli) fn push_labelled(&mut self, indent: usize, label: &str, rest: &str) {
         let style = if label.is_empty() { Style::new() } else { AnsiColor::Cyan.on_default() };
         let [label, rest] = [label, rest].map(printable);
         let _ = writeln!(self.0, "{:indent$}{style}{label}{style:#}{rest}", "");
     }
 
-    pub(super) fn append(&mut self, other: &Self) {
+    pub(in crate::cli) fn append(&mut self, other: &Self) {
         self.0 += &other.0;
     }
 
     /// Appends a line that a node wrote. Its tabs are kept, because they indent stack traces.
-    pub(super) fn push_output(&mut self, line: impl Display) {
+    pub(in crate::cli) fn push_output(&mut self, line: impl Display) {
         let _ = writeln!(self.0, "{}", printable_with_tabs(&line.to_string()));
     }
 
-    pub(super) fn as_bytes(&self) -> &[u8] {
+    pub(in crate::cli) fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }
 }

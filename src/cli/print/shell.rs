@@ -4,18 +4,18 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 /// The path under which this program was called.
-pub(super) fn program_path() -> OsString {
+pub(in crate::cli) fn program_path() -> OsString {
     std::env::args_os().next().unwrap_or_else(|| "node".into())
 }
 
 /// The file name of this program, quoted for a shell.
-pub(super) fn program_name() -> String {
+pub(in crate::cli) fn program_name() -> String {
     let program = program_path();
     quoted(Path::new(&program).file_name().unwrap_or(&program))
 }
 
 /// Quotes a word for a shell. The word can have any bytes.
-pub(super) fn quoted(word: &OsStr) -> String {
+pub(in crate::cli) fn quoted(word: &OsStr) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,@%+".contains(c);
     match word.to_str() {
         Some(word) if !word.is_empty() && word.chars().all(is_plain) => word.to_owned(),
@@ -25,7 +25,7 @@ pub(super) fn quoted(word: &OsStr) -> String {
 }
 
 /// Quotes a program and its arguments for a shell.
-pub(super) fn quoted_command(program: &Path, args: &[OsString]) -> String {
+pub(in crate::cli) fn quoted_command(program: &Path, args: &[OsString]) -> String {
     let mut words = vec![quoted(program.as_os_str())];
     words.extend(args.iter().map(|arg| quoted(arg)));
     words.join(" ")

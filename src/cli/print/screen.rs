@@ -7,8 +7,8 @@ use std::io;
 
 use rustix::termios::tcgetwinsize;
 
-use super::text::Text;
-use super::wrap::{shortened, width, wrap};
+use crate::cli::print::text::Text;
+use crate::cli::print::wrap::{shortened, width, wrap};
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::printable;
 use crate::workbench::verdict::diagnostic::Diagnostic;
@@ -28,7 +28,7 @@ const INDENT: usize = 2;
 
 /// How much a reader needs a part, the most needed first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(in crate::cli) enum Rank {
     /// Shown also if the screen is full.
     Always,
     Cause,
@@ -47,7 +47,7 @@ impl Rank {
 }
 
 #[derive(Clone)]
-pub(super) struct Screen {
+pub(in crate::cli) struct Screen {
     columns: usize,
     rows: usize,
     parts: Vec<(Rank, Part)>,
@@ -115,7 +115,7 @@ fn rows_of(width: usize, columns: usize) -> usize {
 
 impl Screen {
     /// Returns `None` if stdout is not a terminal, or if the user asked for the full text.
-    pub(super) fn of_stdout(is_verbose: bool) -> Option<Self> {
+    pub(in crate::cli) fn of_stdout(is_verbose: bool) -> Option<Self> {
         let size = tcgetwinsize(io::stdout()).ok().filter(|_| !is_verbose)?;
         Some(Self::new(size.ws_col.into(), size.ws_row.into()))
     }
@@ -127,61 +127,61 @@ impl Screen {
     }
 
     /// Returns a screen that breaks no line, for a pipe.
-    pub(super) fn unlimited() -> Self {
+    pub(in crate::cli) fn unlimited() -> Self {
         Self::new(usize::MAX, usize::MAX)
     }
 
-    pub(super) const fn rows(&self) -> usize {
+    pub(in crate::cli) const fn rows(&self) -> usize {
         self.rows
     }
 
     /// Returns the rows that a line takes.
-    pub(super) fn height_of(&self, line: &str) -> usize {
+    pub(in crate::cli) fn height_of(&self, line: &str) -> usize {
         rows_of(width(line), self.columns)
     }
 
     /// Returns the screen with this number of rows for its parts.
-    pub(super) fn with_rows(self, rows: usize) -> Self {
+    pub(in crate::cli) fn with_rows(self, rows: usize) -> Self {
         Self { rows, ..self }
     }
 
     /// Adds a line with a word in the colour of a verdict.
-    pub(super) fn verdict(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
+    pub(in crate::cli) fn verdict(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
         let count = rows_of(width(&printable(&[before, word, after].concat())), self.columns);
         let text = Text::from_verdict(before, verdict, word, after);
         self.parts.push((Rank::Always, Part::Whole(Rows { text, count })));
     }
 
     /// Like [`verdict`](Self::verdict), but shortens `after` to the end of the row.
-    pub(super) fn table_row(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
+    pub(in crate::cli) fn table_row(&mut self, before: &str, verdict: Verdict, word: &str, after: &str) {
         let room = self.columns.saturating_sub(width(before) + width(word));
         self.verdict(before, verdict, word, &shortened(&printable(after), room, |text| width(text) <= room));
     }
 
     /// Adds a line that is always shown in full. It keeps its indentation.
-    pub(super) fn line(&mut self, line: &str) {
+    pub(in crate::cli) fn line(&mut self, line: &str) {
         let rows = Paragraph::of_line(0, line).rows(self.columns, usize::MAX);
         self.parts.push((Rank::Always, Part::Whole(rows)));
     }
 
-    pub(super) fn blank_line(&mut self, rank: Rank) {
+    pub(in crate::cli) fn blank_line(&mut self, rank: Rank) {
         self.parts.push((rank, Part::Whole(Rows { text: Text::from_line(""), count: 1 })));
     }
 
     /// Adds a paragraph that is always shown in full.
-    pub(super) fn paragraph(&mut self, label: &str, text: &str) {
+    pub(in crate::cli) fn paragraph(&mut self, label: &str, text: &str) {
         let paragraph = Paragraph::new(INDENT, label, text);
         self.parts.push((Rank::Always, Part::Prose { paragraph, rows_max: usize::MAX }));
     }
 
     /// Adds a paragraph of a few rows.
-    pub(super) fn prose(&mut self, rank: Rank, label: &str, text: &str) {
+    pub(in crate::cli) fn prose(&mut self, rank: Rank, label: &str, text: &str) {
         let paragraph = Paragraph::new(INDENT, label, text);
         self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
     }
 
     /// Adds a command or a path as one line, so that it can be copied.
-    pub(super) fn verbatim(&mut self, rank: Rank, label: &str, line: &str) {
+    pub(in crate::cli) fn verbatim(&mut self, rank: Rank, label: &str, line: &str) {
         let Paragraph { indent, label, text: line } = Paragraph::new(INDENT, label, line);
         let mut text = Text::default();
         text.push_labelled(indent, &label, &line);
@@ -190,7 +190,12 @@ impl Screen {
     }
 
     /// Adds lines that are shown together or not at all. Each keeps its indentation, and has at most `rows_max` rows.
-    pub(super) fn group(&mut self, rank: Rank, lines: impl IntoIterator<Item = String>, rows_max: usize) {
+    pub(in crate::cli) fn group(
+        &mut self,
+        rank: Rank,
+        lines: impl IntoIterator<Item = String>,
+        rows_max: usize,
+    ) {
         let mut rows = Rows::default();
         for line in lines {
             let next = Paragraph::of_line(INDENT, &line).rows(self.columns, rows_max);
@@ -201,7 +206,7 @@ impl Screen {
     }
 
     /// Adds a title, and below it lines of a node, each in one row.
-    pub(super) fn excerpt(&mut self, rank: Rank, title: &str, lines: &[String]) {
+    pub(in crate::cli) fn excerpt(&mut self, rank: Rank, title: &str, lines: &[String]) {
         if !lines.is_empty() {
             let lines = lines.iter().map(|line| format!("  {line}"));
             self.group(rank, [format!("{title}:")].into_iter().chain(lines), 1);
@@ -209,7 +214,7 @@ impl Screen {
     }
 
     /// Adds a diagnostic. `evidence` adds further parts between its causes and the next step.
-    pub(super) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
+    pub(in crate::cli) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
         let Diagnostic { finding, example, logged, causes, help, notes, .. } = diagnostic;
         let rows_max =
             if example.is_empty() && causes.is_empty() { ALONE_ROWS_MAX } else { Rank::Always.rows_max() };
@@ -239,23 +244,23 @@ impl Screen {
     }
 
     /// The following parts are the footer.
-    pub(super) const fn start_footer(&mut self) {
+    pub(in crate::cli) const fn start_footer(&mut self) {
         self.footer = Some(self.parts.len());
     }
 
     /// Returns the text before the footer, and the footer.
-    pub(super) fn finish_with_footer(&self) -> (Text, Text) {
+    pub(in crate::cli) fn finish_with_footer(&self) -> (Text, Text) {
         let rows = self.lay_out();
         let (body, footer) = rows.split_at(self.footer.unwrap_or(rows.len()));
         (join(body), join(footer))
     }
 
-    pub(super) fn finish(&self) -> Text {
+    pub(in crate::cli) fn finish(&self) -> Text {
         join(&self.lay_out())
     }
 
     /// Returns the number of rows of the finished text.
-    pub(super) fn height(&self) -> usize {
+    pub(in crate::cli) fn height(&self) -> usize {
         self.lay_out().iter().map(|rows| rows.count).sum()
     }
 

@@ -4,14 +4,14 @@ use std::io;
 
 use clap::builder::PossibleValue;
 
-use super::terminal::invalid;
+use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::{Fault, Kind, Needs};
 use crate::workbench::environment::settings::Settings;
 
 /// A value of `--nemesis`.
 #[derive(Clone, Copy)]
-pub(super) enum Nemesis {
+pub(in crate::cli) enum Nemesis {
     Kind(Fault),
     /// Removes a kind from those of `All`.
     Without(Fault),
@@ -21,7 +21,7 @@ pub(super) enum Nemesis {
 
 impl Nemesis {
     /// All values, by group.
-    pub(super) fn all() -> impl Iterator<Item = Self> {
+    pub(in crate::cli) fn all() -> impl Iterator<Item = Self> {
         let mut faults = Fault::EVERY.to_vec();
         faults.sort_by_key(|fault| (fault.kind().group.needs(), fault.kind().group));
         let exclusions = faults.clone().into_iter().map(Self::Without);
@@ -29,7 +29,7 @@ impl Nemesis {
     }
 
     /// The name and the text for `--help`.
-    pub(super) fn value(self) -> PossibleValue {
+    pub(in crate::cli) fn value(self) -> PossibleValue {
         match self {
             Self::Kind(fault) => {
                 let Kind { name, help, group, .. } = fault.kind();
@@ -46,7 +46,10 @@ impl Nemesis {
 }
 
 /// Returns the kinds that values of `--nemesis` name. `is_possible` selects those of `all`.
-pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) -> io::Result<Vec<Fault>> {
+pub(in crate::cli) fn kinds(
+    nemeses: &[Nemesis],
+    is_possible: impl Fn(Fault) -> bool,
+) -> io::Result<Vec<Fault>> {
     let (mut kinds, mut excluded) = (Vec::new(), Vec::new());
     for nemesis in nemeses {
         match *nemesis {
@@ -66,7 +69,7 @@ pub(super) fn kinds(nemeses: &[Nemesis], is_possible: impl Fn(Fault) -> bool) ->
 }
 
 /// Refuses the settings that a driver cannot apply: isolation, and some faults.
-pub(super) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
+pub(in crate::cli) fn check_driver(settings: &Settings, driver: Driver) -> io::Result<()> {
     match driver {
         Driver::RealTime if settings.search.isolates_nodes => Err(invalid(
             "--isolate, or `isolate` in a plan, needs virtual time, but this test is in real time: add --sim",

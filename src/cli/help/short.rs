@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgAction, Command};
 
-use super::shell::program_name;
+use crate::cli::print::shell::program_name;
 
 /// A heading, and the long names of its options with their short texts.
 type Group = (&'static str, &'static [(&'static str, &'static str)]);
@@ -172,7 +172,7 @@ const ALL: [ShortHelp; 7] = [
 ];
 
 /// Changes only the help of a program. The result accepts the same arguments.
-pub(super) fn shorten(program: Command) -> Command {
+pub(in crate::cli) fn shorten(program: Command) -> Command {
     let program = program.mut_subcommands(|command| {
         let Some(help) = ALL.iter().find(|help| help.name == command.get_name()) else { return command };
         let call = format!("{} {}", program_name(), help.name);

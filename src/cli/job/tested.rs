@@ -8,10 +8,10 @@ use std::{env, io};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::command_line::{after_build, without_project};
-use super::own_node::OwnNode;
-use super::shell::{quoted, quoted_command};
-use super::terminal::invalid;
+use crate::cli::job::command_line::{after_build, without_project};
+use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::shell::{quoted, quoted_command};
+use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::{Driver, Executable, Subject};
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::report::Report;
@@ -21,33 +21,33 @@ use crate::workbench::world::answer_within;
 
 /// The program of `--bin`, or else this program's own nodes.
 #[derive(Clone, Copy)]
-pub(super) struct Tested<'a> {
-    pub(super) bin: Option<&'a Path>,
-    pub(super) own: OwnNode<'a>,
+pub(in crate::cli) struct Tested<'a> {
+    pub(in crate::cli) bin: Option<&'a Path>,
+    pub(in crate::cli) own: OwnNode<'a>,
     /// The arguments for the nodes.
-    pub(super) args: &'a [OsString],
-    pub(super) workload: &'static dyn Workload,
-    pub(super) is_virtual: bool,
-    pub(super) shows_stderr: bool,
+    pub(in crate::cli) args: &'a [OsString],
+    pub(in crate::cli) workload: &'static dyn Workload,
+    pub(in crate::cli) is_virtual: bool,
+    pub(in crate::cli) shows_stderr: bool,
 }
 
 /// The field `subject` of `results.json`.
 #[derive(Deserialize, Serialize)]
-pub(super) struct SubjectRecord {
+pub(in crate::cli) struct SubjectRecord {
     /// See [`Tested::name`].
-    pub(super) name: String,
+    pub(in crate::cli) name: String,
     /// See [`Tested::is_built_in`].
-    pub(super) is_built_in: bool,
-    pub(super) is_virtual: bool,
+    pub(in crate::cli) is_built_in: bool,
+    pub(in crate::cli) is_virtual: bool,
 }
 
 impl<'a> Tested<'a> {
-    pub(super) const fn driver(&self) -> Driver {
+    pub(in crate::cli) const fn driver(&self) -> Driver {
         Driver::new(self.is_virtual, self.bin.is_some())
     }
 
     /// Checks that there are such nodes, and that this system can run them.
-    pub(super) fn check(&self) -> io::Result<()> {
+    pub(in crate::cli) fn check(&self) -> io::Result<()> {
         if self.bin.is_none() {
             self.own.check(self.workload.name())?;
         }
@@ -62,7 +62,7 @@ impl<'a> Tested<'a> {
     }
 
     /// Returns the nodes for tests with these settings. Call [`check`](Self::check) first.
-    pub(super) fn subject(&self, settings: &Settings) -> io::Result<Subject<'a>> {
+    pub(in crate::cli) fn subject(&self, settings: &Settings) -> io::Result<Subject<'a>> {
         let Self { own, shows_stderr, .. } = *self;
         Ok(match self.driver() {
             Driver::Simulated => Subject::Simulated(Box::new(move |world| {
@@ -90,7 +90,7 @@ impl<'a> Tested<'a> {
     }
 
     /// Names the nodes: the command of the program, or a text such as `messenger's own node for echo`.
-    pub(super) fn name(&self) -> String {
+    pub(in crate::cli) fn name(&self) -> String {
         match self.bin {
             Some(path) => quoted_command(path, self.args),
             None => self.own.name(self.workload.name()),
@@ -98,7 +98,7 @@ impl<'a> Tested<'a> {
     }
 
     /// Names the nodes, and says how they run.
-    pub(super) fn describe(&self) -> String {
+    pub(in crate::cli) fn describe(&self) -> String {
         let name = self.name();
         match self.driver() {
             Driver::Simulated => name + ", in virtual time",
@@ -109,12 +109,12 @@ impl<'a> Tested<'a> {
     }
 
     /// Whether the nodes are those of `messenger`, and not a user's.
-    pub(super) const fn is_built_in(&self) -> bool {
+    pub(in crate::cli) const fn is_built_in(&self) -> bool {
         self.bin.is_none() && self.own.only.is_none()
     }
 
     /// Returns the contents of `results.json` for a test of these nodes.
-    pub(super) fn results(&self, report: &Report<'_>) -> Value {
+    pub(in crate::cli) fn results(&self, report: &Report<'_>) -> Value {
         let subject =
             SubjectRecord { name: self.name(), is_built_in: self.is_built_in(), is_virtual: self.is_virtual };
         let mut results = report.json();
@@ -123,7 +123,7 @@ impl<'a> Tested<'a> {
     }
 
     /// Returns the command that runs a plan with these nodes, quoted for a shell.
-    pub(super) fn command_for(&self, plan: &Path) -> String {
+    pub(in crate::cli) fn command_for(&self, plan: &Path) -> String {
         let mut words = vec![self.own.command(), format!("test --plan {}", quoted(plan.as_os_str()))];
         words.extend(self.is_virtual.then(|| "--sim".to_owned()));
         // A project file would add its `sim` or its program.

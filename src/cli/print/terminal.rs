@@ -7,24 +7,24 @@ use std::process::ExitCode;
 use anstyle::{AnsiColor, Style};
 use log::info;
 
-use super::shell::program_name;
-use super::text::Text;
+use crate::cli::print::shell::program_name;
+use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::printable;
 
 /// Exit status for invalid arguments, as in Jepsen.
-pub(super) const INVALID_ARGUMENTS: u8 = 254;
+pub(in crate::cli) const INVALID_ARGUMENTS: u8 = 254;
 
 /// Exit status if there is no verdict, for instance because the test could not finish.
-pub(super) const NO_VERDICT: u8 = 255;
+pub(in crate::cli) const NO_VERDICT: u8 = 255;
 
 /// The label of a line of progress on stderr.
-pub(super) const PROGRESS: &str = "progress";
+pub(in crate::cli) const PROGRESS: &str = "progress";
 
 /// The label of a line about something that is no error.
-pub(super) const NOTE: &str = "note";
+pub(in crate::cli) const NOTE: &str = "note";
 
-pub(super) const fn verdict_status(verdict: Verdict) -> u8 {
+pub(in crate::cli) const fn verdict_status(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Valid => 0,
         Verdict::Invalid => 1,
@@ -33,19 +33,19 @@ pub(super) const fn verdict_status(verdict: Verdict) -> u8 {
 }
 
 /// Writes machine-readable output to stdout.
-pub(super) fn print(bytes: &[u8]) -> io::Result<()> {
+pub(in crate::cli) fn print(bytes: &[u8]) -> io::Result<()> {
     let mut stdout = io::stdout();
     ignore_broken_pipe(stdout.write_all(bytes).and_then(|()| stdout.flush()))
 }
 
 /// Writes text for people to stdout, with colours only on a terminal and without `NO_COLOR`.
-pub(super) fn print_styled(text: &Text) -> io::Result<()> {
+pub(in crate::cli) fn print_styled(text: &Text) -> io::Result<()> {
     let mut stdout = anstream::stdout();
     ignore_broken_pipe(stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()))
 }
 
 /// Ignores a closed pipe, so this error does not change the exit status.
-pub(super) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
+pub(in crate::cli) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
     match written {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         written => written,
@@ -53,20 +53,20 @@ pub(super) fn ignore_broken_pipe(written: io::Result<()>) -> io::Result<()> {
 }
 
 /// Returns an error whose exit status is [`INVALID_ARGUMENTS`].
-pub(super) fn invalid(text: impl Into<String>) -> io::Error {
+pub(in crate::cli) fn invalid(text: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text.into())
 }
 
 /// Writes an error to stderr, after the name of this program.
-pub(super) fn print_error(text: &dyn Display) {
+pub(in crate::cli) fn print_error(text: &dyn Display) {
     write_stderr(AnsiColor::Red.on_default().bold(), &program_name(), text);
 }
 
-pub(super) fn print_note(text: &dyn Display) {
+pub(in crate::cli) fn print_note(text: &dyn Display) {
     write_stderr(Style::new().bold(), NOTE, text);
 }
 
-pub(super) fn print_progress(text: &dyn Display) {
+pub(in crate::cli) fn print_progress(text: &dyn Display) {
     write_stderr(Style::new(), PROGRESS, text);
 }
 
@@ -77,7 +77,7 @@ fn write_stderr(style: Style, label: &str, text: &dyn Display) {
 }
 
 /// Logs that the node waits for messages, if stdin is a terminal.
-pub(super) fn log_usage_hint() {
+pub(in crate::cli) fn log_usage_hint() {
     if io::stdin().is_terminal() {
         let name = program_name();
         info!(
@@ -87,7 +87,7 @@ pub(super) fn log_usage_hint() {
 }
 
 /// Returns the exit status of a subcommand, and prints its error.
-pub(super) fn exit_code(outcome: io::Result<ExitCode>) -> ExitCode {
+pub(in crate::cli) fn exit_code(outcome: io::Result<ExitCode>) -> ExitCode {
     let error = match outcome {
         Ok(code) => return code,
         Err(error) if error.kind() == ErrorKind::BrokenPipe => return ExitCode::SUCCESS,
@@ -102,7 +102,7 @@ pub(super) fn exit_code(outcome: io::Result<ExitCode>) -> ExitCode {
 }
 
 /// Returns the exit status of a node, and prints its error.
-pub(super) fn node_exit_code(outcome: io::Result<()>) -> ExitCode {
+pub(in crate::cli) fn node_exit_code(outcome: io::Result<()>) -> ExitCode {
     match ignore_broken_pipe(outcome) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -2,9 +2,9 @@
 
 use std::ffi::OsString;
 
-use super::nodes::NodesArgs;
-use super::shell::quoted;
-use super::terminal::print_note;
+use crate::cli::job::nodes::NodesArgs;
+use crate::cli::print::shell::quoted;
+use crate::cli::print::terminal::print_note;
 
 const SSH_OPTIONS: [&str; 7] = [
     "--username",
@@ -17,7 +17,7 @@ const SSH_OPTIONS: [&str; 7] = [
 ];
 
 /// Prints the notes for the command line of this process.
-pub(super) fn note_slips(nodes: &NodesArgs) {
+pub(in crate::cli) fn note_slips(nodes: &NodesArgs) {
     let unused: Vec<_> = SSH_OPTIONS.into_iter().filter(|option| !values_of(option).is_empty()).collect();
     if !unused.is_empty() {
         let unused = unused.join(", ");

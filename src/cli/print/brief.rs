@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::screen::{Rank, Screen};
-use super::shell::quoted;
+use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::shell::quoted;
 use crate::time::Duration;
 use crate::workbench::checker::stats::Counts;
 use crate::workbench::report::Report;
@@ -20,7 +20,7 @@ const STDERR_MAX: usize = 8;
 /// Adds the verdict, and then the diagnostic or the figures of a valid test.
 ///
 /// The footer has the path of the report in `folder`, and the commands of `program` that explain and repeat the test.
-pub(super) fn add(
+pub(in crate::cli) fn add(
     screen: &mut Screen,
     report: &Report<'_>,
     folder: &Path,
@@ -56,14 +56,14 @@ pub(super) fn add(
 }
 
 /// Adds the command that explains the finding.
-pub(super) fn add_meaning(screen: &mut Screen, diagnostic: &Diagnostic, program: &str) {
+pub(in crate::cli) fn add_meaning(screen: &mut Screen, diagnostic: &Diagnostic, program: &str) {
     if let Some(name) = &diagnostic.name {
         screen.verbatim(Rank::Evidence, "meaning", &format!("{program} help {name}"));
     }
 }
 
 /// Adds the last lines of a node's stderr. `is_explained` says whether a cause already names their error.
-pub(super) fn add_stderr(screen: &mut Screen, lines: &[String], is_explained: bool) {
+pub(in crate::cli) fn add_stderr(screen: &mut Screen, lines: &[String], is_explained: bool) {
     let count = if is_explained { TRACE_MAX } else { STDERR_MAX };
     screen.excerpt(Rank::Evidence, "last lines of its stderr", &lines[lines.len().saturating_sub(count)..]);
 }

@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use super::terminal::print_progress;
+use crate::cli::print::terminal::print_progress;
 
 /// Time before the first line, and between two lines.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs `work`. If the bar is hidden, prints its message at intervals meanwhile.
-pub(super) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnce() -> T) -> T {
+pub(in crate::cli) fn with_progress_lines<T>(bar: &ProgressBar, work: impl FnOnce() -> T) -> T {
     if !bar.is_hidden() {
         return work();
     }

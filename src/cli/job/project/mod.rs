@@ -16,10 +16,10 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use self::file::{Entry, Value};
 use self::keys::Given;
-use super::command_line::{self, PROJECT_FILE, one_line};
-use super::outcome::write_junit;
-use super::terminal::{print_note, print_styled};
-use super::text::Text;
+use crate::cli::job::command_line::{self, PROJECT_FILE, one_line};
+use crate::cli::outcome::write_junit;
+use crate::cli::print::terminal::{print_note, print_styled};
+use crate::cli::print::text::Text;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::text::format::with_path;
 use crate::workbench::traced;
@@ -28,7 +28,7 @@ use crate::workbench::traced;
 const REGRESSIONS: &str = "regressions";
 
 /// Adds the keys of the project file to the command line, and runs its build. Does nothing without such a file.
-pub(super) fn apply(program: &Command) -> io::Result<()> {
+pub(in crate::cli) fn apply(program: &Command) -> io::Result<()> {
     let typed: Vec<OsString> = env::args_os().skip(1).collect();
     let Some(command) = typed.first().and_then(|name| program.find_subcommand(name)) else { return Ok(()) };
     if !keys::is_used_by(command.get_name(), "store") {

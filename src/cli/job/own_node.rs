@@ -3,26 +3,26 @@
 use std::ffi::OsString;
 use std::io;
 
-use super::shell::{program_name, program_path, quoted};
-use super::terminal::invalid;
+use crate::cli::print::shell::{program_name, program_path, quoted};
+use crate::cli::print::terminal::invalid;
 use crate::nodes::own::{self, OtherNode};
 use crate::telemetry::capture::Capture;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::World;
 
-/// The nodes of `messenger`, or the only node of a [`NodeProgram`](super::NodeProgram).
+/// The nodes of `messenger`, or the only node of a [`NodeProgram`](crate::cli::NodeProgram).
 #[derive(Clone, Copy)]
-pub(super) struct OwnNode<'a> {
-    pub(super) workloads: &'a [&'static dyn Workload],
+pub(in crate::cli) struct OwnNode<'a> {
+    pub(in crate::cli) workloads: &'a [&'static dyn Workload],
     /// Runs a test of a `NodeProgram`'s only node in virtual time. `None` in `messenger`, which has several nodes.
-    pub(super) only: Option<&'a (dyn Fn(&mut World) + Sync)>,
-    pub(super) choice: Choice,
+    pub(in crate::cli) only: Option<&'a (dyn Fn(&mut World) + Sync)>,
+    pub(in crate::cli) choice: Choice,
 }
 
 /// Which of messenger's nodes runs a workload.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Choice {
+pub(in crate::cli) enum Choice {
     /// The node with the workload's name.
     Default,
     /// A node that replaces the default, which does not satisfy the consistency models of the test.
@@ -35,7 +35,7 @@ pub(super) enum Choice {
 
 impl Choice {
     /// Returns the option that makes this choice, if it needs one.
-    pub(super) fn option(self) -> Option<String> {
+    pub(in crate::cli) fn option(self) -> Option<String> {
         match self {
             Self::Default | Self::Stronger(_) => None,
             Self::Named(node) => Some(format!("--node {}", node.name)),
@@ -46,7 +46,7 @@ impl Choice {
 
 impl OwnNode<'_> {
     /// Selects a node that satisfies the consistency models of a test, unless an option has selected a node.
-    pub(super) fn for_test(self, workload: &str, settings: &Settings) -> Self {
+    pub(in crate::cli) fn for_test(self, workload: &str, settings: &Settings) -> Self {
         if self.only.is_some() || self.choice != Choice::Default {
             return self;
         }
@@ -55,12 +55,12 @@ impl OwnNode<'_> {
     }
 
     /// Returns the command that starts this program, quoted for a shell.
-    pub(super) fn command(&self) -> String {
+    pub(in crate::cli) fn command(&self) -> String {
         if self.only.is_some() { quoted(&program_path()) } else { "messenger".to_owned() }
     }
 
     /// Names the node for the user.
-    pub(super) fn name(&self, workload: &str) -> String {
+    pub(in crate::cli) fn name(&self, workload: &str) -> String {
         match self.choice {
             Choice::Planted => format!("a node for {workload} with a planted bug"),
             _ if self.only.is_some() => program_name(),
@@ -72,7 +72,7 @@ impl OwnNode<'_> {
     }
 
     /// Checks that this program has the chosen node for a workload.
-    pub(super) fn check(&self, workload: &str) -> io::Result<()> {
+    pub(in crate::cli) fn check(&self, workload: &str) -> io::Result<()> {
         let lacks = |kind: &str| format!("this program has no {kind} for {workload}: set yours with --bin");
         Err(invalid(match self.choice {
             Choice::Named(OtherNode { name, .. }) if self.only.is_some() => {
@@ -90,7 +90,7 @@ impl OwnNode<'_> {
     }
 
     /// Runs a test of the node in virtual time. Panics if [`check`](Self::check) returns an error for the workload.
-    pub(super) fn simulate(&self, world: &mut World) {
+    pub(in crate::cli) fn simulate(&self, world: &mut World) {
         world.event_log().capture = Capture::Log;
         if let Some(simulate) = self.only {
             return simulate(world);
@@ -105,7 +105,7 @@ impl OwnNode<'_> {
     }
 
     /// Returns the arguments that make this program run the node for a workload.
-    pub(super) fn arguments(&self, workload: &str) -> Vec<OsString> {
+    pub(in crate::cli) fn arguments(&self, workload: &str) -> Vec<OsString> {
         if self.only.is_some() {
             return Vec::new();
         }

@@ -1,13 +1,13 @@
 //! The help for one finding, such as `messenger help lost`.
 
-use super::screen::Screen;
-use super::text::Text;
+use crate::cli::print::screen::Screen;
+use crate::cli::print::text::Text;
 use crate::workbench::verdict::catalog;
 
 const SEE_ALSO: &str = "See also: help verdicts";
 
 /// Returns what the manual says about a finding. Two workloads can have an anomaly of the same name.
-pub(super) fn help(name: &str, screen: Option<Screen>) -> Option<Text> {
+pub(in crate::cli) fn help(name: &str, screen: Option<Screen>) -> Option<Text> {
     catalog::rows_of(name).next()?;
 
     let mut screen = screen.unwrap_or_else(Screen::unlimited);

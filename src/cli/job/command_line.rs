@@ -7,13 +7,13 @@ use std::sync::OnceLock;
 
 use clap::Args;
 
-use super::shell::{program_path, quoted};
+use crate::cli::print::shell::{program_path, quoted};
 
-pub(super) const PROJECT_FILE: &str = "messenger.toml";
+pub(in crate::cli) const PROJECT_FILE: &str = "messenger.toml";
 
 // The project file is read before the options are parsed.
 #[derive(Args)]
-pub(super) struct ProjectArgs {
+pub(in crate::cli) struct ProjectArgs {
     /// Ignore messenger.toml in the current folder
     #[arg(long = "no-project", id = "no_project")]
     _is_ignored: bool,
@@ -27,18 +27,18 @@ struct Resolved {
 static RESOLVED: OnceLock<Resolved> = OnceLock::new();
 
 /// Sets the words after the name of this program, and the command that builds the tested program.
-pub(super) fn replace(mut words: Vec<OsString>, build: Option<&str>) {
+pub(in crate::cli) fn replace(mut words: Vec<OsString>, build: Option<&str>) {
     words.insert(0, program_path());
     RESOLVED.get_or_init(|| Resolved { words, build: build.map(str::to_owned) });
 }
 
 /// Returns all words, from the name of this program on.
-pub(super) fn words() -> Vec<OsString> {
+pub(in crate::cli) fn words() -> Vec<OsString> {
     RESOLVED.get().map_or_else(|| env::args_os().collect(), |resolved| resolved.words.clone())
 }
 
 /// Puts the build of the project before a command with `--bin`, which would otherwise test an old program.
-pub(super) fn after_build(command: String) -> String {
+pub(in crate::cli) fn after_build(command: String) -> String {
     let Some(build) = RESOLVED.get().and_then(|resolved| resolved.build.as_deref()) else { return command };
     let is_simple = build.split(' ').all(|word| quoted(OsStr::new(word)) == word);
     if is_simple {
@@ -49,12 +49,12 @@ pub(super) fn after_build(command: String) -> String {
 }
 
 /// Returns the flag that keeps the project file of a folder out of a command, if the folder has such a file.
-pub(super) fn without_project(folder: &Path) -> Option<&'static str> {
+pub(in crate::cli) fn without_project(folder: &Path) -> Option<&'static str> {
     folder.join(PROJECT_FILE).exists().then_some("--no-project")
 }
 
 /// Returns the cause of an error and the suggested correction, without the usage.
-pub(super) fn one_line(error: &clap::Error) -> String {
+pub(in crate::cli) fn one_line(error: &clap::Error) -> String {
     let text = error.to_string();
     let lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("tip: to pass"));

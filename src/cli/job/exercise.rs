@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::terminal::invalid;
+use crate::cli::print::terminal::invalid;
 use crate::time;
 use crate::workbench::checker::Interval;
 use crate::workbench::grade::{Suite, Task};
@@ -16,16 +16,16 @@ use crate::workbench::verdict::requirement::Observed;
 use crate::workbench::workload::Workload;
 
 /// The suite of `test --task` and `explore --task`.
-pub(super) const SUITE: &str = "gossip-glomers";
+pub(in crate::cli) const SUITE: &str = "gossip-glomers";
 
 /// The first seed of a task, unless an option sets it.
-pub(super) const FIRST_SEED: u64 = 1;
+pub(in crate::cli) const FIRST_SEED: u64 = 1;
 
 /// Number of tests in virtual time, unless the task or an option sets it.
-pub(super) const DEFAULT_SEEDS: u64 = 3;
+pub(in crate::cli) const DEFAULT_SEEDS: u64 = 3;
 
 /// Returns the tasks of [`SUITE`] that the values of `--task` name.
-pub(super) fn select(values: &[String]) -> io::Result<Vec<Task>> {
+pub(in crate::cli) fn select(values: &[String]) -> io::Result<Vec<Task>> {
     let suite = Suite::built_in(SUITE).expect("the suite is built in");
     let tasks = suite.select(values).map_err(|name| {
         let numbers: Vec<_> = suite.tasks.iter().map(Task::number).collect();
@@ -35,7 +35,7 @@ pub(super) fn select(values: &[String]) -> io::Result<Vec<Task>> {
 }
 
 /// Returns why the history in the report of a valid test fails a requirement of the task.
-pub(super) fn unmet_requirement(
+pub(in crate::cli) fn unmet_requirement(
     task: &Task,
     workload: &'static dyn Workload,
     folder: &Path,

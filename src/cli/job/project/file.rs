@@ -8,9 +8,9 @@ use std::string::FromUtf8Error;
 use toml::de::{DeTable, DeValue};
 
 use super::keys::WITHOUT_KEY;
-use crate::cli::command_line::PROJECT_FILE;
 use crate::cli::input::{line_at, read_text};
-use crate::cli::terminal::invalid;
+use crate::cli::job::command_line::PROJECT_FILE;
+use crate::cli::print::terminal::invalid;
 
 const MEBIBYTES_MAX: usize = 1;
 

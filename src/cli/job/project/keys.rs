@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::cli::nodes::own_node;
-use crate::cli::options::options_in_plan;
+use crate::cli::job::nodes::own_node;
+use crate::cli::job::options::options_in_plan;
 
 /// The keys that select the program. Only `bin` is a flag.
 const PROGRAM: [&str; 3] = ["bin", "args", "build"];

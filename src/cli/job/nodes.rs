@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
 
-use super::input::read_text;
-use super::options::count;
-use super::own_node::Choice;
-use super::shell::{program_name, quoted};
-use super::terminal::{invalid, print_note};
+use crate::cli::input::read_text;
+use crate::cli::job::options::count;
+use crate::cli::job::own_node::Choice;
+use crate::cli::print::shell::{program_name, quoted};
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
@@ -19,10 +19,10 @@ use crate::workbench::workload;
 const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 
 #[derive(Args)]
-pub(super) struct NodesArgs {
+pub(in crate::cli) struct NodesArgs {
     /// Number of nodes, named n0, n1 and so on [default: five, n1 to n5]
     #[arg(long, value_name = "COUNT", value_parser = count)]
-    pub(super) node_count: Option<usize>,
+    pub(in crate::cli) node_count: Option<usize>,
     /// Names of the nodes: n1,n2,n3
     #[arg(long, value_name = "NAMES", value_delimiter = ',', action = ArgAction::Set, num_args = 1)]
     nodes: Vec<String>,
@@ -56,13 +56,13 @@ fn node_number(name: &str) -> Option<usize> {
     name.strip_prefix('n')?.parse().ok()
 }
 
-pub(super) fn own_node(name: &str) -> Option<OtherNode> {
+pub(in crate::cli) fn own_node(name: &str) -> Option<OtherNode> {
     OTHERS.into_iter().find(|node| node.name == name)
 }
 
 impl NodesArgs {
     /// Returns the node of messenger that `--node` or `--planted` selects. Only one option may select the nodes.
-    pub(super) fn choice(&self, has_bin: bool, is_planted: bool) -> io::Result<Choice> {
+    pub(in crate::cli) fn choice(&self, has_bin: bool, is_planted: bool) -> io::Result<Choice> {
         match self.node.iter().rev().find_map(|name| own_node(name)) {
             Some(_) if has_bin || is_planted => Err(invalid(
                 "--node selects one of this program's nodes, so it cannot be used with --bin or --planted",
@@ -74,13 +74,13 @@ impl NodesArgs {
     }
 
     /// Whether an option gives the number of nodes or their names.
-    pub(super) fn is_given(&self) -> bool {
+    pub(in crate::cli) fn is_given(&self) -> bool {
         let has_names = !self.nodes.is_empty() || !self.names.is_empty() || self.nodes_file.is_some();
         self.node_count.is_some() || has_names || self.node.iter().any(|name| own_node(name).is_none())
     }
 
     /// Returns the value of `--nodes` if it is one number, and no option sets the number of nodes.
-    pub(super) fn number_as_name(&self) -> Option<usize> {
+    pub(in crate::cli) fn number_as_name(&self) -> Option<usize> {
         match &self.nodes[..] {
             [name] if self.node_count.is_none() => name.trim().parse().ok(),
             _ => None,
@@ -88,7 +88,7 @@ impl NodesArgs {
     }
 
     /// Sets the number of nodes and the number of the first node. Also sets the names, unless they are like `n1`, `n2`, `n3`.
-    pub(super) fn apply(&self, faults: &[PlannedFault], settings: &mut Settings) -> io::Result<()> {
+    pub(in crate::cli) fn apply(&self, faults: &[PlannedFault], settings: &mut Settings) -> io::Result<()> {
         let names = self.names()?;
         if let Some(count) = self.node_count {
             settings.nodes = count;
@@ -132,7 +132,7 @@ fn read_nodes_file(path: &Path) -> io::Result<String> {
 }
 
 /// Checks that each `--fault` names only nodes of the test.
-pub(super) fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
+pub(in crate::cli) fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
     let numbers = settings.node_numbers();
     for fault in &settings.planned_faults {
         if let Some(node) = fault.node_outside(&numbers) {
@@ -146,7 +146,7 @@ pub(super) fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
 }
 
 /// Without `--bin`, refuses arguments for nodes and suggests the missing option.
-pub(super) fn check_positional(positional: &[OsString], bin: Option<&Path>) -> io::Result<()> {
+pub(in crate::cli) fn check_positional(positional: &[OsString], bin: Option<&Path>) -> io::Result<()> {
     let Some(first) = positional.first() else { return Ok(()) };
     if bin.is_none() {
         return Err(unexpected_argument(first));

@@ -7,21 +7,21 @@ use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches};
 use log::LevelFilter;
 
-use super::command_line;
-use super::shell::program_name;
-use super::short_help::shorten;
-use super::terminal::{INVALID_ARGUMENTS, exit_code, print_error};
+use crate::cli::help::short::shorten;
+use crate::cli::job::command_line;
+use crate::cli::print::shell::program_name;
+use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, print_error};
 use crate::workbench::workload;
 
 #[derive(Args)]
-pub(super) struct LogArgs {
+pub(in crate::cli) struct LogArgs {
     /// What to log to stderr: off, error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL", default_value = "info")]
-    pub(super) log_level: LevelFilter,
+    pub(in crate::cli) log_level: LevelFilter,
 }
 
 /// Parses the command line. If the process must exit, for instance after `--help`, returns the exit status as the error.
-pub(super) fn parse_command_line<C: FromArgMatches>(command: &clap::Command) -> Result<C, ExitCode> {
+pub(in crate::cli) fn parse_command_line<C: FromArgMatches>(command: &clap::Command) -> Result<C, ExitCode> {
     let given: Vec<String> =
         std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
 
