@@ -9,10 +9,10 @@ use std::sync::Arc;
 use clap::Args;
 
 use crate::args::whole_number;
-use crate::cli::job::options::{count_to, workloads};
-use crate::cli::print::brief::add_meaning;
+use crate::cli::job::options::{Named, workloads};
 use crate::cli::print::screen::{Rank, Screen};
 use crate::cli::print::shell::program_name;
+use crate::cli::print::summary::{add_lines, full_lines, meaning};
 use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
@@ -32,7 +32,7 @@ use crate::workbench::workload::{self, ALL, Workload, properties};
 pub(super) struct CheckArgs {
     /// Workload of the history
     #[arg(short, long, value_parser = workloads(&workload::ALL))]
-    workload: &'static dyn Workload,
+    workload: Named,
     /// History: EDN or JSON of Jepsen, Maelstrom, Elle, elle-cli or Knossos, Jepsen's log, or history.jsonl; - for stdin
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -67,7 +67,7 @@ struct InitialArgs {
     #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, value_parser = whole_number(i64::MIN..=i64::MAX))]
     total: Option<i64>,
     /// For bank: number of accounts [default: that of the first read]
-    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number(1..=1_000_000_usize))]
     accounts: Option<usize>,
 }
 
@@ -115,17 +115,17 @@ struct Checked {
 pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let settings = settings(args)?;
     let file = text_file::open(&args.file).map_err(with_path(&args.file))?;
-    let recorded = history_file::read_all(file, args.workload, Limits::default())
+    let recorded = history_file::read_all(file, args.workload.0, Limits::default())
         .map_err(|error| invalid(format!("{}: {error}", args.file.display())))?;
     if args.edn {
-        print_edn(recorded, args.workload)?;
+        print_edn(recorded, args.workload.0)?;
         return Ok(ExitCode::SUCCESS);
     }
 
     let Recorded { mut histories, names } = recorded;
     let history_count = histories.len();
     let names = Arc::new(names);
-    let (index, judgement) = Judgement::of_file(&histories, args.workload, &settings, &names);
+    let (index, judgement) = Judgement::of_file(&histories, args.workload.0, &settings, &names);
     let (key, history) = histories.swap_remove(index);
     // A report needs the memory of the other histories.
     drop(histories);
@@ -144,7 +144,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
     let verdict = worst.judgement.verdict;
     if let Some(folder) = &args.report {
         let title = args.file.display().to_string();
-        report::write_recorded(folder, &title, args.workload, &worst.history, worst.judgement, &names)?;
+        report::write_recorded(folder, &title, args.workload.0, &worst.history, worst.judgement, &names)?;
     }
     Ok(ExitCode::from(verdict_status(verdict)))
 }
@@ -152,7 +152,7 @@ pub(super) fn run(args: &CheckArgs) -> io::Result<ExitCode> {
 fn settings(args: &CheckArgs) -> io::Result<Settings> {
     Ok(Settings {
         transactions: TxnOptions { models: args.consistency_models.clone(), ..TxnOptions::default() },
-        initial: args.initial.state(args.workload)?,
+        initial: args.initial.state(args.workload.0)?,
         ..Settings::default()
     })
 }
@@ -198,26 +198,24 @@ fn summary(judgement: &Judgement, size: &str) -> Text {
     for (label, items) in lists(judgement) {
         text.push(format_args!("  {label}: {items}"));
     }
-    for sentence in judgement.explain() {
-        text.push(format_args!("  {sentence}"));
+    let (finding, lines) = judgement.lines();
+    text.append(&full_lines(&lines));
+    if let Some((label, command)) = finding.map(|finding| meaning(&program_name(), finding)) {
+        text.push(format_args!("  {label}: {command}"));
     }
     text
 }
 
 fn brief(mut screen: Screen, judgement: &Judgement, size: &str) -> Text {
     screen.verdict("", judgement.verdict, verdict_word(judgement.verdict), size);
-    let Some(diagnostic) = judgement.diagnostic() else {
-        for note in judgement.explain() {
-            screen.paragraph("note", &note);
+    let (finding, lines) = judgement.lines();
+    add_lines(&mut screen, &lines);
+    if let Some((meaning, command)) = finding.map(|finding| meaning(&program_name(), finding)) {
+        screen.blank_line(Rank::Detail);
+        for (label, items) in lists(judgement) {
+            screen.prose(Rank::Events, if label == "not" { "violated models" } else { label }, &items);
         }
-        return screen.finish();
-    };
-
-    screen.diagnostic(&diagnostic, |_| {});
-    screen.blank_line(Rank::Detail);
-    for (label, items) in lists(judgement) {
-        screen.prose(Rank::Events, if label == "not" { "violated models" } else { label }, &items);
+        screen.verbatim(Rank::Evidence, meaning, &command);
     }
-    add_meaning(&mut screen, &diagnostic, &program_name());
     screen.finish()
 }

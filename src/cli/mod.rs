@@ -13,7 +13,6 @@ mod logs;
 mod new;
 mod node;
 mod node_program;
-mod outcome;
 mod parse;
 mod print;
 mod serve;
@@ -28,8 +27,8 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::interrupt::survive_file_size_limit;
-use self::job::args::parse_command_line;
+use self::interrupt::{end_as_other_processes, survive_file_size_limit};
+use self::job::command_line::CommandLine;
 use self::job::own_node::{Choice, OwnNode};
 pub use self::node_program::NodeProgram;
 use self::print::shell::program_name;
@@ -111,11 +110,9 @@ pub fn main() -> ExitCode {
 
     // The options of `node` also work without `node`, but only the help of `node` lists them.
     let command = help::with_topics(Cli::command().mut_args(|arg| arg.hide(true)), &workload::ALL);
-    if let Err(error) = job::project::apply(&command) {
-        return exit_code(Err(error));
-    }
-    match parse_command_line(&command) {
-        Ok(cli) => exit_code(run(cli, command)),
+    let own = OwnNode { workloads: &workload::ALL, only: None, choice: Choice::Default };
+    match CommandLine::read(&command, own) {
+        Ok((cli, line)) => exit_code(run(cli, &line, command)),
         Err(code) => code,
     }
 }
@@ -127,7 +124,7 @@ pub fn main_with_system_allocator() -> ExitCode {
     main()
 }
 
-fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
+fn run(cli: Cli, line: &CommandLine<'_>, command: clap::Command) -> io::Result<ExitCode> {
     let success = |()| ExitCode::SUCCESS;
     match cli.command {
         // If this program replaces Maelstrom, print the help instead of running a node.
@@ -138,22 +135,22 @@ fn run(cli: Cli, command: clap::Command) -> io::Result<ExitCode> {
         None => Ok(node_exit_code(node::run(node::Workload::default(), None, &cli.node))),
         Some(Command::Node { workload, over, args }) => Ok(node_exit_code(node::run(workload, over, &args))),
         Some(Command::Parse(args)) => parse::run(&args).map(success),
-        Some(Command::Workbench(command)) => {
-            command.run(OwnNode { workloads: &workload::ALL, only: None, choice: Choice::Default })
-        }
+        Some(Command::Workbench(command)) => command.run(line),
         Some(Command::New(args)) => new::run(&args).map(success),
-        Some(Command::Serve(args)) => serve::run(&args).map(success),
+        Some(Command::Serve(args)) => {
+            end_as_other_processes();
+            serve::run(&args).map(success)
+        }
         Some(Command::Completions { shell }) => completions(shell, command).map(success),
         Some(Command::Man { subcommand }) => man(subcommand.as_deref(), command).map(success),
         Some(Command::Help(args)) => help::run(&args, command, &workload::ALL),
-        Some(Command::Demo { .. }) => Err(maelstrom_command_error()),
+        Some(Command::Demo { .. }) => Err(maelstrom_command_error(&line.typed[0].to_string_lossy())),
     }
 }
 
 /// Returns the error for a subcommand that only Maelstrom has. The error names a replacement.
-fn maelstrom_command_error() -> io::Error {
-    let given = std::env::args().nth(1).unwrap_or_default();
-    let replacement = match &*given {
+fn maelstrom_command_error(given: &str) -> io::Error {
+    let replacement = match given {
         "doc" => "help broadcast",
         "analyze" => "check -w broadcast store/latest/history.edn",
         _ => "test -w echo",

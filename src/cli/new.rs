@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use crate::cli::job::command_line::PROJECT_FILE;
+use crate::cli::job::project::PROJECT_FILE;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print};
 use crate::workbench::text::format::with_path;

@@ -8,7 +8,7 @@ use super::help;
 use super::interrupt::survive_file_size_limit;
 use super::workbench::WorkbenchCommand;
 use crate::args::NodeArgs;
-use crate::cli::job::args::parse_command_line;
+use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::{Choice, OwnNode};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::terminal::{exit_code, log_usage_hint, node_exit_code};
@@ -53,16 +53,16 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
         survive_file_size_limit();
 
         let command = help::with_topics(adapt_to_program(Cli::command()), &self.workloads);
-        let cli: Cli = match parse_command_line(&command) {
-            Ok(cli) => cli,
+        let simulate = |world: &mut World| simulate(&self.new, world);
+        let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), choice: Choice::Default };
+        let (cli, line): (Cli, _) = match CommandLine::read(&command, own) {
+            Ok(parsed) => parsed,
             Err(code) => return code,
         };
 
-        let simulate = |world: &mut World| simulate(&self.new, world);
-        let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), choice: Choice::Default };
         match cli.command {
             None => node_exit_code(self.serve(&cli.node)),
-            Some(Command::Workbench(command)) => exit_code(command.run(own)),
+            Some(Command::Workbench(command)) => exit_code(command.run(&line)),
             Some(Command::Help(args)) => exit_code(help::run(&args, command, &self.workloads)),
         }
     }

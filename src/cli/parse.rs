@@ -6,7 +6,7 @@ use clap::Args;
 use log::warn;
 
 use crate::args::size;
-use crate::cli::job::args::LogArgs;
+use crate::cli::job::options::LogArgs;
 use crate::json::parser::Parser;
 use crate::reactor;
 use crate::wire::envelope::{SchemaError, UncheckedEnvelope};

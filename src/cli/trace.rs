@@ -8,7 +8,7 @@ use clap::Args;
 use log::warn;
 
 use crate::args::whole_number;
-use crate::cli::job::args::LogArgs;
+use crate::cli::job::options::LogArgs;
 use crate::reactor;
 use crate::workbench::text::format::with_path;
 use crate::workbench::text::lines::{Event, read_lines};

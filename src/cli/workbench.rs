@@ -5,17 +5,20 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
+use super::interrupt::end_as_other_processes;
+use super::job::command_line::CommandLine;
+use super::job::search_args::ExploreArgs;
+use super::job::test_args::TestArgs;
 use super::store::clean;
 use super::{bench, check, explore, grade, logs, test, trace};
-use crate::cli::job::own_node::OwnNode;
 
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 pub(super) enum WorkbenchCommand {
     /// Run a workload against a cluster, inject faults and check the results
-    Test(test::TestArgs),
+    Test(TestArgs),
     /// Run tests with many seeds, and reduce the first failure to a small test that explains it
-    Explore(explore::ExploreArgs),
+    Explore(ExploreArgs),
     /// Print the operations, messages, faults and stderr of a test in one order
     Logs(logs::LogsArgs),
     /// Combine the results of the shards of a search
@@ -33,14 +36,15 @@ pub(super) enum WorkbenchCommand {
 }
 
 impl WorkbenchCommand {
-    pub(super) fn run(self, own: OwnNode<'_>) -> io::Result<ExitCode> {
+    pub(super) fn run(self, line: &CommandLine<'_>) -> io::Result<ExitCode> {
+        end_as_other_processes();
         match self {
-            Self::Test(args) => test::run(args, own),
-            Self::Explore(args) => explore::run(args, own),
+            Self::Test(args) => test::run(&args, line),
+            Self::Explore(args) => explore::run(args, line),
             Self::Logs(args) => logs::run(&args).map(|()| ExitCode::SUCCESS),
-            Self::Merge(args) => explore::merge::run(&args),
-            Self::Bench(args) => bench::run(&args, own),
-            Self::Grade(args) => grade::run(&args, own),
+            Self::Merge(args) => explore::merge::run(&args, line),
+            Self::Bench(args) => bench::run(&args, line.own),
+            Self::Grade(args) => grade::run(&args, line),
             Self::Clean(args) => clean::run(&args).map(|()| ExitCode::SUCCESS),
             Self::Check(args) => check::run(&args),
             Self::Trace(args) => trace::run(args).map(|()| ExitCode::SUCCESS),

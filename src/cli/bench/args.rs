@@ -8,9 +8,9 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::args::{seconds, size, whole_number};
-use crate::cli::job::command_line::ProjectArgs;
-use crate::cli::job::options::{OneOf, count_to, program, program_parser};
+use crate::cli::job::options::{OneOf, program};
 use crate::cli::print::terminal::invalid;
+use crate::cli::store::StoreArgs;
 use crate::workbench::bench::{ECHO_SIZES, Load, Mix, Settings};
 
 /// Maximum uses of `--against`. The chart has a colour for each program.
@@ -24,7 +24,7 @@ const LOADS_MAX: usize = 32;
 #[expect(clippy::struct_excessive_bools, reason = "each one is a flag")]
 pub(crate) struct BenchArgs {
     /// Node to measure: a file, or a program on PATH [default: this program's own node]
-    #[arg(long, value_name = "FILE", value_parser = program_parser())]
+    #[arg(long, value_name = "FILE")]
     pub(super) bin: Option<PathBuf>,
     /// Workload of the requests
     #[arg(short, long, value_name = "NAME", default_value = "echo", value_parser = mixes())]
@@ -62,11 +62,8 @@ pub(crate) struct BenchArgs {
     /// Print the results as one line of JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub(super) store: PathBuf,
     #[command(flatten)]
-    _project: ProjectArgs,
+    pub(super) store: StoreArgs,
     /// Arguments for the node; {data} is replaced by an empty folder
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,
@@ -146,7 +143,7 @@ fn command_line(text: &str) -> Result<CommandLine, &'static str> {
 }
 
 fn concurrency(text: &str) -> Result<Load, String> {
-    count_to(100_000, text).map(|concurrency| Load::Closed { concurrency })
+    whole_number(1..=100_000)(text).map(|concurrency| Load::Closed { concurrency })
 }
 
 /// Parses a rate. `max`, which `messenger test` also accepts, is a flood.

@@ -11,7 +11,8 @@ pub(super) use self::args::BenchArgs;
 use self::args::CommandLine;
 use self::progress::Progress;
 use super::interrupt::{catch_signals, check_signal};
-use super::outcome::{create_folder, publish};
+use super::store::Store;
+use crate::cli::job::options;
 use crate::cli::job::own_node::OwnNode;
 use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::{print, print_note, print_styled, verdict_status};
@@ -28,7 +29,8 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
     }
 
     let workload = settings.mix.workload();
-    let folder = create_folder(&args.store, workload)?;
+    let store = Store::new(&args.store.path);
+    let folder = store.create_report(workload)?;
     let candidates = candidates(args, own, &settings, &folder)?;
     let total_time = candidates.iter().map(|_| settings.time_limit).sum();
     if args.flamegraph {
@@ -38,12 +40,13 @@ pub(super) fn run(args: &BenchArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
         }
     }
 
-    catch_signals(|_| {})?;
+    catch_signals()?;
     let outcome = bench::run(&candidates, &settings, &Progress::new(total_time))?;
 
     let report = Report { settings: &settings, outcome };
     report.write(&folder)?;
-    publish(&args.store, workload, &folder);
+    store.publish(&folder);
+    store.update_list();
     print_report(&report, &folder, args.json)?;
     check_signal().map(|()| verdict_status(report.verdict()).into())
 }
@@ -67,12 +70,12 @@ fn candidates(
 
     let workload = settings.mix.workload().name();
     let mut first = match &args.bin {
-        Some(path) => CommandLine { path: path.clone(), args: Vec::new() },
+        Some(path) => CommandLine { path: options::program(path.clone()), args: Vec::new() },
         None => CommandLine { path: env::current_exe()?, args: own.arguments(workload) },
     };
     first.args.extend_from_slice(&args.args);
     let name = match &args.bin {
-        Some(path) => quoted_command(path, &first.args),
+        Some(_) => quoted_command(&first.path, &first.args),
         None => format!("{}'s own node", program_name()),
     };
 

@@ -1,11 +1,11 @@
 //! Prints a failure whose reduction a signal has ended.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 
-use super::args::{print_line, print_text};
 use super::output::{Output, Size};
+use super::print::{print_line, print_text};
 use super::steps::size;
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
@@ -28,13 +28,11 @@ pub(super) fn print_failure(
     print_line(args, &format!("seed {seed} fails; its reduction was interrupted"))?;
 
     if size(smallest) != size(&failure.plan) {
-        let path = args.store.join(format!("reduced-{}-{seed}.json", smallest.workload.name()));
+        let path = output.store.path.join(format!("reduced-{}-{seed}.json", smallest.workload.name()));
+        output.store.create()?;
         write_plan(smallest, &path).map_err(with_path(&path))?;
         print_line(args, &format!("  smallest plan so far: {}", size(smallest)))?;
-        print_text(
-            args,
-            &Text::from_line(format_args!("  run it with: {}", output.tested.command_for(&path))),
-        )?;
+        print_text(args, &Text::from_line(format_args!("  run it with: {}", output.command_for(&path))))?;
         print_line(args, &format!("the test of seed {seed}, not reduced:"))?;
     }
 
@@ -51,7 +49,6 @@ pub(super) fn print_failure(
 }
 
 fn write_plan(plan: &Plan, path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path.parent().unwrap_or(path))?;
     let mut file = BufWriter::new(File::create(path)?);
     plan.write(&mut file)?;
     file.flush()

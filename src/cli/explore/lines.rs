@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
+use crate::cli::print::summary::{REPEAT, REPORT};
 use crate::workbench::checker::Verdict;
 use crate::workbench::environment::fault::Time;
 use crate::workbench::explore::search::{
@@ -97,8 +97,8 @@ pub(super) fn unknown(unknown: &UnknownSeeds) -> Vec<String> {
 
 /// Returns the lines that follow an entry of a list.
 fn below_entry(references: &References) -> impl Iterator<Item = String> {
-    let labelled = [(COMMAND_LABEL, &references.command), (REPORT_LABEL, &references.report)];
-    labelled.into_iter().filter_map(|(label, text)| Some(format!("  {label}{}", text.as_ref()?)))
+    let labelled = [(REPEAT, &references.command), (REPORT, &references.report)];
+    labelled.into_iter().filter_map(|(label, text)| Some(format!("    {label}: {}", text.as_ref()?)))
 }
 
 /// Returns the line about seeds that passed only with a long recovery, if there are any.

@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 
 use super::summary::{self, Summary};
 use super::{coverage, lines};
+use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::search::Search;
 use crate::cli::print::terminal::{invalid, print, print_styled, verdict_status};
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::search::{Coverage, Findings};
@@ -50,12 +52,12 @@ struct Source {
     error: Option<String>,
 }
 
-pub(crate) fn run(args: &MergeArgs) -> io::Result<ExitCode> {
+pub(crate) fn run(args: &MergeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     let mut merged: Option<Merged> = None;
     for path in &args.files {
         for file in summary_files(path)? {
             let summary = summary::read(&file)?;
-            merged.get_or_insert_with(|| Merged::new(&summary)).add(file, summary)?;
+            merged.get_or_insert_with(|| Merged::new(&summary)).add(file, summary, line)?;
         }
     }
     let merged =
@@ -95,9 +97,9 @@ impl Merged {
         }
     }
 
-    fn add(&mut self, file: PathBuf, summary: Summary) -> io::Result<()> {
+    fn add(&mut self, file: PathBuf, summary: Summary, line: &CommandLine<'_>) -> io::Result<()> {
         let Summary { search, shard, error, findings, .. } = summary;
-        if !summary::is_same_search(&search, &self.search) || shard.parts != self.parts {
+        if !Search::are_same(&search, &self.search, line) || shard.parts != self.parts {
             return Err(invalid(format!(
                 "{}: this is shard {shard} of `{search}`: expected one of the {} of `{}`, as in the files before it",
                 file.display(),

@@ -1,38 +1,35 @@
 //! `messenger explore`: runs many seeds until one fails, and reduces the failed test.
 
-mod args;
 mod coverage;
 mod interrupted;
 mod lines;
 pub(super) mod merge;
 mod output;
+mod print;
 mod reduction;
 mod regressions;
-mod seeds;
 mod steps;
 mod summary;
-mod task;
 
 use std::io;
 use std::process::ExitCode;
 use std::time::Instant as Clock;
 
-pub(super) use self::args::ExploreArgs;
-use self::args::{print_line, print_lines, print_text, screen};
 use self::output::Output;
+use self::print::{print_line, print_lines, print_text, screen};
 use self::reduction::reduce_and_print;
 use self::regressions::Saved;
-use self::summary::Stage;
+use self::summary::{Stage, SummaryFile};
 use super::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, pass_on_signal, with_deadline};
-use super::outcome::write_junit;
-use crate::cli::job::nodes::check_positional;
-use crate::cli::job::options::read_plan;
-use crate::cli::job::own_node::OwnNode;
-use crate::cli::job::slips::note_slips;
-use crate::cli::job::tested::Tested;
-use crate::cli::print::progress::with_progress_lines;
-use crate::cli::print::terminal::{invalid, verdict_status};
-use crate::cli::print::text::Text;
+use super::job::command_line::CommandLine;
+use super::job::plans::without_links;
+use super::job::search::{Search, complete_faults};
+use super::job::search_args::ExploreArgs;
+use super::print::junit;
+use super::print::progress::with_progress_lines;
+use super::print::terminal::verdict_status;
+use super::print::text::Text;
+use super::store::{Store, clean};
 use crate::reactor;
 use crate::workbench::checker::Verdict;
 use crate::workbench::driver::subject::Driver;
@@ -41,56 +38,59 @@ use crate::workbench::explore::search::{
 };
 use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
-use crate::workbench::traced;
-use crate::workbench::world::plan::Plan;
 
 /// The sources of differences between two runs of a program.
 const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED), the \
      path of the data folder, files outside that folder, threads that compute for long without a system call, and \
      addresses in Docker";
 
-pub(super) fn run(mut args: ExploreArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
-    check_positional(&args.positional, args.bin.as_deref())?;
-    args.args.splice(..0, args.positional.drain(..));
-    let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..own };
-    note_slips(&args.nodes);
-
-    task::apply(&mut args, own.workloads)?;
-    let mut plan = args.plan.as_deref().map(|path| read_plan(path, own.workloads)).transpose()?;
-    if let Some(plan) = &mut plan {
-        args.load.apply_program_options(&mut plan.settings);
-        args.load.workload = plan.workload;
+    let search = Search::resolve(args, line)?;
+    let args = &search.args;
+    if let Some(task) = &search.task {
+        print_line(args, &format!("task {}: {}", task.name, task.about))?;
     }
 
+    let store = Store::new(&args.output.store.path);
+    let plan = args.job.plan.as_deref().map(without_links);
+    let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
-    summary::write(&args, &findings, Stage::Running)?;
+    summary.write(&findings, Stage::Running)?;
 
     // The files are also written after an error.
     let started = Clock::now();
-    let is_isolated = plan.as_ref().map_or(args.load.isolate, |plan| plan.settings.search.isolates_nodes);
-    let tested = tested(&args, own, is_isolated);
-    let driver = tested.as_ref().map(Tested::driver).ok();
-    let conclusion = tested.and_then(|tested| explore(&args, tested, plan, &mut findings));
+    let (mut workload, mut is_virtual) = (args.job.load.workload.0, false);
+    let conclusion = search.seeds(line, |note| print_line(args, note)).and_then(|(program, seeds)| {
+        (workload, is_virtual) = (seeds.swarm.workload, program.is_virtual);
+        explore(&Output::new(args, line, &program, &store, &summary, &seeds)?, seeds, &mut findings)
+    });
     // A failure is certain, also if a signal has ended the search.
     let failure =
         Some(junit_outcome(&conclusion)).filter(|outcome| matches!(outcome, CaseOutcome::Failed(_)));
     let conclusion = conclusion.and_then(|conclusion| check_signal().map(|()| conclusion));
     let written =
-        summary::write(&args, &findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
-    if let Some(path) = &args.junit {
-        let workload = args.load.workload.name();
-        let name = format!("explore {workload}");
+        summary.write(&findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
+    clean::finish(&store, args.output.store_limit, plan.as_deref());
+    if let Some(path) = &args.output.junit {
+        let name = format!("explore {}", workload.name());
         let outcome = failure.unwrap_or_else(|| junit_outcome(&conclusion));
-        let case = Case { name, took: started.elapsed(), outcome };
-        write_junit(path, workload, &[case])?;
+        junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }
-    args.limit.apply(&args.store, args.plan.as_deref());
-    if let (Some(driver), Err(error)) = (driver, &conclusion) {
-        pass_on_signal(driver, Some(error));
+    if let Err(error) = &conclusion {
+        pass_on_signal(is_virtual, Some(error));
     }
+
     let verdict = conclusion?.verdict;
-    args.browser.open();
+    if let Some(task) =
+        search.task.as_ref().filter(|_| verdict == Verdict::Valid && !search.changes.is_empty())
+    {
+        print_line(
+            args,
+            &format!("task {}: not verified: the task is changed by {}", task.name, search.changes),
+        )?;
+    }
+    args.output.browser.open();
     written.map(|()| ExitCode::from(verdict_status(verdict)))
 }
 
@@ -100,49 +100,31 @@ struct Conclusion {
     reason: String,
 }
 
-fn tested<'a>(args: &'a ExploreArgs, own: OwnNode<'a>, is_isolated: bool) -> io::Result<Tested<'a>> {
-    let tested = Tested {
-        bin: args.bin.as_deref(),
-        own,
-        args: &args.args,
-        workload: args.load.workload,
-        is_virtual: args.bin.is_none() || is_virtual(args, is_isolated)?,
-        shows_stderr: args.logging.log_stderr,
-    };
-    tested.check().map(|()| tested)
-}
-
-fn explore(
-    args: &ExploreArgs,
-    tested: Tested<'_>,
-    plan: Option<Plan>,
-    findings: &mut Findings,
-) -> io::Result<Conclusion> {
-    let driver = tested.driver();
+fn explore(output: &Output<'_>, mut seeds: Seeds, findings: &mut Findings) -> io::Result<Conclusion> {
+    let Output { args, program, store, .. } = *output;
     // With `--plan`, the search is about that plan only.
-    let folder = args.regressions.as_deref().filter(|_| plan.is_none());
-    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, tested.own.workloads))?;
-    let mut seeds = seeds::from_options(args, driver, plan)?;
-    let tested = Tested { own: tested.own.for_test(tested.workload.name(), &seeds.swarm.fixed), ..tested };
-    let subject = tested.subject(&seeds.swarm.fixed)?;
+    let folder = args.regressions.as_deref().filter(|_| args.job.plan.is_none());
+    let saved = folder.map_or(Ok(Vec::new()), |folder| regressions::read(folder, program.own.workloads))?;
+    if program.driver().has_processes() {
+        store.create()?;
+    }
 
-    catch_signals(|_| {})?;
+    catch_signals()?;
     let first_seed = args.shard.seed(args.search_options(seeds.swarm.fixed.seed).first_seed, 0);
-    print_line(args, &format!("testing {}; seeds from {first_seed}", tested.describe()))?;
-    let runner = Runner::new(&subject, &args.store);
-    let data_folder = match seeds::complete_faults(args, &runner, &mut seeds.swarm) {
+    print_line(args, &format!("testing {}; seeds from {first_seed}", program.describe()))?;
+    let runner = Runner::new(&output.subject, &store.path);
+    let data_folder = match complete_faults(args, &runner, &mut seeds.swarm) {
         Err(_) if interrupt::signal().is_some() => DataFolder::Unchecked,
         checked => checked?,
     };
 
-    let output = Output::new(args, tested, &subject);
     let give_up = || {
-        let seed = interrupt::running_seeds().pop().filter(|_| driver == Driver::Simulated)?;
+        let seed = interrupt::running_seeds().pop().filter(|_| program.driver() == Driver::Simulated)?;
         let progress = output.progress.message();
         Some(format!("while a handler of a node does not return in seed {seed}; so far: {progress}"))
     };
-    let search = || search_and_print(&runner, &output, saved, &seeds, data_folder, findings);
-    with_deadline(driver, HANDLER_TIME_MAX, give_up, search)
+    let search = || search_and_print(&runner, output, saved, &seeds, data_folder, findings);
+    with_deadline(program.is_virtual, HANDLER_TIME_MAX, give_up, search)
 }
 
 fn search_and_print(
@@ -235,29 +217,5 @@ fn junit_outcome(conclusion: &io::Result<Conclusion>) -> CaseOutcome {
         Ok(Conclusion { verdict: Verdict::Invalid, reason }) => CaseOutcome::Failed(reason.clone()),
         Ok(Conclusion { verdict: Verdict::Unknown, reason }) => CaseOutcome::Error(reason.clone()),
         Err(error) => CaseOutcome::Error(error.to_string()),
-    }
-}
-
-/// Decides whether tests of a program run in virtual time.
-fn is_virtual(args: &ExploreArgs, is_isolated: bool) -> io::Result<bool> {
-    if args.real_time || (args.load.has_maximum_rate() && !args.sim) {
-        return Ok(false);
-    }
-
-    match traced::check() {
-        Ok(()) => Ok(true),
-        Err(reason) if is_isolated => {
-            Err(invalid(format!("--isolate needs virtual time, which is not available: {reason}")))
-        }
-        Err(reason) if args.sim || args.check_determinism => {
-            Err(invalid(format!("virtual time is not available: {reason}")))
-        }
-        Err(reason) => {
-            print_line(
-                args,
-                &format!("tests run in real time, since virtual time is not available: {reason}"),
-            )?;
-            Ok(false)
-        }
     }
 }

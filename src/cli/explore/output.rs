@@ -1,24 +1,29 @@
 //! What a running search writes: reports, a line of JSON for each seed, and its progress.
 
 use std::io;
+use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 
-use super::args::{ExploreArgs, screen};
 use super::lines;
-use super::summary::{self, Stage};
-use crate::cli::job::tested::Tested;
-use crate::cli::outcome::{self, create_folder, publish};
-use crate::cli::print::brief;
+use super::print::screen;
+use super::summary::{Stage, SummaryFile};
+use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::program::Program;
+use crate::cli::job::search::command_for;
+use crate::cli::job::search_args::ExploreArgs;
 use crate::cli::print::screen::Screen;
+use crate::cli::print::summary::Summary;
 use crate::cli::print::terminal::{print, print_note};
 use crate::cli::print::text::Text;
+use crate::cli::store::Store;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run};
+use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
+use crate::workbench::report::outcome::Outcome;
 use crate::workbench::report::{Report, write_recordings};
 
 /// Time after which the next seed updates the file of `--summary`.
@@ -41,8 +46,11 @@ pub(super) enum Size<'a> {
 
 pub(super) struct Output<'a> {
     pub(super) args: &'a ExploreArgs,
-    pub(super) tested: Tested<'a>,
-    subject: &'a Subject<'a>,
+    line: &'a CommandLine<'a>,
+    pub(super) program: &'a Program<'a>,
+    pub(super) subject: Subject<'a>,
+    pub(super) store: &'a Store,
+    summary: &'a SummaryFile<'a>,
     pub(super) progress: ProgressBar,
     pub(super) started: Instant,
     /// When the file of `--summary` was last written.
@@ -50,17 +58,34 @@ pub(super) struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
-    pub(super) fn new(args: &'a ExploreArgs, tested: Tested<'a>, subject: &'a Subject<'a>) -> Self {
+    pub(super) fn new(
+        args: &'a ExploreArgs,
+        line: &'a CommandLine<'a>,
+        program: &'a Program<'a>,
+        store: &'a Store,
+        summary: &'a SummaryFile<'a>,
+        seeds: &Seeds,
+    ) -> io::Result<Self> {
+        let subject = program.subject(&seeds.swarm.fixed)?;
         let style = ProgressStyle::with_template("{msg}").expect("the template is well formed");
         let progress = ProgressBar::new_spinner().with_style(style).with_message("running the first seeds");
-        Self {
+        let started = Instant::now();
+        Ok(Self {
             args,
-            tested,
+            line,
+            program,
             subject,
+            store,
+            summary,
             progress,
-            started: Instant::now(),
-            summarized: Mutex::new(Instant::now()),
-        }
+            started,
+            summarized: started.into(),
+        })
+    }
+
+    /// Returns the command that runs a plan with the nodes of the search.
+    pub(super) fn command_for(&self, plan: &Path) -> String {
+        command_for(plan, self.program, self.line)
     }
 
     /// Writes the report of a test, with the stderr of its nodes. Returns where it is, and its summary.
@@ -76,35 +101,34 @@ impl<'a> Output<'a> {
         run: &Run,
         size: Size<'_>,
     ) -> io::Result<(References, Text)> {
-        let (store, workload) = (&self.args.store, self.tested.workload);
-        let folder = create_folder(store, workload)?;
-        let command = self.tested.command_for(&folder.join("plan.json"));
-        let description = self.tested.describe();
+        let folder = self.store.create_report(run.world.workload())?;
+        let command = self.command_for(&folder.join("plan.json"));
+        let description = self.program.describe();
 
         let report = Report { command: Some(&command), ..run.report(&description) };
         run.copy_logs(&folder.join("node-logs"))?;
-        let mut results = self.tested.results(&report);
-        if let Size::Reduced(_) = size {
-            results["reduced"] = true.into();
-        }
+        let mut outcome = Outcome::of(&report);
+        outcome.subject = Some(self.program.record());
+        outcome.reduced = matches!(size, Size::Reduced(_));
         if let Size::Reduced(Some(page)) | Size::Unreduced(Some(page)) = size {
             // The name of the folder stands before that of the page.
-            results["original"] = page.rsplit('/').nth(1).into();
+            outcome.original = page.rsplit('/').nth(1).map(str::to_owned);
         }
-        write_recordings(&run.world, &folder).and(report.write_in_store(&folder, &results))?;
-        publish(store, workload, &folder);
+        write_recordings(&run.world, &folder).and(report.write_in_store(&folder, &outcome))?;
+        self.store.publish(&folder);
 
-        let program = self.tested.own.command();
-        let summary = if let Some(mut screen) = screen {
-            brief::add(&mut screen, &report, &folder, &program, true);
-            screen.finish()
-        } else {
-            let mut summary = outcome::summary(&report, true);
-            summary.append(&Text::from_iter(outcome::references(&report, &folder, &program)));
-            summary
-        };
+        let program = self.program.own.command();
+        let summary =
+            Summary { outcome: &outcome, folder: Some(&folder), program: &program, is_repeatable: true };
+        let summary = screen.map_or_else(
+            || summary.full(),
+            |mut screen| {
+                summary.add_to(&mut screen);
+                screen.finish()
+            },
+        );
         let page = folder.join("index.html");
-        self.args.browser.offer(run.results.verdict, &page);
+        self.args.output.browser.offer(run.results.verdict, &page);
         Ok((References { command: Some(command), report: Some(page.display().to_string()) }, summary))
     }
 
@@ -132,10 +156,10 @@ impl Observer for Output<'_> {
         }
         // A scheduler can kill a long search at any time, and its results must not be lost then.
         let mut summarized = self.summarized.lock().expect("no thread panicked");
-        let is_due = summarized.elapsed() >= SUMMARY_INTERVAL && summary::is_replaced(self.args);
+        let is_due = summarized.elapsed() >= SUMMARY_INTERVAL && self.summary.is_replaced();
         if seed.is_new_failure || is_due {
             *summarized = Instant::now();
-            summary::write(self.args, findings, Stage::Running)?;
+            self.summary.write(findings, Stage::Running)?;
         }
         Ok(())
     }

@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use super::args::{print_line, print_text, screen};
 use super::output::{Output, Size};
+use super::print::{print_line, print_text, screen};
 use super::{interrupted, regressions, steps};
 use crate::cli::print::progress::with_progress_lines;
 use crate::cli::print::screen::{Rank, Screen};

@@ -3,12 +3,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::args::{print_line, print_text};
 use super::output::{Output, Size};
+use super::print::{print_line, print_text};
 use crate::cli::job::faults::check_driver;
-use crate::cli::job::options::{plan_files, read_plan};
-use crate::cli::outcome::replace_file;
+use crate::cli::job::plans::{plan_files, read_plan};
 use crate::cli::print::terminal::print_error;
+use crate::cli::store::replace_file;
 use crate::workbench::checker::Verdict;
 use crate::workbench::explore::Tried;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer as _, Runner, Seeds, fits, run_saved};
@@ -47,7 +47,7 @@ pub(super) fn run(
 
     let (mut ran, mut unknown, mut failures) = (0, 0, Vec::new());
     for (file, mut plan) in fitting {
-        plan.settings.logging = args.logging.messages();
+        plan.settings.logging = args.job.logging.messages();
         let Some(run) = run_saved(runner, plan)? else { break };
         let tried = Tried::of(&run.world, &run.results);
         ran += 1;
@@ -55,7 +55,7 @@ pub(super) fn run(
         let Some(failure) = &tried.failure else { continue };
 
         let (references, summary) = output.report(&run, Size::Reduced(None))?;
-        findings.add_saved_failure(&tried, &failure.signature, references.clone());
+        findings.add_saved_failure(&name(&file), &tried, &failure.signature, references.clone());
         let seed =
             EndedSeed { tried: &tried, difference: None, references: &references, is_new_failure: true };
         output.on_seed(&seed, findings)?;
@@ -70,7 +70,7 @@ pub(super) fn run(
             let unknown = if unknown > 0 { format!(" ({unknown} unknown)") } else { String::new() };
             print_line(args, &format!("saved failures: {ran} ran{unknown}, {} skipped", skipped.len()))?;
         }
-        for (file, _) in skipped.iter().filter(|_| args.logging.verbose) {
+        for (file, _) in skipped.iter().filter(|_| args.job.logging.verbose) {
             print_line(
                 args,
                 &format!("  {} has another workload, or other faults or settings", file.display()),
@@ -83,9 +83,14 @@ pub(super) fn run(
     })
 }
 
+/// Returns the name of a file. Its folder depends on the machine of the shard.
+fn name(file: &Path) -> String {
+    file.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
 /// Saves the reduced plan of a user's nodes, and returns its file. An error is only printed: the report has the plan, too.
 pub(super) fn save(output: &Output<'_>, plan: &Plan, finding: &str) -> Option<PathBuf> {
-    let folder = output.args.regressions.as_deref().filter(|_| !output.tested.is_built_in())?;
+    let folder = output.args.regressions.as_deref().filter(|_| !output.program.is_built_in())?;
     write(folder, plan, finding)
         .map_err(|error| print_error(&format_args!("cannot save the reduced plan: {error}")))
         .ok()

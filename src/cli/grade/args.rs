@@ -8,10 +8,8 @@ use clap::builder::{PathBufValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args};
 
 use crate::args::{seconds, whole_number};
-use crate::cli::browser::Browser;
-use crate::cli::job::command_line::ProjectArgs;
-use crate::cli::job::exercise::FIRST_SEED;
-use crate::cli::store::clean::StoreLimit;
+use crate::cli::job::options::OutputArgs;
+use crate::cli::job::task::FIRST_SEED;
 use crate::time::Duration;
 use crate::workbench::grade::BUILT_IN;
 use crate::workbench::report::runs::GRADES_PAGE;
@@ -21,7 +19,9 @@ pub(super) const SEEDS_MAX: u64 = 1_000;
 
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
-#[command(after_help = EXAMPLES, args_override_self = true)]
+#[command(after_help = EXAMPLES, args_override_self = true,
+    mut_arg("junit", |arg| arg.help("Write the grade to this file as JUnit XML")),
+    mut_arg("junit_stable_names", |arg| arg.help(STABLE_NAMES_HELP)))]
 pub(crate) struct GradeArgs {
     /// Suite of tasks: gossip-glomers, the-messenger, or your own TOML file of at most 4 MiB
     #[arg(value_name = "SUITE", value_parser = SuiteParser, hide_possible_values = true)]
@@ -49,6 +49,9 @@ pub(crate) struct GradeArgs {
     /// Run in real time, although messenger.toml has `sim = true`
     #[arg(long = "no-sim", conflicts_with = "sim")]
     _no_sim: bool,
+    /// Give each node its own address, and refuse all peers outside the test; needs virtual time
+    #[arg(long)]
+    pub(super) isolate: bool,
     /// First seed of each task, unless the task has its own
     #[arg(long, value_name = "NUMBER", default_value_t = FIRST_SEED, value_parser = whole_number(0..=u64::MAX))]
     pub(super) seed: u64,
@@ -73,22 +76,8 @@ pub(crate) struct GradeArgs {
     /// Write the CSV with a byte order mark and CRLF, which Excel needs for names such as Zoë
     #[arg(long, requires = "csv")]
     pub(super) csv_excel: bool,
-    #[allow(clippy::doc_markdown, reason = "the help is plain text")]
-    /// Write the grade to this file as JUnit XML
-    #[arg(long, value_name = "FILE")]
-    pub(super) junit: Option<PathBuf>,
-    /// Leave the program and the seeds out of the names in that file, so that a build server keeps their history
-    #[arg(long, requires = "junit")]
-    pub(super) junit_stable_names: bool,
     #[command(flatten)]
-    pub(super) browser: Browser,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub(super) store: PathBuf,
-    #[command(flatten)]
-    pub(super) limit: StoreLimit,
-    #[command(flatten)]
-    _project: ProjectArgs,
+    pub(super) output: OutputArgs,
     /// Arguments for the program
     #[arg(last = true, value_name = "ARGS")]
     pub(super) args: Vec<OsString>,
@@ -109,9 +98,11 @@ impl GradeArgs {
 
     /// The page with the table of all submissions.
     pub(super) fn page(&self) -> PathBuf {
-        self.store.join(GRADES_PAGE)
+        self.output.store.path.join(GRADES_PAGE)
     }
 }
+
+const STABLE_NAMES_HELP: &str = "Leave the program and the seeds out of the names in that file, so that a build server keeps their history";
 
 const EXAMPLES: &str = "Examples:
   Gossip Glomers with one program per exercise, ./1-echo to ./6c-txn:

@@ -1,14 +1,14 @@
-//! A grade on a terminal: the diagnostic of each failed task, and then a table of all tasks.
+//! A grade on a terminal: the summary of each failed task, and then a table of all tasks.
 
 use super::output::verdict_word;
-use crate::cli::print::brief::add_stderr;
 use crate::cli::print::screen::{Rank, Screen};
+use crate::cli::print::summary::{REPEAT, REPORT, add_lines};
 use crate::cli::print::text::Text;
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::table::Graded;
-use crate::workbench::verdict::diagnostic::Diagnostic;
+use crate::workbench::verdict::line::{Kind, Lines};
 
-/// Rows of a diagnostic, also if a long table then moves it off the screen.
+/// Rows of a summary, also if a long table then moves it off the screen.
 const ROWS_MIN: usize = 16;
 
 /// The tasks of one program that have ended.
@@ -17,7 +17,7 @@ pub(super) struct Brief {
     table: Screen,
     /// Rows that the table and the total leave on the screen.
     room: usize,
-    /// Rows of the diagnostics so far.
+    /// Rows of the summaries so far.
     printed: usize,
     /// The first task that is not passed, and its next step.
     first_help: Option<(String, String)>,
@@ -32,38 +32,40 @@ impl Brief {
         Self { empty, table: screen, room, printed: 0, first_help: None, is_built_in }
     }
 
-    /// Adds a task to the table. Returns its diagnostic, or no lines if it is passed.
+    /// Adds a task to the table. Returns its summary, or no lines if it is passed.
     pub(super) fn add(&mut self, graded: &Graded<'_>) -> Text {
         let (verdict, word) = verdict_word(graded);
         let name = &graded.task.name;
-        let diagnostic = diagnostic(graded);
+        let lines = lines(graded);
         // The reason of a conversation starts with its messages, which say little in one row.
-        let of_test = diagnostic.as_ref().filter(|_| verdict == Verdict::Unknown || !graded.seeds.is_empty());
-        let remark = of_test.map_or(&graded.task.about, |diagnostic| &diagnostic.finding);
+        let finding =
+            lines.first(Kind::Finding).filter(|_| verdict == Verdict::Unknown || !graded.seeds.is_empty());
+        let remark = finding.unwrap_or(&graded.task.about);
         self.table.table_row("  ", verdict, &format!("{word:5}"), &format!("  {name:14}  {remark}"));
-        let Some(diagnostic) = diagnostic else { return Text::default() };
+        if graded.is_passed() {
+            return Text::default();
+        }
 
         let mut screen = self.empty.clone();
         let seed = graded.seeds.last().map(|seed| format!(", seed {seed}")).unwrap_or_default();
         screen.verdict(&format!("{name}{seed}: "), verdict, word, "");
-        screen.diagnostic(&diagnostic, |screen| {
-            add_stderr(screen, &graded.stderr, !diagnostic.causes.is_empty());
-        });
+        add_lines(&mut screen, &lines);
+        let help = lines.first(Kind::Help);
         match graded.hint() {
-            Some(hint) if diagnostic.help.is_none() => screen.prose(Rank::Always, "hint", hint),
+            Some(hint) if help.is_none() => screen.prose(Rank::Always, "hint", hint),
             Some(hint) if !self.is_built_in => screen.prose(Rank::Evidence, "hint", hint),
             _ => {}
         }
         if let Some(command) = &graded.command {
-            screen.verbatim(Rank::Always, "repeat with", command);
+            screen.verbatim(Rank::Always, REPEAT, command);
         }
         if let Some(report) = &graded.report {
-            screen.verbatim(Rank::Always, "report", &report.display().to_string());
+            screen.verbatim(Rank::Always, REPORT, &report.display().to_string());
         }
         screen.blank_line(Rank::Always);
 
         self.printed += screen.height();
-        let advice = diagnostic.help.or_else(|| graded.hint().map(str::to_owned));
+        let advice = help.or(graded.hint()).map(str::to_owned);
         self.first_help = self.first_help.take().or_else(|| Some((name.clone(), advice?)));
         screen.finish()
     }
@@ -77,8 +79,13 @@ impl Brief {
     }
 }
 
-/// Returns the diagnostic of the task's last test, or else one for its conversation, limit or error.
-fn diagnostic(graded: &Graded<'_>) -> Option<Diagnostic> {
-    let reason = graded.reason()?;
-    Some(graded.diagnostic.clone().unwrap_or_else(|| Diagnostic::new(reason.to_owned())))
+/// Returns the lines of the task's last test if that is not valid, or else one for its conversation, limit or error.
+fn lines(graded: &Graded<'_>) -> Lines {
+    let of_test =
+        graded.test.as_ref().map(|test| &test.lines).filter(|lines| lines.first(Kind::Finding).is_some());
+    of_test.cloned().unwrap_or_else(|| {
+        let mut lines = Lines::default();
+        lines.add(Kind::Finding, graded.reason());
+        lines
+    })
 }

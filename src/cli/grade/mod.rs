@@ -2,7 +2,6 @@
 
 mod args;
 mod brief;
-mod failed;
 mod output;
 mod progress;
 mod stop;
@@ -25,23 +24,26 @@ use self::stop::Stop;
 use self::submission::Submission;
 use self::suite::Checked;
 use self::task::Grader;
-use super::interrupt::{catch_signals, check_signal};
-use super::outcome::write_junit;
+use super::interrupt::{catch_signals, check_signal, on_first_signal};
+use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::junit;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{NO_VERDICT, invalid, print, print_error, print_styled};
 use crate::cli::print::text::Text;
+use crate::cli::store::{Store, clean};
 use crate::workbench::checker::Verdict;
 use crate::workbench::grade::BUILT_IN;
 use crate::workbench::grade::csv::{Dialect, csv};
 use crate::workbench::grade::page::page;
 use crate::workbench::grade::table::{Graded, Row, Table};
-use crate::workbench::report::runs::write_index;
+use crate::workbench::report::files::check_own_page;
 use crate::workbench::text::format::{counted, with_path};
 
-pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
+    let own = line.own;
     let suite = suite::load(args)?;
-    let tasks = suite::select(&suite, args, own)?;
+    let tasks = suite::select(&suite, args, line)?;
     if args.list {
         print_styled(&output::list(&tasks))?;
         return Ok(ExitCode::SUCCESS);
@@ -49,19 +51,27 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
 
     let submissions = submission::find(args, &args.bin.clone().unwrap_or_else(|| own.command()))?;
     check_folder("--csv", args.csv.as_deref())?;
-    check_folder("--junit", args.junit.as_deref())?;
+    check_folder("--junit", args.output.junit.as_deref())?;
+    let store = Store::new(&args.output.store.path);
+    if args.submissions.is_some() {
+        check_own_page(&args.page(), "grades")
+            .map_err(|error| invalid(format!("{error}: use another --store")))?;
+        store.create()?;
+    }
     show(args, &Text::from_iter([suite.about.trim_end(), &heading(args, own, submissions.len())]));
 
     let stop = Arc::new(Stop::default());
-    catch_signals({
+    on_first_signal({
         let stop = Arc::clone(&stop);
-        move |_| stop.stop()
-    })?;
+        move || stop.stop()
+    });
+    catch_signals()?;
 
     let columns = tasks.iter().map(|checked| checked.task).collect();
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
-    let grader = Grader { args, stop: &stop, progress: Progress::new(), command: own.command() };
+    let grader = Grader { args, line, stop: &stop, progress: Progress::new() };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
+    submissions.iter().for_each(|submission| submission.store.update_list());
     if let Err(error) = check_signal() {
         print_error(&format_args!("{error} before the grade was complete"));
         return Ok(ExitCode::from(NO_VERDICT));
@@ -69,8 +79,11 @@ pub(super) fn run(args: &GradeArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
 
     // An error of one output must not prevent the others.
     let written = write_files(args, &table, &tasks);
-    args.limit.apply(&args.store, None);
-    print_result(args, &table).and(written)?;
+    if args.submissions.is_some() {
+        store.note_change();
+    }
+    clean::finish(&store, args.output.store_limit, None);
+    print_result(args, &table, &tasks).and(written)?;
     open_page(args, &table);
     let have_all_passed = table.rows.iter().all(|row| row.passed() == tasks.len());
     Ok(if have_all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -175,16 +188,13 @@ fn grade_in_order<'a>(
 fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
     let dialect = if args.csv_excel { Dialect::Excel } else { Dialect::Plain };
     let write_csv = |path: &Path| fs::write(path, csv(table, dialect)).map_err(with_path(path));
-    let write_cases = |path| write_junit(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
-    let write_page = |_| {
-        fs::create_dir_all(&args.store).map_err(with_path(&args.store))?;
-        fs::write(args.page(), page(table, &args.store)).map_err(with_path(&args.page()))?;
-        write_index(&args.store)
-    };
+    let write_cases = |path| junit::write(path, &args.suite_name(), &output::junit_cases(args, table, tasks));
+    let write_page =
+        |_| fs::write(args.page(), page(table, &args.output.store.path)).map_err(with_path(&args.page()));
 
     let written = [
         args.csv.as_deref().map(write_csv),
-        args.junit.as_deref().map(write_cases),
+        args.output.junit.as_deref().map(write_cases),
         args.submissions.as_ref().map(write_page),
     ];
     written.into_iter().flatten().collect()
@@ -193,18 +203,23 @@ fn write_files(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io
 /// Opens the table of a class, or a report of a single program.
 fn open_page(args: &GradeArgs, table: &Table<'_>) {
     if args.submissions.is_some() {
-        args.browser.offer(Verdict::Valid, &args.page());
+        args.output.browser.offer(Verdict::Valid, &args.page());
     } else {
         for graded in table.rows.iter().flat_map(|row| &row.tasks) {
             if let Some(report) = &graded.report {
-                args.browser.offer(output::verdict_word(graded).0, report);
+                args.output.browser.offer(output::verdict_word(graded).0, report);
             }
         }
     }
-    args.browser.open();
+    args.output.browser.open();
 }
 
-fn print_result(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {
+fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> io::Result<()> {
+    let is_shortened = tasks.iter().flat_map(|checked| &checked.test).any(|test| test.is_shortened);
+    let remark = args.seeds.filter(|_| is_shortened).map(|seeds| format!(", but only with --seeds {seeds}"));
+    let total = |row: &Row<'_>| {
+        output::total(table, row) + remark.as_deref().filter(|_| row.passed() > 0).unwrap_or_default()
+    };
     if args.json {
         print(format!("{:#}\n", output::json(args, table)).as_bytes())
     } else if args.submissions.is_some() {
@@ -213,6 +228,6 @@ fn print_result(args: &GradeArgs, table: &Table<'_>) -> io::Result<()> {
             args.page().display()
         )))
     } else {
-        print_styled(&table.rows.iter().map(|row| output::total(table, row)).collect())
+        print_styled(&table.rows.iter().map(total).collect())
     }
 }

@@ -10,6 +10,7 @@ use crate::workbench::grade::Task;
 use crate::workbench::grade::table::{Graded, Row, Table};
 use crate::workbench::report::junit::{Case, CaseOutcome};
 use crate::workbench::text::format::counted;
+use crate::workbench::verdict::line::Kind;
 
 /// The indentation of the lines below a task.
 const BELOW: &str = "         ";
@@ -71,10 +72,10 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
     let Some(reason) = graded.reason() else { return text };
 
     text.push(format_args!("{BELOW}why: {reason}"));
-    for line in &graded.details {
+    for line in further_lines(graded) {
         text.push(format_args!("{BELOW}{line}"));
     }
-    for line in &graded.stderr {
+    for line in graded.stderr() {
         text.push(format_args!("{BELOW}stderr: {line}"));
     }
 
@@ -88,6 +89,19 @@ pub(super) fn task_lines(graded: &Graded<'_>) -> Text {
         text.push(format_args!("{BELOW}repeat with: {command}"));
     }
     text
+}
+
+/// Returns the details of a reason, and then the other lines of the test's short summary.
+fn further_lines(graded: &Graded<'_>) -> Vec<String> {
+    let mut printed = graded.details();
+    let lines = graded.test.iter().filter(|test| test.task_failure.is_none()).flat_map(|test| &test.lines.0);
+    for line in lines.filter(|line| line.is_short() && line.kind != Kind::Stderr) {
+        let mut earlier = graded.reason().into_iter().chain(printed.iter().map(String::as_str));
+        if !earlier.any(|text| text.contains(line.short())) {
+            printed.push(line.full());
+        }
+    }
+    printed
 }
 
 /// Returns the line of a submission. Its name is padded to `width`.
@@ -148,8 +162,8 @@ fn task_json(graded: &Graded<'_>) -> Value {
         "points": graded.points().json(),
         "points_max": graded.task.points_max().json(),
         "reason": graded.reason(),
-        "details": graded.details,
-        "stderr": graded.stderr,
+        "details": graded.details(),
+        "stderr": graded.stderr(),
         "hint": hint,
         "report": graded.report.as_ref().map(|report| report.to_string_lossy()),
         "command": graded.command,
@@ -165,8 +179,11 @@ pub(super) fn junit_cases(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<
         for (graded, Checked { task, test }) in row.tasks.iter().zip(tasks) {
             let mut tested = vec![graded.program.clone()];
             tested.extend(test.as_ref().and_then(|test| seed_range(&test.seeds)));
-            let tested =
-                if args.junit_stable_names { String::new() } else { format!(" ({})", tested.join(", ")) };
+            let tested = if args.output.junit_stable_names {
+                String::new()
+            } else {
+                format!(" ({})", tested.join(", "))
+            };
             let name = format!("{submission}{}: {}{tested}", task.name, task.about);
             cases.push(Case { name, took: graded.took, outcome: with_command(graded) });
         }
@@ -180,8 +197,8 @@ fn with_command(graded: &Graded<'_>) -> CaseOutcome {
     if let (CaseOutcome::Failed(reason) | CaseOutcome::Error(reason), Some(command)) =
         (&mut outcome, &graded.command)
     {
-        let lines = [&*reason].into_iter().chain(&graded.details).map(String::as_str);
-        *reason = format!("{}\nrepeat with: {command}", lines.collect::<Vec<_>>().join("\n"));
+        let lines = [vec![reason.clone()], further_lines(graded)].concat();
+        *reason = format!("{}\nrepeat with: {command}", lines.join("\n"));
     }
     outcome
 }

@@ -5,8 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::args::GradeArgs;
-use crate::cli::outcome::SUBMISSIONS;
 use crate::cli::print::terminal::invalid;
+use crate::cli::store::{SUBMISSIONS, Store};
 
 const SUBMISSIONS_MAX: usize = 10_000;
 
@@ -14,21 +14,21 @@ pub(super) struct Submission {
     pub(super) name: String,
     /// The working folder of its programs. `None` is the current folder.
     pub(super) folder: Option<PathBuf>,
-    /// The folder of its reports.
-    pub(super) store: PathBuf,
+    pub(super) store: Store,
 }
 
 /// Returns the submissions in the order of their names. Without `--submissions`, the only one has the name `program`.
 pub(super) fn find(args: &GradeArgs, program: &str) -> io::Result<Vec<Submission>> {
+    let root = &args.output.store.path;
     let Some(parent) = &args.submissions else {
-        return Ok(vec![Submission { name: program.to_owned(), folder: None, store: args.store.clone() }]);
+        return Ok(vec![Submission { name: program.to_owned(), folder: None, store: Store::new(root) }]);
     };
 
-    let folders = subfolders(parent, &args.store, SUBMISSIONS_MAX)
+    let folders = subfolders(parent, root, SUBMISSIONS_MAX)
         .map_err(|error| invalid(format!("--submissions {}: {error}", parent.display())))?;
     let submission = |folder: PathBuf| {
         let name = folder.file_name().unwrap_or_default().to_owned();
-        let store = args.store.join(SUBMISSIONS).join(&name);
+        let store = Store::new(&root.join(SUBMISSIONS).join(&name));
         Submission { name: name.to_string_lossy().into_owned(), folder: Some(folder), store }
     };
     Ok(folders.into_iter().map(submission).collect())

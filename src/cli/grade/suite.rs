@@ -5,11 +5,10 @@ use std::io;
 use super::args::GradeArgs;
 use super::test::Test;
 use crate::cli::input::{line_at, read_text};
-use crate::cli::job::own_node::OwnNode;
+use crate::cli::job::command_line::CommandLine;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::grade::{BUILT_IN, Suite, SuiteError, Task};
 use crate::workbench::text::file_error::toml_error;
-use crate::workbench::traced;
 
 const SUITE_MEBIBYTES_MAX: usize = 4;
 
@@ -44,7 +43,7 @@ fn describe(error: &SuiteError, text: &str) -> String {
 pub(super) fn select<'a>(
     suite: &'a Suite,
     args: &GradeArgs,
-    own: OwnNode<'_>,
+    line: &CommandLine<'_>,
 ) -> io::Result<Vec<Checked<'a>>> {
     let named = suite.select(&args.tasks).map_err(|name| {
         let known: Vec<&str> = suite.tasks.iter().map(|task| &*task.name).collect();
@@ -54,27 +53,26 @@ pub(super) fn select<'a>(
     let mut selected = Vec::new();
     for task in &suite.tasks {
         let in_task = |error| invalid(format!("{}: task {:?}: {error}", args.suite_name(), task.name));
-        let test = check(task, args, own).map_err(in_task)?;
+        let test = check(task, args, line).map_err(in_task)?;
         if !named.is_empty() && !named.iter().any(|other| other.name == task.name) {
             continue;
         }
 
         if let Some(test) = test.as_ref().filter(|_| !args.list) {
-            test.check_nodes(args, own).map_err(in_task)?;
+            test.check_nodes(line).map_err(in_task)?;
+        }
+        if args.isolate && !args.list && !task.conversations.is_empty() {
+            return Err(in_task(invalid(
+                "--isolate, or its key, needs virtual time, but a conversation runs in real time",
+            )));
         }
         selected.push(Checked { task, test });
-    }
-
-    let is_virtual = selected.iter().flat_map(|checked| &checked.test).any(|test| test.is_virtual);
-    if is_virtual && args.bin.is_some() && !args.list {
-        traced::check()
-            .map_err(|reason| invalid(format!("--sim cannot run programs in virtual time: {reason}")))?;
     }
     Ok(selected)
 }
 
 /// Checks a task, and returns its test if it has one.
-fn check(task: &Task, args: &GradeArgs, own: OwnNode<'_>) -> io::Result<Option<Test>> {
+fn check(task: &Task, args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<Option<Test>> {
     for (number, conversation) in (1..).zip(&task.conversations) {
         conversation.script.check().map_err(|error| invalid(format!("conversation {number}: {error}")))?;
     }
@@ -82,5 +80,5 @@ fn check(task: &Task, args: &GradeArgs, own: OwnNode<'_>) -> io::Result<Option<T
     if task.test.is_none() && (task.seeds.is_some() || !task.requirements.is_empty()) {
         return Err(invalid("seeds and require apply to a test, and the task has none"));
     }
-    task.test.is_some().then(|| Test::new(task, args, own.workloads)).transpose()
+    task.test.is_some().then(|| Test::new(task, args, line)).transpose()
 }

@@ -1,29 +1,24 @@
 //! Grades one task of one submission.
 
-use std::ffi::OsString;
-use std::fs;
-use std::io;
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
-
-use serde_json::Value;
+use std::{fs, io};
 
 use super::args::GradeArgs;
-use super::failed;
 use super::progress::Progress;
 use super::stop::Stop;
 use super::submission::Submission;
 use super::suite::Checked;
 use super::test::Test;
 use crate::cli::interrupt::check_signal;
-use crate::cli::job::command_line::{after_build, without_project};
-use crate::cli::job::exercise::unmet_requirement;
-use crate::cli::print::shell::quoted;
+use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL};
 use crate::cli::print::terminal::{NOTE, PROGRESS};
+use crate::cli::store::failure::{Repetition, record_task};
 use crate::workbench::grade::table::Graded;
 use crate::workbench::report::junit::CaseOutcome;
-use crate::workbench::text::format::with_path;
+use crate::workbench::report::outcome::{Outcome, Status};
 
 /// Programs whose first argument is a script, with the extensions of such scripts.
 const INTERPRETERS: [(&str, &[&str]); 5] = [
@@ -39,8 +34,7 @@ pub(super) struct Grader<'a> {
     pub(super) args: &'a GradeArgs,
     pub(super) stop: &'a Stop,
     pub(super) progress: Progress,
-    /// The command that starts this program, for the user.
-    pub(super) command: String,
+    pub(super) line: &'a CommandLine<'a>,
 }
 
 /// A task and the submission that has to pass it.
@@ -61,15 +55,13 @@ impl Grader<'_> {
 
         let mut graded = Graded {
             task,
-            program: attempt.program.clone().unwrap_or_else(|| self.command.clone()),
+            program: attempt.program.clone().unwrap_or_else(|| self.line.own.command()),
             took: Duration::ZERO,
             outcome: CaseOutcome::Passed,
             seeds: Vec::new(),
             report: None,
             command: None,
-            details: Vec::new(),
-            stderr: Vec::new(),
-            diagnostic: None,
+            test: None,
         };
         let started = Instant::now();
         graded.outcome = attempt
@@ -77,10 +69,38 @@ impl Grader<'_> {
             .unwrap_or_else(|error| CaseOutcome::Error(error.to_string()));
         graded.took = started.elapsed();
         // A task without a program is not begun, and must not hide the failure of another task.
-        if check_signal().is_ok() && attempt.program_path().is_ok() {
-            failed::record(self.args, &submission.store, &graded);
+        let has_own_report = graded.test.as_ref().is_some_and(|test| test.verdict != Status::Incomplete);
+        if let Some(reason) = graded.reason().filter(|_| !has_own_report)
+            && check_signal().is_ok()
+            && attempt.program_path().is_ok()
+        {
+            let args = self
+                .flags(&task.name)
+                .words()
+                .iter()
+                .map(|word| word.to_string_lossy().into_owned())
+                .collect();
+            let reason = reason.lines().next().unwrap_or_default().to_owned();
+            record_task(&submission.store, &task.name, Repetition::Grade { args, reason });
         }
         graded
+    }
+
+    /// Returns the flags that grade one task with the same program and seeds.
+    fn flags(&self, task: &str) -> Flags {
+        let given = &self.line.flags;
+        let kept = [
+            "--seed",
+            "--seeds",
+            "--submissions",
+            "--bin",
+            "--sim",
+            "--isolate",
+            "--patience",
+            "--test-timeout",
+            NODE_ARGS,
+        ];
+        given.only(&[POSITIONAL]).with("--task", task).chain(&given.only(&kept))
     }
 }
 
@@ -110,7 +130,8 @@ impl Attempt<'_> {
         for (number, &seed) in (1..).zip(&test.seeds) {
             // A report can have tens of megabytes, so only that of the last seed is kept.
             if let Some(folder) = graded.report.take().as_deref().and_then(Path::parent) {
-                fs::remove_dir_all(folder).map_err(with_path(folder))?;
+                // `messenger clean` may have removed it.
+                let _ = fs::remove_dir_all(folder);
             }
 
             // If stderr is a terminal, it shows the running step of each task.
@@ -159,85 +180,58 @@ impl Attempt<'_> {
     }
 
     fn run_seed(&self, test: &Test, seed: u64, graded: &mut Graded<'_>) -> io::Result<CaseOutcome> {
-        let words = self.test_words(test, seed);
+        let mut flags = test.flags.with("--seed", seed.to_string());
+        if let Some(program) = &self.program {
+            flags = flags.with("--bin", program);
+        }
+        let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
         graded.seeds.push(seed);
-        graded.command = Some(self.shell_command(&words));
+        graded.command = Some(self.shell_command(&graded.task.name, seed, &flags));
+        graded.test = None;
 
-        let results = self.run_test(&words, test.timeout)?;
-        let folder = self.report_folder(test, &results)?;
-        graded.report = Some(folder.join("index.html"));
-        let stderr = results["failure"]["last_words"].as_array().into_iter().flatten();
-        graded.stderr = stderr.filter_map(Value::as_str).map(str::to_owned).collect();
+        self.submission.store.note_change();
+        let outcome = graded.test.insert(self.run_test(&flags, test.timeout)?);
+        // The path in the outcome lacks any bytes of the store's name that are not UTF-8.
+        let name = outcome.report.as_ref().and_then(|page| Path::new(page).parent()?.file_name());
+        let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;
+        graded.report =
+            Some(self.submission.store.path.join(test.workload.name()).join(name).join("index.html"));
 
-        graded.details = details(&results);
-        graded.diagnostic = serde_json::from_value(results["diagnostic"].clone())?;
-
-        Ok(match graded.task.judge(&results) {
-            Some(reason) if results["valid"] == "unknown" => CaseOutcome::Error(reason),
-            Some(reason) => CaseOutcome::Failed(reason),
-            None => unmet_requirement(graded.task, test.workload, &folder, &results)?
-                .map_or(CaseOutcome::Passed, CaseOutcome::Failed),
+        let first = outcome.explanations.first().map_or("no reason given", String::as_str);
+        let reason = format!("{}: {first}", outcome.verdict.name());
+        Ok(match outcome.verdict {
+            Status::Valid => outcome.task_failure.clone().map_or(CaseOutcome::Passed, CaseOutcome::Failed),
+            Status::Invalid => CaseOutcome::Failed(reason),
+            Status::Unknown | Status::Incomplete => CaseOutcome::Error(reason),
         })
     }
 
-    /// Returns the arguments of `messenger test` that describe the test and the program.
-    fn test_words(&self, test: &Test, seed: u64) -> Vec<OsString> {
-        let mut words: Vec<_> = test.flags(seed).collect();
-        if let Some(program) = &self.program {
-            words.extend(["--bin".into(), program.into()]);
-        }
-
-        let node_args = &self.grader.args.args;
-        if !node_args.is_empty() {
-            words.push("--".into());
-            words.extend_from_slice(node_args);
-        }
-        words
-    }
-
-    fn shell_command(&self, words: &[OsString]) -> String {
-        let flag = without_project(self.submission.folder.as_deref().unwrap_or(Path::new("")));
-        let words: Vec<_> =
-            flag.map(str::to_owned).into_iter().chain(words.iter().map(|word| quoted(word))).collect();
-        let command = format!("{} test {}", self.grader.command, words.join(" "));
+    /// Returns the command that repeats a test with its task. It names another suite, so that it follows its edits.
+    fn shell_command(&self, task: &str, seed: u64, flags: &Flags) -> String {
+        let Grader { line, .. } = self.grader;
         match &self.submission.folder {
-            Some(folder) => format!("cd {} && {command}", quoted(folder.as_os_str())),
-            None => after_build(command),
+            Some(folder) => line.submission_command(folder, flags),
+            None if flags.has("--rules") => line.command(
+                "grade",
+                &self.grader.flags(task).with("--seed", seed.to_string()).with("--seeds", "1"),
+            ),
+            None => line.command("test", flags),
         }
     }
 
-    /// Runs a test in another process, and returns its results.
-    fn run_test(&self, words: &[OsString], timeout: Duration) -> io::Result<Value> {
+    /// Runs a test in another process.
+    fn run_test(&self, flags: &Flags, timeout: Duration) -> io::Result<Outcome> {
         let Submission { folder, store, .. } = self.submission;
-        let store = if folder.is_some() { path::absolute(store)? } else { store.clone() };
+        let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
         let mut command = self.command(&std::env::current_exe()?);
         command
-            .args(["test", "--no-project", "--json", "--json-diagnostic", "--store"])
-            .arg(store)
-            .args(words);
+            .args(["test", "--no-project", "--json", "--no-list"])
+            .args(flags.with("--store", store).words());
 
         let output = self.grader.stop.run(&mut command, timeout)?;
         serde_json::from_slice(&output.stdout)
             .map_err(|_| io::Error::other(format!("the test could not run: {}", first_error(&output))))
     }
-
-    /// Returns the folder of a test's report. The path in the results lacks any bytes of the store's name that are not UTF-8.
-    fn report_folder(&self, test: &Test, results: &Value) -> io::Result<PathBuf> {
-        let name = results["report"].as_str().and_then(|page| Path::new(page).parent()?.file_name());
-        let name = name.ok_or_else(|| io::Error::other("the results of the test name no report"))?;
-        Ok(self.submission.store.join(test.workload.name()).join(name))
-    }
-}
-
-/// Returns the sentences that belong to the first reason of a test.
-///
-/// They are the consequence of an error on stderr, the first finding of an incomplete test, and the first cause.
-fn details(results: &Value) -> Vec<String> {
-    let sentences = &results["explanations"];
-    let consequence = sentences[1].as_str().filter(|_| sentences[0] == results["stderr_cause"]);
-    let so_far = sentences[1].as_str().filter(|_| results["verdict"] == "incomplete");
-    let lines = [("then", consequence), ("so far", so_far), ("cause", results["causes"][0].as_str())];
-    lines.into_iter().filter_map(|(label, sentence)| Some(format!("{label}: {}", sentence?))).collect()
 }
 
 /// Returns why a test has printed no results.

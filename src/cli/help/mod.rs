@@ -1,7 +1,6 @@
 //! `messenger help`: prints the help of the program, a subcommand, a workload or a part of the protocol.
 
 mod anomalies;
-pub(super) mod short;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;

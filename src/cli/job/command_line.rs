@@ -1,64 +1,171 @@
-//! The command line of this process with the keys of the project file, and the commands that repeat its tests.
+//! Parses the command line with the keys of the project file, and prints commands for a shell.
 
 use std::env;
 use std::ffi::{OsStr, OsString};
+use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::OnceLock;
+use std::process::ExitCode;
 
-use clap::Args;
+use clap::error::ErrorKind;
+use clap::{Args, Command, FromArgMatches};
 
-use crate::cli::print::shell::{program_path, quoted};
+use super::flags::{Flags, one_line};
+use super::options::{self, NO_PROJECT};
+use super::own_node::OwnNode;
+use super::project::{self, Project};
+use super::short_help::shorten;
+use crate::cli::print::shell::{program_name, program_path, quoted};
+use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error};
+use crate::workbench::workload;
 
-pub(in crate::cli) const PROJECT_FILE: &str = "messenger.toml";
-
-// The project file is read before the options are parsed.
-#[derive(Args)]
-pub(in crate::cli) struct ProjectArgs {
-    /// Ignore messenger.toml in the current folder
-    #[arg(long = "no-project", id = "no_project")]
-    _is_ignored: bool,
+/// A command of this program.
+pub(in crate::cli) struct CommandLine<'a> {
+    pub(in crate::cli) own: OwnNode<'a>,
+    /// The flags of the subcommand, after those from the project file.
+    pub(in crate::cli) flags: Flags,
+    /// The words that the user has typed, from the subcommand on.
+    pub(in crate::cli) typed: Vec<OsString>,
+    pub(super) project: Project,
 }
 
-struct Resolved {
-    words: Vec<OsString>,
-    build: Option<String>,
-}
+impl<'a> CommandLine<'a> {
+    /// Parses the arguments of this process, and builds the program of the project.
+    ///
+    /// If the process must exit, for instance after `--help`, returns the exit status as the error.
+    pub(in crate::cli) fn read<C: FromArgMatches>(
+        program: &Command,
+        own: OwnNode<'a>,
+    ) -> Result<(C, Self), ExitCode> {
+        let typed: Vec<_> = env::args_os().skip(1).collect();
+        let given: Vec<_> = typed.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+        // Check this before clap parses the arguments: clap reads `-nemesis` as `-n emesis`.
+        if let Some(words) = with_two_hyphens(program, &given) {
+            print_error(&format_args!("a long option needs two hyphens. {}", suggestion(&words)));
+            return Err(INVALID_ARGUMENTS.into());
+        }
 
-static RESOLVED: OnceLock<Resolved> = OnceLock::new();
+        let (words, project) = match own.only {
+            None => project::apply(program, &typed).map_err(|error| exit_code(Err(error)))?,
+            Some(_) => (typed.clone(), Project::default()),
+        };
+        let parse = |program: Command| {
+            let matches = program.clone().try_get_matches_from([program_path()].iter().chain(&words))?;
+            let flags = matches
+                .subcommand()
+                .and_then(|(name, matches)| Some(Flags::of(program.find_subcommand(name)?, matches)));
+            Ok((C::from_arg_matches(&matches)?, flags.unwrap_or_default()))
+        };
+        let help = given.iter().find(|word| matches!(word.as_str(), "-h" | "--help"));
+        let parsed = parse(program.clone()).or_else(|error: clap::Error| match error.kind() {
+            ErrorKind::DisplayHelp if help.is_some_and(|word| word == "-h") => {
+                parse(shorten(program.clone()))
+            }
+            _ => Err(error),
+        });
 
-/// Sets the words after the name of this program, and the command that builds the tested program.
-pub(in crate::cli) fn replace(mut words: Vec<OsString>, build: Option<&str>) {
-    words.insert(0, program_path());
-    RESOLVED.get_or_init(|| Resolved { words, build: build.map(str::to_owned) });
-}
+        let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
+        project::build::forget_success(&flags).map_err(|error| exit_code(Err(error)))?;
+        Ok((args, Self { own, flags, typed, project }))
+    }
 
-/// Returns all words, from the name of this program on.
-pub(in crate::cli) fn words() -> Vec<OsString> {
-    RESOLVED.get().map_or_else(|| env::args_os().collect(), |resolved| resolved.words.clone())
-}
+    /// Parses the words of a subcommand that has a workload.
+    pub(in crate::cli) fn parse<A: Args>(
+        &self,
+        words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+    ) -> io::Result<(A, Flags)> {
+        let command = A::augment_args(Command::new("test")).no_binary_name(true).disable_help_flag(true);
+        let command =
+            command.mut_arg("workload", |arg| arg.value_parser(options::workloads(self.own.workloads)));
+        let parse = || {
+            let matches = command.clone().try_get_matches_from(words)?;
+            Ok((A::from_arg_matches(&matches)?, Flags::of(&command, &matches)))
+        };
+        parse().map_err(|error| invalid(one_line(&error)))
+    }
 
-/// Puts the build of the project before a command with `--bin`, which would otherwise test an old program.
-pub(in crate::cli) fn after_build(command: String) -> String {
-    let Some(build) = RESOLVED.get().and_then(|resolved| resolved.build.as_deref()) else { return command };
-    let is_simple = build.split(' ').all(|word| quoted(OsStr::new(word)) == word);
-    if is_simple {
-        format!("{build} && {command}")
-    } else {
-        format!("sh -c {} && {command}", quoted(OsStr::new(build)))
+    /// Returns a shell command with these flags and no others. It builds the program first.
+    pub(in crate::cli) fn command(&self, subcommand: &str, flags: &Flags) -> String {
+        self.command_of(&self.own.command(), subcommand, flags)
+    }
+
+    /// Like [`command`](Self::command), with the path by which the user has called this program.
+    pub(in crate::cli) fn typed_command(&self, subcommand: &str, flags: &Flags) -> String {
+        // A relative path would begin in another folder.
+        let is_moved = self.project.folder.is_some() && Path::new(&program_path()).components().count() > 1;
+        let path = env::current_exe().ok().filter(|_| is_moved).map_or_else(program_path, OsString::from);
+        self.command_of(&quoted(&path), subcommand, flags)
+    }
+
+    fn command_of(&self, program: &str, subcommand: &str, flags: &Flags) -> String {
+        let mut steps = Vec::from_iter(self.project.folder.as_deref().map(change_folder));
+        steps.extend(self.project.build.as_ref().map(ToString::to_string));
+        steps.push(self.command_in(Path::new(""), program, subcommand, flags));
+        steps.join(" && ")
+    }
+
+    /// Returns a shell command that runs in the folder of a submission.
+    pub(in crate::cli) fn submission_command(&self, folder: &Path, flags: &Flags) -> String {
+        let command = self.command_in(folder, &self.own.command(), "test", flags);
+        format!("{} && {command}", change_folder(folder))
+    }
+
+    fn command_in(&self, folder: &Path, program: &str, subcommand: &str, flags: &Flags) -> String {
+        let has_project = self.own.only.is_none() && project::could_apply(folder, flags);
+        let switch = Flags::default().with_switch(NO_PROJECT, has_project);
+        format!("{program} {subcommand} {}", switch.chain(&flags.without(&[NO_PROJECT])))
     }
 }
 
-/// Returns the flag that keeps the project file of a folder out of a command, if the folder has such a file.
-pub(in crate::cli) fn without_project(folder: &Path) -> Option<&'static str> {
-    folder.join(PROJECT_FILE).exists().then_some("--no-project")
+fn change_folder(folder: &Path) -> String {
+    format!("cd {}", quoted(OsStr::new(folder)))
 }
 
-/// Returns the cause of an error and the suggested correction, without the usage.
-pub(in crate::cli) fn one_line(error: &clap::Error) -> String {
-    let text = error.to_string();
-    let lines =
-        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("tip: to pass"));
-    let lines =
-        lines.take_while(|line| !line.starts_with("Usage:") && !line.starts_with("For more information"));
-    lines.collect::<Vec<_>>().join(" ").trim_start_matches("error: ").replace(" tip: ", "; ")
+fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) -> ExitCode {
+    let printed = error.print();
+    // clap also returns the help and the version as errors.
+    if error.exit_code() == 0 {
+        return exit_code(printed.map(|()| ExitCode::SUCCESS));
+    }
+    if let Some(words) = as_test(program, given) {
+        let _ = writeln!(io::stderr(), "\n{}", suggestion(&words));
+    }
+    INVALID_ARGUMENTS.into()
+}
+
+fn suggestion(words: &str) -> String {
+    format!("Did you mean `{} {words}`?", program_name())
+}
+
+fn has_option(command: &Command, word: &str) -> bool {
+    let word = word.trim_start_matches('-');
+    let name = word.split_once('=').map_or(word, |(name, _)| name);
+    command.get_arguments().any(|arg| arg.get_long() == Some(name))
+}
+
+/// Returns the corrected arguments if a long option has only one hyphen, such as `-bin`.
+fn with_two_hyphens(command: &Command, given: &[String]) -> Option<String> {
+    let subcommand = command.find_subcommand(given.first()?)?;
+    // The words after `--` are for the nodes.
+    let index = given.iter().take_while(|word| *word != "--").position(|word| {
+        let has_one_hyphen = word.starts_with('-') && !word.starts_with("--");
+        has_one_hyphen && word.len() > 2 && has_option(subcommand, word)
+    })?;
+
+    let mut words = given.to_vec();
+    words[index].insert(0, '-');
+    Some(words.join(" "))
+}
+
+/// Returns the corrected arguments if `test` or `test -w` is missing, as in `messenger -w echo` or `messenger echo`.
+fn as_test(command: &Command, given: &[String]) -> Option<String> {
+    let (first, rest) = given.split_first()?;
+    let test = command.find_subcommand("test")?;
+
+    if workload::by_name(first).is_some() {
+        return Some(format!("test -w {first} {}", rest.join(" ")).trim_end().to_owned());
+    }
+    if first == "-w" || (first.starts_with("--") && has_option(test, first)) {
+        return Some(format!("test {}", given.join(" ")));
+    }
+    None
 }

@@ -10,7 +10,7 @@ use crate::workbench::environment::fault::{Fault, Kind, Needs};
 use crate::workbench::environment::settings::Settings;
 
 /// A value of `--nemesis`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(in crate::cli) enum Nemesis {
     Kind(Fault),
     /// Removes a kind from those of `All`.

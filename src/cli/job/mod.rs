@@ -1,12 +1,21 @@
-//! Turns flags, the project file, a task and a plan into the tests of a command.
+//! Resolves flags, the project file, a task and a plan into jobs. No other module reads the words of a command line.
 
-pub(super) mod args;
 pub(super) mod command_line;
-pub(super) mod exercise;
 pub(super) mod faults;
-pub(super) mod nodes;
+pub(super) mod flags;
+mod last;
+mod nodes;
 pub(super) mod options;
+mod origin;
 pub(super) mod own_node;
+pub(super) mod plans;
+pub(super) mod program;
 pub(super) mod project;
-pub(super) mod slips;
-pub(super) mod tested;
+pub(super) mod search;
+pub(super) mod search_args;
+pub(super) mod selection;
+mod short_help;
+mod slips;
+pub(super) mod task;
+pub(super) mod test;
+pub(super) mod test_args;

@@ -1,27 +1,26 @@
 //! The options for the number, names and arguments of nodes. Maelstrom's SSH options are accepted, but have no effect.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
 
+use super::flags::Flag;
+use super::own_node::Choice;
+use crate::args::whole_number;
 use crate::cli::input::read_text;
-use crate::cli::job::options::count;
-use crate::cli::job::own_node::Choice;
-use crate::cli::print::shell::{program_name, quoted};
-use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::print::terminal::invalid;
 use crate::nodes::own::{OTHERS, OtherNode};
 use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::workload;
 
 const NODES_FILE_MEBIBYTES_MAX: usize = 1;
 
-#[derive(Args)]
+#[derive(Args, PartialEq)]
 pub(in crate::cli) struct NodesArgs {
     /// Number of nodes, named n0, n1 and so on [default: five, n1 to n5]
-    #[arg(long, value_name = "COUNT", value_parser = count)]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number(1..=Settings::NODES_MAX))]
     pub(in crate::cli) node_count: Option<usize>,
     /// Names of the nodes: n1,n2,n3
     #[arg(long, value_name = "NAMES", value_delimiter = ',', action = ArgAction::Set, num_args = 1)]
@@ -56,11 +55,26 @@ fn node_number(name: &str) -> Option<usize> {
     name.strip_prefix('n')?.parse().ok()
 }
 
-pub(in crate::cli) fn own_node(name: &str) -> Option<OtherNode> {
+fn own_node(name: &str) -> Option<OtherNode> {
     OTHERS.into_iter().find(|node| node.name == name)
 }
 
+/// Whether a flag sets the number or the names of the nodes.
+pub(super) fn names_nodes(flag: &Flag) -> bool {
+    ["--node-count", "--nodes", "-n", "--nodes-file"].contains(&&*flag.name)
+        || (flag.name == "--node" && !is_own_node(flag))
+}
+
+/// Whether a flag selects one of messenger's own nodes.
+pub(super) fn is_own_node(flag: &Flag) -> bool {
+    let name = flag.value.as_ref().and_then(|name| name.to_str());
+    flag.name == "--planted" || (flag.name == "--node" && name.and_then(own_node).is_some())
+}
+
 impl NodesArgs {
+    /// The ids of the options that only set the number or the names of the nodes.
+    pub(super) const IDS: [&str; 4] = ["node_count", "nodes", "names", "nodes_file"];
+
     /// Returns the node of messenger that `--node` or `--planted` selects. Only one option may select the nodes.
     pub(in crate::cli) fn choice(&self, has_bin: bool, is_planted: bool) -> io::Result<Choice> {
         match self.node.iter().rev().find_map(|name| own_node(name)) {
@@ -79,12 +93,14 @@ impl NodesArgs {
         self.node_count.is_some() || has_names || self.node.iter().any(|name| own_node(name).is_none())
     }
 
-    /// Returns the value of `--nodes` if it is one number, and no option sets the number of nodes.
-    pub(in crate::cli) fn number_as_name(&self) -> Option<usize> {
-        match &self.nodes[..] {
-            [name] if self.node_count.is_none() => name.trim().parse().ok(),
-            _ => None,
-        }
+    /// Returns the option and the name of the only node, if that name is a number.
+    pub(super) fn number_as_name(&self) -> Option<(&'static str, usize)> {
+        let (option, name) = match (&self.nodes[..], &self.names[..], self.node_count) {
+            ([name], [], None) => ("--nodes", name),
+            ([], [name], None) => ("-n", name),
+            _ => return None,
+        };
+        Some((option, name.trim().parse().ok()?))
     }
 
     /// Sets the number of nodes and the number of the first node. Also sets the names, unless they are like `n1`, `n2`, `n3`.
@@ -143,33 +159,4 @@ pub(in crate::cli) fn check_fault_nodes(settings: &Settings) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Without `--bin`, refuses arguments for nodes and suggests the missing option.
-pub(in crate::cli) fn check_positional(positional: &[OsString], bin: Option<&Path>) -> io::Result<()> {
-    let Some(first) = positional.first() else { return Ok(()) };
-    if bin.is_none() {
-        return Err(unexpected_argument(first));
-    }
-
-    if first.to_string_lossy().starts_with(['–', '—']) {
-        let word = quoted(first);
-        print_note(&format_args!(
-            "{word} starts with a dash, not with two hyphens, so it is an argument for the nodes"
-        ));
-    }
-    Ok(())
-}
-
-/// Returns an error that suggests the command with `-w` or `--bin` before this argument.
-fn unexpected_argument(argument: &OsStr) -> io::Error {
-    let argument = quoted(argument);
-    let option = if workload::by_name(&argument).is_some() { "-w" } else { "--bin" };
-
-    let mut words = vec![program_name()];
-    words.extend(std::env::args_os().skip(1).map(|word| quoted(&word)));
-    let index = words.iter().rposition(|word| *word == argument).unwrap_or(words.len());
-    words.insert(index, option.to_owned());
-
-    invalid(format!("unexpected argument {argument}: did you mean `{}`?", words.join(" ")))
 }

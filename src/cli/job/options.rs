@@ -1,16 +1,21 @@
 //! Options that several subcommands have.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
-use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, Args, Command, Id};
+use log::LevelFilter;
 
-use crate::args::{millis, seconds};
-use crate::cli::input::read_text;
-use crate::cli::job::faults::{self, Nemesis};
-use crate::cli::print::terminal::invalid;
+use super::faults::{self, Nemesis};
+use super::flags::{Flag, name_of};
+use super::nodes::{NodesArgs, names_nodes};
+use super::plans::read_plan;
+use crate::args::{millis, seconds, whole_number};
+use crate::cli::browser::Browser;
+use crate::cli::store::{StoreArgs, size};
 use crate::time::Duration;
 use crate::workbench::checker::models::Model;
 use crate::workbench::checker::stats::Availability;
@@ -19,25 +24,103 @@ use crate::workbench::environment::fault::PlannedFault;
 use crate::workbench::environment::journal::Logging;
 use crate::workbench::environment::network::{Distribution, Latency};
 use crate::workbench::environment::settings::{Settings, Topology, TxnOptions};
-use crate::workbench::text::format::with_path;
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::plan::Plan;
 
-/// The plan of a report has up to a million operations.
-const PLAN_MEBIBYTES_MAX: usize = 256;
-
-/// Maximum plans of a folder.
-const PLANS_MAX: usize = 10_000;
+pub(super) const NO_PROJECT: &str = "--no-project";
 
 /// The ids of the options that a program needs in each of its tests, so they also apply to a plan or a task.
 const PROGRAM_OPTIONS: [&str; 2] = ["isolate", "init_timeout"];
 
-// The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
+// What `test` and `explore` run. Each of them adds its own help and conflicts.
+#[derive(Args, PartialEq)]
+pub(in crate::cli) struct JobArgs {
+    /// Node to test: a file, or a program on PATH [default: messenger's own node]
+    #[arg(long, value_name = "FILE")]
+    pub(in crate::cli) bin: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) nodes: NodesArgs,
+    #[command(flatten)]
+    pub(in crate::cli) load: LoadArgs,
+    #[command(flatten)]
+    pub(super) workload: WorkloadArgs,
+    #[command(flatten)]
+    pub(in crate::cli) logging: LoggingArgs,
+    #[arg(long)]
+    pub(in crate::cli) sim: bool,
+    #[arg(long, conflicts_with = "bin")]
+    pub(super) planted: bool,
+    #[arg(long, value_name = "PATH", conflicts_with_all = options_in_plan())]
+    pub(in crate::cli) plan: Option<PathBuf>,
+    /// Arguments for the nodes, as in Maelstrom
+    #[arg(value_name = "ARGS", hide = true)]
+    pub(super) positional: Vec<OsString>,
+    /// Arguments for the nodes
+    #[arg(last = true, value_name = "ARGS")]
+    pub(super) args: Vec<OsString>,
+}
+
+impl JobArgs {
+    /// Returns the settings without the seed and without the numbers of nodes and clients.
+    pub(super) fn settings(&self, driver: Driver) -> io::Result<Settings> {
+        let mut settings = self.load.settings(driver)?;
+        self.workload.apply(&mut settings);
+        settings.logging = self.logging.messages();
+        Ok(settings)
+    }
+
+    /// Reads the plan of `--plan`, and applies the options that a plan does not replace.
+    pub(super) fn read_plan(&self, workloads: &[&'static dyn Workload]) -> io::Result<Option<Plan>> {
+        let Some(path) = &self.plan else { return Ok(None) };
+        let mut plan = read_plan(path, workloads)?;
+        plan.settings.logging = self.logging.messages();
+        self.load.apply_program_options(&mut plan.settings);
+        Ok(Some(plan))
+    }
+}
+
+// Where the results of `test`, `explore` and `grade` go.
 #[derive(Args)]
+pub(in crate::cli) struct OutputArgs {
+    #[allow(clippy::doc_markdown, reason = "the help is plain text")]
+    /// Write the verdicts to this file as JUnit XML
+    #[arg(long, value_name = "FILE")]
+    pub(in crate::cli) junit: Option<PathBuf>,
+    /// Leave the seeds out of the names in that file, so that a build server keeps their history
+    #[arg(long, requires = "junit")]
+    pub(in crate::cli) junit_stable_names: bool,
+    #[command(flatten)]
+    pub(in crate::cli) browser: Browser,
+    /// Afterwards, remove the oldest reports above this size, such as 500MB [default: no limit]
+    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
+    pub(in crate::cli) store_limit: Option<u64>,
+    #[command(flatten)]
+    pub(in crate::cli) store: StoreArgs,
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct LogArgs {
+    /// What to log to stderr: off, error, warn, info, debug or trace
+    #[arg(long, value_name = "LEVEL", default_value = "info")]
+    pub(in crate::cli) log_level: LevelFilter,
+}
+
+/// A value of `-w`.
+#[derive(Clone, Copy)]
+pub(in crate::cli) struct Named(pub(in crate::cli) &'static dyn Workload);
+
+impl PartialEq for Named {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.name() == other.0.name()
+    }
+}
+
+// The settings that `test` and `explore` have in common. Each subcommand has its own defaults.
+#[derive(Args, PartialEq)]
 pub(in crate::cli) struct LoadArgs {
     /// Workload to run: its requests and its checker
     #[arg(short, long, display_order = 0, value_parser = workloads(&workload::ALL))]
-    pub(in crate::cli) workload: &'static dyn Workload,
+    pub(in crate::cli) workload: Named,
     /// Number of concurrent clients, or 4n for four per node
     #[arg(long, value_name = "COUNT", value_parser = concurrency)]
     pub(in crate::cli) concurrency: Option<Concurrency>,
@@ -85,12 +168,7 @@ impl LoadArgs {
         self.rate == Some(f64::INFINITY)
     }
 
-    /// Returns the settings. The caller sets the numbers of nodes and clients.
-    pub(in crate::cli) fn settings(&self, driver: Driver) -> io::Result<Settings> {
-        if driver != Driver::RealTime && self.has_maximum_rate() {
-            return Err(invalid("--rate max needs real time: expected a number"));
-        }
-
+    fn settings(&self, driver: Driver) -> io::Result<Settings> {
         let mut default = Settings::default();
         default.search.orders_links = self.ordered_links;
         self.apply_program_options(&mut default);
@@ -112,7 +190,7 @@ impl LoadArgs {
     }
 
     /// Applies the [`PROGRAM_OPTIONS`] that are given.
-    pub(in crate::cli) fn apply_program_options(&self, settings: &mut Settings) {
+    fn apply_program_options(&self, settings: &mut Settings) {
         settings.search.isolates_nodes |= self.isolate;
         settings.search.init_timeout = self.init_timeout.max(settings.search.init_timeout);
     }
@@ -125,7 +203,7 @@ impl LoadArgs {
     }
 }
 
-#[derive(Args)]
+#[derive(Args, PartialEq)]
 pub(in crate::cli) struct WorkloadArgs {
     /// Neighbours that a broadcast test suggests to the nodes
     #[arg(long, default_value = "grid", value_parser = topologies())]
@@ -134,13 +212,13 @@ pub(in crate::cli) struct WorkloadArgs {
     #[arg(long, value_name = "FRACTION", value_parser = availability)]
     pub(in crate::cli) availability: Option<Availability>,
     /// Number of keys in use at a time [default: depends on the workload]
-    #[arg(long, value_name = "COUNT", value_parser = |text: &str| count_to(1_000_000, text))]
+    #[arg(long, value_name = "COUNT", value_parser = whole_number(1..=1_000_000_usize))]
     key_count: Option<usize>,
     /// Maximum operations in a transaction
-    #[arg(long, value_name = "COUNT", default_value_t = 4, value_parser = count)]
+    #[arg(long, value_name = "COUNT", default_value_t = 4, value_parser = whole_number(1..=1_000_usize))]
     max_txn_length: usize,
     /// Maximum writes to a key; then another key replaces it
-    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = |text: &str| count_to(usize::MAX, text))]
+    #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = whole_number(1..=usize::MAX))]
     max_writes_per_key: usize,
     /// Draw the maximum writes of each key from a Zipf distribution, up to 256
     #[arg(long)]
@@ -148,7 +226,7 @@ pub(in crate::cli) struct WorkloadArgs {
 }
 
 impl WorkloadArgs {
-    pub(in crate::cli) fn apply(&self, settings: &mut Settings) {
+    fn apply(&self, settings: &mut Settings) {
         settings.topology = self.topology;
         settings.availability = self.availability.unwrap_or_default();
         settings.key_count = self.key_count;
@@ -158,7 +236,7 @@ impl WorkloadArgs {
     }
 }
 
-#[derive(Args)]
+#[derive(Args, PartialEq)]
 #[allow(clippy::struct_excessive_bools, reason = "they are options")]
 pub(in crate::cli) struct LoggingArgs {
     /// Show what the nodes write to stderr
@@ -181,59 +259,27 @@ impl LoggingArgs {
     }
 }
 
+/// The options that are settings of a test.
+static SETTINGS: LazyLock<Command> =
+    LazyLock::new(|| WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new(""))));
+
 /// Returns the options that conflict with `--plan`, because a plan contains their values.
-pub(in crate::cli) fn options_in_plan() -> Vec<Id> {
-    let command = WorkloadArgs::augment_args(LoadArgs::augment_args(Command::new("")));
-    let nodes = ["node_count", "nodes", "names", "nodes_file"].map(Id::from);
-    let ids = command.get_arguments().map(|arg| arg.get_id().clone());
-    ids.filter(|id| !PROGRAM_OPTIONS.contains(&id.as_str())).chain(nodes).collect()
+pub(super) fn options_in_plan() -> Vec<Id> {
+    let ids = SETTINGS.get_arguments().map(|arg| arg.get_id().clone());
+    ids.filter(|id| !PROGRAM_OPTIONS.contains(&id.as_str())).chain(NodesArgs::IDS.map(Id::from)).collect()
 }
 
-/// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.
-pub(in crate::cli) fn plan_file(path: &Path) -> PathBuf {
-    if path.is_dir() {
-        path.join("plan.json")
-    } else if path.ends_with("index.html") {
-        path.with_file_name("plan.json")
-    } else {
-        path.to_owned()
-    }
+/// Whether a flag is a setting of a test, such as its rate or its nodes.
+pub(super) fn is_setting(flag: &Flag) -> bool {
+    names_nodes(flag) || SETTINGS.get_arguments().any(|arg| name_of(arg) == flag.name)
 }
 
-/// Returns the files `*.json` of a folder in the order of their names, without hidden files.
-pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut files = Vec::new();
-    for entry in folder.read_dir().map_err(with_path(folder))? {
-        let name = entry.map_err(with_path(folder))?.file_name();
-        if name.as_encoded_bytes().ends_with(b".json") && !name.as_encoded_bytes().starts_with(b".") {
-            files.push(folder.join(name));
-        }
-        if files.len() > PLANS_MAX {
-            return Err(invalid(format!(
-                "{}: too many plans: expected at most {PLANS_MAX}",
-                folder.display()
-            )));
-        }
-    }
-    files.sort();
-    Ok(files)
+/// Whether a flag selects a test, and neither its program nor its output.
+pub(super) fn describes_test(flag: &Flag) -> bool {
+    is_setting(flag) || ["--seed", "--plan", "--task", "--rules"].contains(&&*flag.name)
 }
 
-/// Reads the plan of `--plan`.
-pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
-    if path.is_dir() && !plan_file(path).exists() {
-        return Err(invalid(format!(
-            "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
-            path.display()
-        )));
-    }
-
-    let path = &plan_file(path);
-    let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
-    Plan::of_workloads(workloads, &text).map_err(|error| invalid(format!("{}: {error}", path.display())))
-}
-
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(in crate::cli) struct Concurrency {
     clients: usize,
     is_per_node: bool,
@@ -275,10 +321,10 @@ impl<T: Clone + Send + Sync + 'static> TypedValueParser for OneOf<T> {
     }
 }
 
-pub(in crate::cli) fn workloads(all: &[&'static dyn Workload]) -> OneOf<&'static dyn Workload> {
+pub(in crate::cli) fn workloads(all: &[&'static dyn Workload]) -> OneOf<Named> {
     let choices = all.iter().map(|&workload| {
         let name = PossibleValue::new(workload.name()).aliases(workload.aliases());
-        (name, workload)
+        (name, Named(workload))
     });
     OneOf(choices.collect())
 }
@@ -290,11 +336,6 @@ fn distributions() -> OneOf<Distribution> {
 
 fn nemeses() -> OneOf<Nemesis> {
     OneOf(Nemesis::all().map(|nemesis| (nemesis.value(), nemesis)).collect())
-}
-
-/// Parses `--bin`.
-pub(in crate::cli) fn program_parser() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().map(program)
 }
 
 /// Returns the path of a program. A file in the current folder takes precedence over a program on `PATH`.
@@ -312,17 +353,6 @@ pub(in crate::cli) fn with_workloads(mut command: Command, all: &[&'static dyn W
         });
     }
     command
-}
-
-pub(in crate::cli) fn count(text: &str) -> Result<usize, String> {
-    count_to(1_000, text)
-}
-
-pub(in crate::cli) fn count_to(max: usize, text: &str) -> Result<usize, String> {
-    match text.parse() {
-        Ok(count) if (1..=max).contains(&count) => Ok(count),
-        _ => Err(format!("expected 1 to {max}")),
-    }
 }
 
 fn concurrency(text: &str) -> Result<Concurrency, &'static str> {

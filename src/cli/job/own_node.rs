@@ -33,18 +33,12 @@ pub(in crate::cli) enum Choice {
     Planted,
 }
 
-impl Choice {
-    /// Returns the option that makes this choice, if it needs one.
-    pub(in crate::cli) fn option(self) -> Option<String> {
-        match self {
-            Self::Default | Self::Stronger(_) => None,
-            Self::Named(node) => Some(format!("--node {}", node.name)),
-            Self::Planted => Some("--planted".to_owned()),
-        }
-    }
-}
-
 impl OwnNode<'_> {
+    /// Whether an option has selected the node.
+    pub(super) const fn is_chosen(&self) -> bool {
+        matches!(self.choice, Choice::Named(_) | Choice::Planted)
+    }
+
     /// Selects a node that satisfies the consistency models of a test, unless an option has selected a node.
     pub(in crate::cli) fn for_test(self, workload: &str, settings: &Settings) -> Self {
         if self.only.is_some() || self.choice != Choice::Default {

@@ -1,10 +1,15 @@
-//! Notes about options of `test` and `explore` that are valid, but probably not what the user means.
+//! Options of `test` and `explore` that clap accepts, but that are probably not what the user means.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::io;
 
-use crate::cli::job::nodes::NodesArgs;
-use crate::cli::print::shell::quoted;
-use crate::cli::print::terminal::print_note;
+use super::command_line::CommandLine;
+use super::options::JobArgs;
+use super::task;
+use crate::cli::print::shell::{program_name, quoted};
+use crate::cli::print::terminal::{invalid, print_note};
+use crate::workbench::environment::network::Distribution;
+use crate::workbench::workload;
 
 const SSH_OPTIONS: [&str; 7] = [
     "--username",
@@ -16,8 +21,13 @@ const SSH_OPTIONS: [&str; 7] = [
     "--logging-json",
 ];
 
-/// Prints the notes for the command line of this process.
-pub(in crate::cli) fn note_slips(nodes: &NodesArgs) {
+/// Refuses an argument for the nodes that is meant as something else, and prints notes for the other slips.
+pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
+    if let Some(first) = args.positional.first() {
+        check_positional(first, args, line)?;
+    }
+
+    let values_of = |option| values_of(option, &line.typed);
     let unused: Vec<_> = SSH_OPTIONS.into_iter().filter(|option| !values_of(option).is_empty()).collect();
     if !unused.is_empty() {
         let unused = unused.join(", ");
@@ -26,10 +36,15 @@ pub(in crate::cli) fn note_slips(nodes: &NodesArgs) {
         ));
     }
 
-    if let Some(number) = nodes.number_as_name() {
+    if let Some((option, number)) = args.nodes.number_as_name() {
         print_note(&format_args!(
-            "--nodes {number} is one node with the name {number}: for a number of nodes, use --node-count {number}"
+            "{option} {number} is one node with the name {number}: for a number of nodes, use --node-count {number}"
         ));
+    }
+
+    let has_spread = args.load.latency_dist.is_some_and(|spread| spread != Distribution::Constant);
+    if has_spread && args.load.latency.is_none() && line.typed[0] == "test" && !line.flags.has("--task") {
+        print_note(&"--latency-dist has no effect without --latency");
     }
 
     if let Some((last, earlier)) = values_of("--plan").split_last() {
@@ -38,11 +53,47 @@ pub(in crate::cli) fn note_slips(nodes: &NodesArgs) {
             print_note(&format_args!("--plan {ignored} is ignored: only the last plan runs, {last}"));
         }
     }
+    Ok(())
+}
+
+/// Refuses a word that lacks its option. With a typed `--bin`, words are arguments for the nodes, as in Maelstrom.
+fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
+    let text = word.to_string_lossy().into_owned();
+    let is_typed = |options: &[&str]| options.iter().any(|option| !values_of(option, &line.typed).is_empty());
+    let has_test = is_typed(&["-w", "--workload", "--task", "--plan", "--last"]);
+    let is_for_program = is_typed(&["--bin"]) && (has_test || text.parse::<u64>().is_ok());
+
+    let option = if !is_for_program && task::select(std::slice::from_ref(&text)).is_ok() {
+        "--task"
+    } else if !is_typed(&["--bin"]) && (args.bin.is_none() || !has_test) && workload::by_name(&text).is_some()
+    {
+        "-w"
+    } else if args.bin.is_none() {
+        "--bin"
+    } else {
+        if text.starts_with(['–', '—']) {
+            let word = quoted(word);
+            print_note(&format_args!(
+                "{word} starts with a dash, not with two hyphens, so it is an argument for the nodes"
+            ));
+        }
+        return Ok(());
+    };
+
+    let mut words: Vec<_> = line.typed.iter().map(|word| quoted(word)).collect();
+    let index = line.typed.iter().rposition(|other| other == word).unwrap_or(words.len());
+    words.insert(index, option.to_owned());
+    Err(invalid(format!(
+        "unexpected argument {}: did you mean `{} {}`?",
+        quoted(word),
+        program_name(),
+        words.join(" ")
+    )))
 }
 
 /// Returns the word after each use of an option, or the text after its `=`. clap keeps only the last one.
-fn values_of(option: &str) -> Vec<OsString> {
-    let words: Vec<_> = std::env::args_os().take_while(|word| word != "--").collect();
+fn values_of(option: &str, typed: &[OsString]) -> Vec<OsString> {
+    let words: Vec<_> = typed.iter().take_while(|word| *word != "--").cloned().collect();
     let value = |(index, word): (usize, &OsString)| match word.to_string_lossy().strip_prefix(option)? {
         "" => Some(words.get(index + 1).cloned().unwrap_or_default()),
         rest => rest.strip_prefix('=').map(OsString::from),

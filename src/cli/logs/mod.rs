@@ -16,10 +16,12 @@ use self::print::Bodies;
 use crate::args::seconds;
 use crate::cli::print::screen::Screen;
 use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::StoreArgs;
 use crate::time::Duration;
 use crate::workbench::events::log::Log;
 use crate::workbench::events::record::{self, Kind, Record};
 use crate::workbench::events::{causes, excerpt, files, released};
+use crate::workbench::report::outcome::{Outcome, RESULTS};
 use crate::workbench::text::format::{self, counted};
 
 #[derive(Args)]
@@ -28,9 +30,8 @@ pub(super) struct LogsArgs {
     /// Folder of a report, or a file in it [default: the latest test in --store]
     #[arg(conflicts_with = "store")]
     report: Option<PathBuf>,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    store: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
     /// Show only about 50 events around the moment at which the test went wrong
     #[arg(long, conflicts_with_all = ["op", "during", "at"])]
     moment: bool,
@@ -77,7 +78,7 @@ fn target(text: &str) -> Result<Target, &'static str> {
 }
 
 pub(super) fn run(args: &LogsArgs) -> io::Result<()> {
-    let log = read(&report_folder(args.report.as_deref().unwrap_or(&args.store))?)?;
+    let log = read(&report_folder(args.report.as_deref().unwrap_or(&args.store.path))?)?;
     args.filter.check(&log)?;
     let bodies = if args.full { Bodies::Whole } else { Bodies::Short };
     if let Some(time) = args.at {
@@ -169,7 +170,7 @@ fn report_folder(path: &Path) -> io::Result<PathBuf> {
 
 fn read(folder: &Path) -> io::Result<Log> {
     let messages = files::read_journal(folder)?;
-    let results = files::read_results(folder)?;
+    let results = if folder.join(RESULTS).exists() { Outcome::read(folder)? } else { Outcome::default() };
     if folder.join(record::FILE).exists() {
         let records = files::read_events(folder, messages.len())?;
         return Ok(Log::new(records, messages, results.wrong_operations, results.moment));

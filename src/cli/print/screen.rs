@@ -11,7 +11,6 @@ use crate::cli::print::text::Text;
 use crate::cli::print::wrap::{shortened, width, wrap};
 use crate::workbench::checker::Verdict;
 use crate::workbench::text::format::printable;
-use crate::workbench::verdict::diagnostic::Diagnostic;
 
 /// The size of a terminal that reports none. A terminal with fewer rows scrolls.
 const COLUMNS: usize = 80;
@@ -19,9 +18,6 @@ const ROWS: usize = 24;
 
 /// In a narrower terminal, the labels would leave no room for their texts.
 const COLUMNS_MIN: usize = 40;
-
-/// Maximum rows of a finding without an example and a cause, which has all the facts itself.
-const ALONE_ROWS_MAX: usize = 10;
 
 /// The indentation below a verdict.
 const INDENT: usize = 2;
@@ -40,7 +36,7 @@ pub(in crate::cli) enum Rank {
 }
 
 impl Rank {
-    /// Rows that a paragraph of a diagnostic can take before the next ranks have theirs.
+    /// Rows that a paragraph can take before the next ranks have theirs.
     const fn rows_max(self) -> usize {
         if matches!(self, Self::Cause) { 5 } else { 3 }
     }
@@ -51,8 +47,6 @@ pub(in crate::cli) struct Screen {
     columns: usize,
     rows: usize,
     parts: Vec<(Rank, Part)>,
-    /// The index of the first part of the footer.
-    footer: Option<usize>,
 }
 
 #[derive(Clone)]
@@ -123,7 +117,7 @@ impl Screen {
     fn new(columns: usize, rows: usize) -> Self {
         let columns = if columns == 0 { COLUMNS } else { columns.max(COLUMNS_MIN) };
         // The last row is for the prompt of the shell.
-        Self { columns, rows: rows.max(ROWS) - 1, parts: Vec::new(), footer: None }
+        Self { columns, rows: rows.max(ROWS) - 1, parts: Vec::new() }
     }
 
     /// Returns a screen that breaks no line, for a pipe.
@@ -206,53 +200,32 @@ impl Screen {
     }
 
     /// Adds a title, and below it lines of a node, each in one row.
-    pub(in crate::cli) fn excerpt(&mut self, rank: Rank, title: &str, lines: &[String]) {
+    pub(in crate::cli) fn excerpt(&mut self, rank: Rank, title: &str, lines: &[&str]) {
         if !lines.is_empty() {
             let lines = lines.iter().map(|line| format!("  {line}"));
             self.group(rank, [format!("{title}:")].into_iter().chain(lines), 1);
         }
     }
 
-    /// Adds a diagnostic. `evidence` adds further parts between its causes and the next step.
-    pub(in crate::cli) fn diagnostic(&mut self, diagnostic: &Diagnostic, evidence: impl FnOnce(&mut Self)) {
-        let Diagnostic { finding, example, logged, causes, help, notes, .. } = diagnostic;
-        let rows_max =
-            if example.is_empty() && causes.is_empty() { ALONE_ROWS_MAX } else { Rank::Always.rows_max() };
+    /// Adds what is wrong. `rows_max` replaces the usual rows of a paragraph.
+    pub(in crate::cli) fn finding(&mut self, text: &str, rows_max: Option<usize>) {
+        let rows_max = rows_max.unwrap_or(Rank::Always.rows_max());
         self.parts
-            .push((Rank::Always, Part::Prose { paragraph: Paragraph::new(INDENT, "", finding), rows_max }));
-
-        for (number, sentence) in example.iter().enumerate() {
-            // A sentence can start with the name of its anomaly, which the finding already has.
-            let named = sentence.split_once(": ").filter(|(name, _)| number == 0 && finding.ends_with(name));
-            let paragraph = Paragraph::new(INDENT + 2, "", named.map_or(sentence, |(_, rest)| rest));
-            let rank = if number == 0 { Rank::Example } else { Rank::Evidence };
-            self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
-        }
-        if let Some(logged) = logged {
-            self.prose(Rank::Cause, "note", logged);
-        }
-        for (number, cause) in causes.iter().enumerate() {
-            self.prose(if number == 0 { Rank::Cause } else { Rank::Evidence }, "why", cause);
-        }
-        evidence(self);
-        for note in notes {
-            self.prose(Rank::Evidence, "note", note);
-        }
-        if let Some(help) = help {
-            self.prose(Rank::Always, "help", help);
-        }
+            .push((Rank::Always, Part::Prose { paragraph: Paragraph::new(INDENT, "", text), rows_max }));
     }
 
-    /// The following parts are the footer.
-    pub(in crate::cli) const fn start_footer(&mut self) {
-        self.footer = Some(self.parts.len());
+    /// Adds a paragraph below the finding.
+    pub(in crate::cli) fn example(&mut self, rank: Rank, text: &str) {
+        let paragraph = Paragraph::new(INDENT + 2, "", text);
+        self.parts.push((rank, Part::Prose { paragraph, rows_max: rank.rows_max() }));
     }
 
-    /// Returns the text before the footer, and the footer.
-    pub(in crate::cli) fn finish_with_footer(&self) -> (Text, Text) {
-        let rows = self.lay_out();
-        let (body, footer) = rows.split_at(self.footer.unwrap_or(rows.len()));
-        (join(body), join(footer))
+    /// Adds a line that is always shown in full. A first word with a colon is its label.
+    pub(in crate::cli) fn figure(&mut self, line: &str) {
+        match line.split_once(": ").filter(|(label, _)| !label.contains(' ')) {
+            Some((label, text)) => self.paragraph(label, text),
+            None => self.line(&format!("  {line}")),
+        }
     }
 
     pub(in crate::cli) fn finish(&self) -> Text {
@@ -305,6 +278,8 @@ fn join(parts: &[Rows]) -> Text {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::print::summary::add_lines;
+    use crate::workbench::verdict::line::{Kind, Lines};
 
     fn lines(screen: &Screen) -> Vec<String> {
         let text = String::from_utf8(screen.finish().as_bytes().to_vec()).unwrap();
@@ -316,19 +291,18 @@ mod tests {
         let command = format!("messenger test {}", "--fault 'kill n1 at 1s' ".repeat(10));
         for word in ["word ", "x", "値", "`a b` ", "\n\u{1b}[2J "] {
             let long = word.repeat(2_000);
-            let diagnostic = Diagnostic {
-                example: vec![long.clone(); 5],
-                causes: vec![long.clone(); 5],
-                help: Some(long.clone()),
-                notes: vec![long.clone(); 5],
-                ..Diagnostic::new(long.clone())
-            };
+            let mut lines = Lines::default();
+            lines.add(Kind::Finding, [&long]);
+            lines.add(Kind::Help, [&long]);
+            for kind in [Kind::Example, Kind::Cause, Kind::Note, Kind::Stderr] {
+                lines.add(kind, [&long; 9]);
+            }
             let mut screen = Screen::new(80, 24);
             screen.verdict("echo: ", Verdict::Invalid, "INVALID", "");
-            screen.diagnostic(&diagnostic, |screen| screen.excerpt(Rank::Evidence, "stderr", &vec![long; 9]));
+            add_lines(&mut screen, &lines);
             screen.verbatim(Rank::Always, "repeat with", &command);
 
-            let lines = lines(&screen);
+            let lines = self::lines(&screen);
             assert_eq!(lines.iter().map(|line| rows_of(width(line), 80)).sum::<usize>(), 23, "{lines:#?}");
             for start in ["echo: INVALID", "  why: ", "  help: ", &format!("  repeat with: {command}")] {
                 assert!(lines.iter().any(|line| line.starts_with(start)), "{start} is not in {lines:#?}");

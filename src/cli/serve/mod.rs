@@ -17,6 +17,7 @@ use clap::Args;
 use self::hosts::Hosts;
 use self::http::{HTML, Response, TEXT};
 use crate::args::whole_number;
+use crate::cli::store::StoreArgs;
 use crate::workbench::text::format::Escaped;
 
 #[derive(Args)]
@@ -31,14 +32,13 @@ pub(super) struct ServeArgs {
     /// Port to listen on; 0 takes a free one
     #[arg(short, long, value_name = "PORT", default_value_t = 8080, value_parser = whole_number(0..=u16::MAX))]
     port: u16,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    store: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 /// Handles requests until a signal ends the process.
 pub(super) fn run(args: &ServeArgs) -> io::Result<()> {
-    let ServeArgs { host, allow_host, port, store } = args;
+    let ServeArgs { host, allow_host, port, store: StoreArgs { path: store, .. } } = args;
     let listener = TcpListener::bind((host.as_str(), *port))
         .map_err(|error| io::Error::other(format!("cannot listen on {host}:{port}: {error}")))?;
     let address = listener.local_addr()?;

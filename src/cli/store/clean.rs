@@ -6,17 +6,17 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use serde_json::Value;
 
 use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
-use super::failure::{Failure, has_begun_since, read};
+use super::failure::{Failure, has_begun_since};
+use super::folder::{SUBMISSIONS, Store, StoreArgs, write_list};
 use super::size::{self, megabytes};
-use crate::cli::outcome::{SUBMISSIONS, report_time};
 use crate::cli::print::terminal::{print_error, print_styled};
 use crate::cli::print::text::Text;
-use crate::workbench::report::runs::write_index;
+use crate::workbench::report::outcome::Outcome;
 use crate::workbench::report::store::finished_reports;
 use crate::workbench::text::format::{counted, with_path};
+use crate::workbench::workload;
 
 #[derive(Args)]
 #[command(after_help = KEPT, args_override_self = true)]
@@ -27,40 +27,26 @@ pub(crate) struct CleanArgs {
     /// List the reports to remove, and remove nothing
     #[arg(long)]
     dry_run: bool,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    store: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
 }
 
 const KEPT: &str = "These always stay: the newest failure, running tests, targets of links such as `latest`, \
 reports to which you added a file, and everything that messenger did not write.";
 
-// The option of `test`, `explore` and `grade`.
-#[derive(Args)]
-pub(in crate::cli) struct StoreLimit {
-    /// Afterwards, remove the oldest reports above this size, such as 500MB [default: no limit]
-    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
-    store_limit: Option<u64>,
-    /// When the command began.
-    #[arg(skip = report_time())]
-    began: String,
-}
-
-impl StoreLimit {
-    /// Removes reports of earlier commands, except that of `plan`. An error is only printed, so that the exit status is
-    /// the verdict.
-    pub(in crate::cli) fn apply(&self, store: &Path, plan: Option<&Path>) {
-        let Some(limit) = self.store_limit else { return };
-        let cleaned =
-            Selection::new(store, limit, &self.began, plan).and_then(|selection| selection.remove());
-        if let Err(error) = cleaned {
-            print_error(&format_args!("--store-limit: {error}"));
-        }
+/// Ends a command: removes the reports of earlier ones above `limit`, except `used`, and updates the list of tests.
+///
+/// An error is only printed, so that the exit status is the verdict.
+pub(in crate::cli) fn finish(store: &Store, limit: Option<u64>, used: Option<&Path>) {
+    if let Some(Err(error)) = limit.map(|limit| Selection::new(store, limit, used)?.remove(store)) {
+        print_error(&format_args!("--store-limit: {error}"));
     }
+    store.update_list();
 }
 
 pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
-    let selection = Selection::new(&args.store, args.keep, &report_time(), None)?;
+    let store = Store::new(&args.store.path);
+    let selection = Selection::new(&store, args.keep, None)?;
     let Selection { old, kept } = &selection;
     let (removed, freed) = (counted(old.len(), "report"), megabytes(total_size(old)));
     let kept = format!("{} ({})", counted(kept.len(), "report"), megabytes(total_size(kept)));
@@ -70,7 +56,9 @@ pub(in crate::cli) fn run(args: &CleanArgs) -> io::Result<()> {
         lines.extend(old.iter().map(|report| report.folder.display().to_string()));
         lines.push(format!("would remove {removed}, free {freed} and keep {kept}"));
     } else {
-        selection.remove()?;
+        let result = selection.remove(&store);
+        store.update_list();
+        result?;
         lines.push(format!("removed {removed}, freed {freed} and kept {kept}"));
     }
     print_styled(&Text::from_iter(lines))
@@ -95,9 +83,9 @@ struct Selection {
 }
 
 impl Selection {
-    /// Selects old reports until the others take at most `limit` bytes. Tests from the time `began` on stay, and so
-    /// does the report of `plan`.
-    fn new(root: &Path, limit: u64, began: &str, plan: Option<&Path>) -> io::Result<Self> {
+    /// Selects old reports until the others take at most `limit` bytes. Those of this command stay, and so does `used`.
+    fn new(store: &Store, limit: u64, used: Option<&Path>) -> io::Result<Self> {
+        let Store { path: root, began, .. } = store;
         let mut selection = Self::default();
         if !root.exists() {
             return Ok(selection);
@@ -105,15 +93,22 @@ impl Selection {
 
         let submissions = entries(root).filter(|entry| entry.file_name() == SUBMISSIONS && is_folder(entry));
         let submissions = submissions.flat_map(|entry| entries(&entry.path())).filter(is_folder);
+        let stores: Vec<_> = submissions.map(|entry| entry.path()).chain([root.clone()]).collect();
         let mut reports = Vec::new();
-        let mut needed = link_targets(root);
-        needed.extend(plan.and_then(|plan| plan.canonicalize().ok()));
-        for store in submissions.map(|entry| entry.path()).chain([root.to_owned()]) {
-            let failure = Failure::newest(&store)?.and_then(|failure| failure.report(&store));
-            needed.extend(failure.and_then(|folder| folder.canonicalize().ok()));
-            for folder in finished_reports(&store).map_err(with_path(&store))?.into_iter().rev() {
+        for store in &stores {
+            for folder in finished_reports(store).map_err(with_path(store))?.into_iter().rev() {
                 reports.push(Report { store: store.clone(), bytes: disk_usage(&folder), folder });
             }
+        }
+        if total_size(&reports) <= limit {
+            return Ok(Self { kept: reports, ..selection });
+        }
+
+        let mut needed = link_targets(root);
+        needed.extend(used.and_then(|used| used.canonicalize().ok()));
+        for store in &stores {
+            let failure = Failure::newest(store)?.and_then(|failure| failure.report(store));
+            needed.extend(failure.and_then(|folder| folder.canonicalize().ok()));
         }
         reports.sort_by(|one, other| one.folder.file_name().cmp(&other.folder.file_name()));
 
@@ -138,15 +133,15 @@ impl Selection {
         Ok(selection)
     }
 
-    /// Removes the old reports and updates the lists of tests. After an error, removes the others and returns it.
-    fn remove(&self) -> io::Result<()> {
+    /// Removes the old reports and updates the lists of the submissions. After an error, removes the others and returns it.
+    fn remove(&self, root: &Store) -> io::Result<()> {
         let mut result = Ok(());
         for Report { folder, .. } in &self.old {
             // Nodes can leave files that cannot be removed. The report then stays whole, and a later call names it again.
             result = result.and(remove_folder(&folder.join(DATA)).and_then(|()| remove_folder(folder)));
         }
         for store in self.old.iter().map(|report| &report.store).collect::<BTreeSet<_>>() {
-            result = result.and(write_index(store));
+            if *store == root.path { root.note_change() } else { write_list(store) }
         }
         result
     }
@@ -161,9 +156,13 @@ fn has_own_name(folder: &Path) -> bool {
 
 /// Whether a report is in the folder of its workload, and not in one to which a user has copied it.
 fn is_in_own_folder(report: &Path) -> bool {
-    let results = read::<Value>(&report.join("results.json")).unwrap_or_default();
-    let workload = results["workload"]["name"].as_str();
-    workload.zip(report.parent()).is_some_and(|(workload, parent)| parent.ends_with(workload))
+    let parent = report.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();
+    match Outcome::read(report) {
+        Ok(outcome) if !outcome.workload.name.is_empty() => outcome.workload.name == parent,
+        Err(error) if error.kind() == ErrorKind::Unsupported => false,
+        // A full disk has cut the file.
+        _ => workload::by_name(&parent).is_some(),
+    }
 }
 
 /// Removes a folder, without the targets of its links. Another command may have removed it already.

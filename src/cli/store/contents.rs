@@ -5,15 +5,24 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::workbench::events::record;
+use crate::workbench::report::outcome::RESULTS;
+use crate::workbench::text::svg;
 
 /// The folder of a report that belongs to the nodes.
 pub(super) const DATA: &str = "data";
 
-/// The files that each report has, because Messenger wrote it. Maelstrom writes none of them.
-const OWN_FILES: [&str; 3] = ["results.json", "history.jsonl", "journal.jsonl"];
-
-const OTHER_FILES: [&str; 6] =
-    ["index.html", "plan.json", "results.edn", "history.edn", "jepsen.log", record::FILE];
+/// The files of a report, apart from its pictures.
+const OWN_FILES: [&str; 9] = [
+    "index.html",
+    RESULTS,
+    "history.jsonl",
+    "journal.jsonl",
+    "plan.json",
+    "results.edn",
+    "history.edn",
+    "jepsen.log",
+    record::FILE,
+];
 
 /// Bytes of a unit of `st_blocks`.
 const SECTOR: u64 = 512;
@@ -31,29 +40,46 @@ fn file_name(entry: &DirEntry) -> Option<String> {
     entry.file_name().into_string().ok().filter(|_| entry.file_type().is_ok_and(|kind| kind.is_file()))
 }
 
-/// Whether Messenger wrote this report, and everything in it except the nodes' data.
+/// Whether Messenger wrote everything in a report, except the nodes' data.
 pub(super) fn has_only_own_files(report: &Path) -> bool {
-    let Ok(page) = fs::read_to_string(report.join("index.html")) else { return false };
-    let is_own = |entry: DirEntry| match file_name(&entry) {
-        Some(name) if OWN_FILES.contains(&&*name) || OTHER_FILES.contains(&&*name) => true,
-        Some(_) => is_picture_of(&page, &entry.path()),
-        None if entry.file_name() == "node-logs" => is_folder(&entry) && entries(&entry.path()).all(is_log),
+    let Ok(page) = fs::read(report.join("index.html")) else { return false };
+    let page = String::from_utf8_lossy(&page);
+    entries(report).all(|entry| match file_name(&entry) {
+        Some(name) if OWN_FILES.contains(&&*name) => true,
+        Some(name) => is_flamegraph(&page, &name) || is_picture_of(&page, &entry.path()),
+        None if entry.file_name() == "node-logs" => has_only_logs(&entry),
         None => entry.file_name() == DATA && is_folder(&entry),
-    };
-    OWN_FILES.iter().all(|name| report.join(name).is_file()) && entries(report).all(is_own)
+    })
 }
 
-/// The names of pictures vary, but the page has the text of each.
+fn is_flamegraph(page: &str, name: &str) -> bool {
+    name.starts_with("flamegraph") && page.contains(&format!("\"{name}\""))
+}
+
+/// The names of pictures vary, but a whole page has the text of each. If a full disk has cut the page, a picture is known by
+/// its beginning.
 fn is_picture_of(page: &str, file: &Path) -> bool {
-    file.extension().is_some_and(|extension| extension == "svg")
-        && fs::read_to_string(file).is_ok_and(|svg| !svg.is_empty() && page.contains(&svg))
+    let is_picture = file.extension().is_some_and(|extension| extension == "svg");
+    let Some(text) = is_picture.then(|| fs::read(file).ok()).flatten() else { return false };
+    let text = String::from_utf8_lossy(&text);
+    if page.ends_with("</html>\n") {
+        !text.is_empty() && page.contains(&*text)
+    } else {
+        svg::can_begin(&text)
+    }
 }
 
-#[allow(clippy::needless_pass_by_value, reason = "an iterator yields the entries")]
-fn is_log(entry: DirEntry) -> bool {
-    let name = file_name(&entry).unwrap_or_default();
-    let number = name.strip_prefix('n').and_then(|rest| rest.strip_suffix(".log"));
-    number.is_some_and(|number| number.parse::<usize>().is_ok())
+/// Whether a folder has only files such as `n1.log`, and the folders of a benchmark such as `against-1`.
+fn has_only_logs(folder: &DirEntry) -> bool {
+    let is_log = |entry: DirEntry| {
+        let name = entry.file_name().to_string_lossy().replace(|c: char| c.is_ascii_digit(), "");
+        if is_folder(&entry) {
+            name == "against-" && has_only_logs(&entry)
+        } else {
+            name == "n.log" || name == "perf.log"
+        }
+    };
+    is_folder(folder) && entries(&folder.path()).all(is_log)
 }
 
 /// Returns the bytes that the contents of a folder take on the disk. The files of nodes can be sparse.

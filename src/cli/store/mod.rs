@@ -1,6 +1,12 @@
-//! What commands do with earlier reports: find the last failure, and remove old reports.
+//! The store: the folder with the reports of all commands.
+//!
+//! Commands share a store without a lock. Two rules make that safe: a command never reads a report after it has written
+//! its page, and only a report with a page is removed.
 
 pub(super) mod clean;
 mod contents;
 pub(super) mod failure;
-mod size;
+mod folder;
+pub(super) mod size;
+
+pub(super) use self::folder::{SUBMISSIONS, Store, StoreArgs, replace_file};

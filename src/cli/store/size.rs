@@ -14,7 +14,7 @@ const UNITS: [(&str, f64); 7] = [
 
 /// Parses a size in bytes. It needs a unit, because a `500` that means megabytes would remove all reports.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the number has no sign")]
-pub(super) fn parse(text: &str) -> Result<u64, String> {
+pub(in crate::cli) fn parse(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(0));
     let unit = UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit.trim_start()));
     match (number.parse::<f64>(), unit) {

@@ -1,72 +1,129 @@
 //! `messenger test`: runs a workload against a cluster and reports the verdict.
 
-mod args;
-mod folder;
-mod last;
 mod progress;
-mod replay;
 mod runner;
-mod task;
 
 use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 
-pub(super) use self::args::TestArgs;
-use super::interrupt::pass_on_signal;
-use super::outcome::write_junit;
-use crate::cli::job::exercise;
-use crate::cli::job::nodes::check_positional;
-use crate::cli::job::own_node::OwnNode;
-use crate::cli::job::slips::note_slips;
-use crate::cli::print::shell::program_name;
-use crate::cli::print::terminal::invalid;
+use self::runner::Runner;
+use super::interrupt::{check_signal, pass_on_signal};
+use super::job::command_line::CommandLine;
+use super::job::plans;
+use super::job::selection::Jobs;
+use super::job::task::{Exercise, SUITE};
+use super::job::test::Job;
+use super::job::test_args::TestArgs;
+use super::print::junit;
+use super::print::terminal::verdict_status;
+use super::print::text::Text;
+use super::store::clean;
 use crate::reactor;
-use crate::workbench::report::junit::{Case, CaseOutcome};
+use crate::workbench::checker::Verdict;
+use crate::workbench::text::format::counted;
 
-/// Runs the tests. Stops after the first test that is not valid, except in a folder of plans.
-pub(super) fn run(mut args: TestArgs, own: OwnNode<'_>) -> io::Result<ExitCode> {
+/// Runs the tests. Stops after the first test that does not pass, except in a folder of plans.
+pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCode> {
     reactor::log_to_stderr(log::LevelFilter::Info);
-    check_positional(&args.positional, args.bin.as_deref())?;
-    if program_name() == "maelstrom" && args.bin.is_none() && !args.sim {
-        return Err(invalid("--bin is missing: expected the node to test, such as ./node.py"));
-    }
-    args.args.splice(..0, args.positional.drain(..));
+    let mut runner = Runner::new(args, line);
+    let plan = args.job.plan.as_deref().map(plans::without_links);
 
-    note_slips(&args.nodes);
-
-    // The JUnit file is also written after an error.
-    let mut cases = Vec::new();
-    let status = run_selected(&mut args, own, &mut cases);
-    args.limit.apply(&args.store, args.plan.as_deref());
-    if let Some(path) = &args.junit {
-        let suite = if args.plan.is_some() {
-            "plan"
-        } else if !args.task.is_empty() {
-            exercise::SUITE
-        } else {
-            args.load.workload.name()
-        };
-        if let Err(error) = &status {
-            let outcome = CaseOutcome::Error(error.to_string());
-            cases.push(Case { name: suite.to_owned(), took: Duration::ZERO, outcome });
+    let mut is_virtual = args.job.sim;
+    let status = Jobs::resolve(args, line).and_then(|jobs| match jobs {
+        Jobs::Tests(jobs) => run_tests(&mut runner, &jobs),
+        Jobs::Plans(jobs) => run_plans(&mut runner, &jobs),
+        Jobs::Last(heading, job) => {
+            is_virtual = job.program.is_virtual;
+            run_last(&mut runner, &heading, &job)
         }
-        write_junit(path, suite, &cases)?;
+    });
+
+    // The files are also written after an error.
+    if !args.no_list {
+        clean::finish(&runner.store, args.output.store_limit, plan.as_deref());
     }
-    pass_on_signal(args.driver(), status.as_ref().err());
+    if let Some(path) = &args.output.junit {
+        let suite = match (plan.is_some() || args.last, args.task.is_empty()) {
+            (true, _) => "plan",
+            (false, false) => SUITE,
+            (false, true) => args.job.load.workload.0.name(),
+        };
+        runner.cases.extend(status.as_ref().err().map(|error| junit::error(suite, error)));
+        junit::write(path, suite, &runner.cases)?;
+    }
+    pass_on_signal(is_virtual, status.as_ref().err());
     if status.is_ok() {
-        args.browser.open();
+        args.output.browser.open();
     }
     status.map(ExitCode::from)
 }
 
-fn run_selected(args: &mut TestArgs, own: OwnNode<'_>, cases: &mut Vec<Case>) -> io::Result<u8> {
-    if args.last {
-        return last::run(args, own, cases);
+/// Runs jobs until one fails, and returns the last exit status.
+fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
+    for job in jobs {
+        let Some(exercise) = job.task.as_ref().filter(|_| !runner.args.task.is_empty()) else {
+            return runner.run(job);
+        };
+        let task = &exercise.task;
+        runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
+
+        let status = runner.run(job)?;
+        if status != 0 {
+            if check_signal().is_ok() {
+                runner.show(&Text::from_line(format_args!("hint: {}", task.hint)))?;
+            }
+            return Ok(status);
+        }
+        runner.show(&conclusion(job, exercise))?;
     }
-    match args.plan.clone().filter(|path| folder::has_plans(path)) {
-        Some(plans) => folder::run(&plans, args, own, cases),
-        None if args.task.is_empty() => runner::run_all(args, own, cases),
-        None => task::run_all(args, own, cases),
+    Ok(0)
+}
+
+/// Returns the last line of a task whose tests have passed. It says what was tested.
+fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
+    let label = format!("task {}: ", exercise.task.name);
+    let whose =
+        if job.program.is_built_in() { " with messenger's own node; use --bin to test yours" } else { "" };
+    let tests = counted(usize::try_from(job.count).unwrap_or(usize::MAX), "test");
+    let flags = exercise.changes.chain(&exercise.omissions);
+    if flags.is_empty() {
+        return Text::from_verdict(&label, Verdict::Valid, "passed", &format!(" {tests}{whose}"));
     }
+    let after = format!(": passed {tests}{whose}, but the task is changed by {flags}");
+    Text::from_verdict(&label, Verdict::Unknown, "not verified", &after)
+}
+
+fn run_last(runner: &mut Runner<'_>, heading: &str, job: &Job<'_>) -> io::Result<u8> {
+    runner.announce(heading)?;
+    let status = runner.run(job)?;
+    if let Some(exercise) = job.task.as_ref().filter(|_| status == 0) {
+        runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;
+    }
+    Ok(status)
+}
+
+/// Runs each plan, also after a failure, and returns the worst exit status.
+fn run_plans(runner: &mut Runner<'_>, jobs: &[(PathBuf, Job<'_>)]) -> io::Result<u8> {
+    let mut statuses = Vec::new();
+    let mut failed = Vec::new();
+    for (file, job) in jobs {
+        runner.announce(&format!("plan {}", file.display()))?;
+        let first = runner.cases.len();
+        let status = runner.run(job)?;
+
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        for (number, case) in (1..).zip(&mut runner.cases[first..]) {
+            case.name = if job.count == 1 { name.to_string() } else { format!("{name}, test {number}") };
+        }
+        check_signal()?;
+        statuses.push(status);
+        failed.extend((status != 0).then(|| format!("  not valid: {}", file.display())));
+    }
+
+    runner.announce(&format!("{} of {} passed", jobs.len() - failed.len(), counted(jobs.len(), "plan")))?;
+    failed.iter().try_for_each(|line| runner.announce(line))?;
+    // An unknown test has a higher status than an invalid one, but is not worse.
+    let unknown = verdict_status(Verdict::Unknown);
+    Ok(statuses.into_iter().max_by_key(|&status| (status != 0, status != unknown, status)).unwrap_or(0))
 }

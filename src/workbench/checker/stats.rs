@@ -50,7 +50,7 @@ pub enum Availability {
 /// of five `cas` requests expects the right value.
 const REFUSALS_MAX: usize = 100;
 
-const INVALID_IN_MAELSTROM: &str = ". Maelstrom reports this as invalid";
+pub(crate) const INVALID_IN_MAELSTROM: &str = ". Maelstrom reports this as invalid";
 
 /// The result of the check.
 #[derive(Clone, Debug, PartialEq)]
@@ -180,16 +180,14 @@ impl Counts {
 impl Stats {
     /// Explains why the verdict is not valid.
     pub fn explain(&self) -> Vec<String> {
-        self.explain_with_remark(INVALID_IN_MAELSTROM)
-    }
-
-    /// Explains why the verdict is not valid. `remark` ends each sentence about failures that a correct node can cause.
-    pub(crate) fn explain_with_remark(&self, remark: &str) -> Vec<String> {
-        let kinds = self.without_success.keys().filter_map(|kind| self.explain_no_success(kind, remark));
+        let kinds = self.without_success.keys();
+        let kinds = kinds.filter_map(|kind| self.explain_no_success(kind, INVALID_IN_MAELSTROM));
         kinds.chain(self.explain_availability()).collect()
     }
 
     /// Returns the sentence about a kind of operation, if it is among those without a success.
+    ///
+    /// `remark` ends a sentence about failures that a correct node can cause.
     pub(crate) fn explain_no_success(&self, kind: &str, remark: &str) -> Option<String> {
         let meaning = match self.without_success.get(kind)? {
             Verdict::Unknown => &format!("a correct node can fail these requests{remark}"),

@@ -4,11 +4,10 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::Path;
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::log::Message;
-use super::moment::Moment;
 use super::record::{self, Record};
 use crate::workbench::text::file_error::{json_error, newer_format};
 use crate::workbench::text::format::{thousands, with_path};
@@ -17,7 +16,7 @@ use crate::workbench::text::lines::{Event, read_lines};
 pub(crate) const JOURNAL: &str = "journal.jsonl";
 
 /// The newest version of each file that this program reads.
-const VERSION: u64 = 1;
+pub(crate) const VERSION: u64 = 1;
 
 /// Maximum bytes of a file. A test writes less than half as many.
 const BYTES_MAX: u64 = 1 << 30;
@@ -28,32 +27,26 @@ const LINE_MAX: usize = 128 << 20;
 /// Maximum lines of a file. Their events take about a gigabyte of memory.
 const LINES_MAX: usize = 4_000_000;
 
-/// The parts of `results.json` that belong to the events.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Results {
-    pub(crate) faults: Vec<Fault>,
-    pub(crate) wrong_operations: Vec<usize>,
-    pub(crate) moment: Option<Moment>,
-}
-
-#[derive(Deserialize)]
+/// An entry of `faults` in `results.json`.
+#[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Fault {
     #[serde(rename = "fault")]
     pub(crate) name: String,
     pub(crate) target: String,
     pub(crate) from_us: u64,
     pub(crate) to_us: Option<u64>,
+    #[serde(default)]
+    pub(crate) effect: u64,
 }
 
-#[derive(Deserialize)]
-struct Version {
-    version: Option<u64>,
+#[derive(Default, Deserialize)]
+pub(crate) struct Version {
+    pub(crate) version: Option<u64>,
 }
 
 impl Version {
     /// Returns the error for a file of a newer format, whose other fields may have other meanings.
-    fn error(self) -> Option<String> {
+    pub(crate) fn error(self) -> Option<String> {
         self.version.filter(|&found| found > VERSION).map(|found| newer_format(found, VERSION))
     }
 }
@@ -72,22 +65,6 @@ pub(crate) fn read_events(folder: &Path, message_count: usize) -> io::Result<Vec
         }
     }
     Ok(records)
-}
-
-pub(crate) fn read_results(folder: &Path) -> io::Result<Results> {
-    let path = folder.join("results.json");
-    if !path.exists() {
-        return Ok(Results::default());
-    }
-
-    let reader = || open(&path).map(io::BufReader::new);
-    let read = || {
-        if let Some(error) = serde_json::from_reader(reader()?).ok().and_then(Version::error) {
-            return Err(io::Error::new(ErrorKind::InvalidData, error));
-        }
-        serde_json::from_reader(reader()?).map_err(damaged_results)
-    };
-    read().map_err(with_path(&path))
 }
 
 pub(crate) fn read_json_lines<T: DeserializeOwned>(path: &Path) -> io::Result<Vec<T>> {
@@ -128,7 +105,7 @@ pub(crate) fn for_each_line(
     result.map_err(with_path(path))
 }
 
-fn open(path: &Path) -> io::Result<io::Take<File>> {
+pub(crate) fn open(path: &Path) -> io::Result<io::Take<File>> {
     // Opening a FIFO would block.
     let metadata = path.metadata()?;
     if !metadata.is_file() {
@@ -139,15 +116,6 @@ fn open(path: &Path) -> io::Result<io::Take<File>> {
         return Err(io::Error::new(ErrorKind::InvalidData, text));
     }
     Ok(File::open(path)?.take(BYTES_MAX))
-}
-
-fn damaged_results(error: serde_json::Error) -> io::Error {
-    if error.is_io() {
-        return error.into();
-    }
-    let cause = "the file is damaged: run the test again, or delete this file to list the events \
-                 without `--moment` and `wrong`";
-    bad_line(error.line() as u64, cause)
 }
 
 fn bad_json(number: u64, error: &serde_json::Error) -> io::Error {

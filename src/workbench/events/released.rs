@@ -146,7 +146,7 @@ fn message_records(id: usize, message: &Message) -> Vec<(Place, Record)> {
 }
 
 fn fault_records(fault: &Fault) -> impl Iterator<Item = Record> {
-    let Fault { name, target, from_us, to_us } = fault;
+    let Fault { name, target, from_us, to_us, .. } = fault;
     let ends = [(Kind::Fault, Some(*from_us)), (Kind::FaultEnd, *to_us)];
     ends.into_iter().filter(|(_, time_us)| time_us.is_some()).map(move |(event, time_us)| Record {
         time_us,

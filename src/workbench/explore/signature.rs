@@ -59,6 +59,7 @@ impl<'a> Signature<'a> {
             Reason::Undecided
             | Reason::NothingChecked
             | Reason::NotObserved(_)
+            | Reason::CutPlan
             | Reason::RealTime
             | Reason::BusyMachine
             | Reason::PowerLossNotApplied => return None,

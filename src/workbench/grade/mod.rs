@@ -20,15 +20,18 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use thiserror::Error;
 
 use self::pattern::check_placeholders;
 use self::points::Points;
 use self::session::{Session, Step};
 use crate::workbench::checker::requirement::Requirements;
+use crate::workbench::report::Report;
 use crate::workbench::report::junit::CaseOutcome;
+use crate::workbench::report::outcome::Outcome;
 use crate::workbench::text::file_error::toml_error;
+use crate::workbench::verdict::requirement::unmet_in_task;
 
 /// The built-in suites by name.
 #[doc(hidden)]
@@ -252,6 +255,23 @@ impl Task {
     /// The number without its last letters, such as `3`.
     fn group(&self) -> Option<&str> {
         Some(self.number().trim_end_matches(char::is_alphabetic)).filter(|group| !group.is_empty())
+    }
+
+    /// Returns the name, the limits and the requirements as the JSON of a task.
+    pub(crate) fn rules(&self) -> String {
+        // JSON has no infinity.
+        let finite = |bound: Option<f64>| bound.map(|bound| bound.clamp(f64::MIN, f64::MAX));
+        let limit = |Limit { what, value, max, min }: &Limit| json!({"what": what, "value": value, "max": finite(*max), "min": finite(*min)});
+        let limits: Value = self.limits.iter().map(limit).collect();
+        json!({"name": self.name, "about": "", "limit": limits, "require": self.requirements}).to_string()
+    }
+
+    /// Returns why a valid test fails a limit or a requirement.
+    pub(crate) fn check_rules(&self, report: &Report<'_>, outcome: &Outcome) -> Option<String> {
+        let unmet = || unmet_in_task(report.world, &report.results.names, self.requirements);
+        let unmet =
+            || unmet().map(|reason| format!("{reason}. The test is valid, but the task requires more"));
+        self.judge(&outcome.json()).or_else(unmet)
     }
 
     /// The points for a program that passes.

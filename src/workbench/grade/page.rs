@@ -102,8 +102,8 @@ fn failures(number: usize, row: &Row<'_>, store: &Path) -> Markup {
                         a class=(graded.word()) href=[report_link(graded, store)] { (printable(&graded.task.name)) }
                         " " (reason_lines(reason))
                     }
-                    @for line in &graded.details { p { (printable(line)) } }
-                    @if !graded.stderr.is_empty() { (output_lines(&graded.stderr)) }
+                    @for line in graded.details() { p { (printable(&line)) } }
+                    @if !graded.stderr().is_empty() { (output_lines(graded.stderr())) }
                 }
             }
         }

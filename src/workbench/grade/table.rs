@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Task;
 use super::points::Points;
 use crate::workbench::report::junit::CaseOutcome;
-use crate::workbench::verdict::diagnostic::Diagnostic;
+use crate::workbench::report::outcome::{Outcome, Status};
 
 /// A row for each program, and a column for each task.
 pub(crate) struct Table<'a> {
@@ -33,12 +33,8 @@ pub(crate) struct Graded<'a> {
     pub(crate) report: Option<PathBuf>,
     /// The shell command that repeats the last test.
     pub(crate) command: Option<String>,
-    /// Sentences that follow the reason of the last test.
-    pub(crate) details: Vec<String>,
-    /// The last lines of a node that ended the test.
-    pub(crate) stderr: Vec<String>,
-    /// The diagnostic of the last test, unless that is valid.
-    pub(crate) diagnostic: Option<Diagnostic>,
+    /// The outcome of the last test.
+    pub(crate) test: Option<Outcome>,
 }
 
 impl Table<'_> {
@@ -97,6 +93,24 @@ impl Graded<'_> {
     pub(crate) fn hint(&self) -> Option<&str> {
         let has_run = matches!(self.outcome, CaseOutcome::Failed(_)) || self.report.is_some();
         Some(&*self.task.hint).filter(|hint| has_run && !hint.is_empty())
+    }
+
+    /// Returns the sentences that belong to the reason of the last test.
+    ///
+    /// They are the consequence of an error on stderr, the first finding of an incomplete test, and the first cause.
+    pub(crate) fn details(&self) -> Vec<String> {
+        let Some(Outcome { explanations, stderr_cause, verdict, causes, .. }) = &self.test else {
+            return Vec::new();
+        };
+        let consequence = explanations.get(1).filter(|_| explanations.first() == stderr_cause.as_ref());
+        let so_far = explanations.get(1).filter(|_| *verdict == Status::Incomplete);
+        let lines = [("then", consequence), ("so far", so_far), ("cause", causes.first())];
+        lines.into_iter().filter_map(|(label, sentence)| Some(format!("{label}: {}", sentence?))).collect()
+    }
+
+    /// The last lines of a node that ended the last test.
+    pub(crate) fn stderr(&self) -> &[String] {
+        self.test.as_ref().and_then(|test| test.failure.as_ref()).map_or(&[], |failure| &failure.last_words)
     }
 
     /// Why the task is not passed.

@@ -1,7 +1,7 @@
 //! Writes the files of a report. Each error contains the path of its file.
 
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, ErrorKind, Read as _, Write as _};
 use std::path::Path;
 
 use crate::workbench::text::format::with_path;
@@ -18,6 +18,27 @@ pub(crate) fn write_texts<'a>(
         result = result.and(written);
     }
     result
+}
+
+/// Checks that a page can be replaced: it is missing or empty, or its `main` element has this class.
+pub(crate) fn check_own_page(path: &Path, class: &str) -> io::Result<()> {
+    /// The element follows the style of the page.
+    const HEAD_MAX: u64 = 64 << 10;
+
+    let Ok(metadata) = path.symlink_metadata() else { return Ok(()) };
+    let mut head = Vec::new();
+    if metadata.is_file() {
+        File::open(path)
+            .and_then(|file| file.take(HEAD_MAX).read_to_end(&mut head))
+            .map_err(with_path(path))?;
+        if head.is_empty() || String::from_utf8_lossy(&head).contains(&format!(r#"<main class="{class}">"#)) {
+            return Ok(());
+        }
+    }
+    Err(with_path(path)(io::Error::new(
+        ErrorKind::AlreadyExists,
+        "messenger did not write this file, so it stays",
+    )))
 }
 
 /// Creates a file whose contents `write` produces.

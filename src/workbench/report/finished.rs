@@ -4,8 +4,8 @@ use crate::workbench::checker::Verdict;
 use crate::workbench::events::states::States;
 use crate::workbench::text::format::list;
 use crate::workbench::verdict::Results;
-use crate::workbench::verdict::diagnostic::Diagnostic;
-use crate::workbench::verdict::why::Why;
+use crate::workbench::verdict::lead::Lead;
+use crate::workbench::verdict::line::{Kind, Lines};
 use crate::workbench::world::World;
 
 /// A finished test with its results.
@@ -35,41 +35,31 @@ impl<'a> Report<'a> {
 
     /// The verdict's reasons and notes, the most severe first.
     pub fn explain(&self) -> Vec<String> {
-        self.explain_with(&self.results.why)
+        self.reasons(None).into_sentences()
     }
 
-    /// Like [`explain`](Self::explain), with only these causes.
-    pub(super) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
-        if let Some(reason) = self.cut_short {
-            let mut sentences = vec![format!("the test ended early and has no verdict: {reason}")];
-            if self.world.is_abandoned() {
-                sentences.extend(self.results.explain_so_far(causes));
-            }
-            return sentences;
-        }
-
-        let mut sentences = Vec::from_iter(self.explain_starvation());
-        sentences.extend(self.results.explain_with(causes));
-        sentences.extend_from_slice(self.hints);
-        sentences
-    }
-
-    /// The most important finding, its cause and the next step. Returns `None` for a valid test.
-    pub(crate) fn diagnostic(&self) -> Option<Diagnostic> {
+    /// The finding with which the summary begins. A valid test has none, and neither has one that ended without a finding.
+    pub(super) fn lead(&self) -> Option<Lead<'a>> {
         let Self { world, results, .. } = *self;
-        if self.cut_short.is_none() {
-            let mut diagnostic = results.diagnostic(world)?;
-            diagnostic.causes.splice(..0, self.explain_starvation());
-            diagnostic.notes.splice(..0, self.hints.iter().cloned());
-            return Some(diagnostic);
+        let is_certain = world.is_abandoned() && results.verdict == Verdict::Invalid;
+        (self.cut_short.is_none() || is_certain).then(|| results.lead(world))?
+    }
+
+    /// Returns the reasons and notes: see [`Results::lines`].
+    pub(super) fn reasons(&self, lead: Option<&Lead<'_>>) -> Lines {
+        let mut lines = Lines::default();
+        if let Some(reason) = self.cut_short {
+            lines.add(Kind::Note, [format!("the test ended early and has no verdict: {reason}")]);
+            if self.world.is_abandoned() {
+                lines.0.extend(self.results.lines_so_far(lead).0);
+            }
+            return lines;
         }
 
-        let ended_early = Diagnostic::from_sentences(self.explain_with(&[]));
-        let has_finding = world.is_abandoned() && results.verdict == Verdict::Invalid;
-        Some(match results.diagnostic(world).filter(|_| has_finding) {
-            Some(so_far) => Diagnostic { notes: vec![ended_early.finding], ..so_far },
-            None => ended_early,
-        })
+        lines.add(Kind::Mistake, self.explain_starvation());
+        lines.0.extend(self.results.lines(lead).0);
+        lines.add(Kind::Note, self.hints);
+        lines
     }
 
     /// Names the nodes that lacked CPU time, because their timeouts can be the cause of all other reasons.
@@ -102,15 +92,6 @@ impl<'a> Report<'a> {
         }
         states.lines.extend(states.hidden_nodes().map(|line| line + ": see `logs --at`"));
         states
-    }
-
-    /// The options of `messenger logs` that show where the test went wrong, quoted for a shell.
-    #[cfg(all(unix, feature = "cli"))]
-    pub(crate) fn logs_arguments(&self) -> Option<String> {
-        let Self { world, results, cut_short, .. } = *self;
-        let is_anomaly =
-            results.verdict == Verdict::Invalid && results.failure.is_none() && cut_short.is_none();
-        (is_anomaly && !results.offending(world.history()).is_empty()).then(|| "--moment".to_owned())
     }
 
     /// Returns `valid`, `invalid`, `unknown` or `incomplete`.

@@ -4,13 +4,11 @@ use maud::{Markup, html};
 
 use super::finished::Report;
 use super::html::{bullet_list, figure, output_lines};
+use super::outcome::{Outcome, Status};
 use crate::json::text::beginning;
 use crate::workbench::checker::{UNKNOWN_NODE, Verdict};
-use crate::workbench::events::states::States;
 use crate::workbench::text::format::{counted, printable};
-use crate::workbench::verdict::Results;
-use crate::workbench::verdict::diagnostic::Diagnostic;
-use crate::workbench::verdict::why::Why;
+use crate::workbench::verdict::line::{Kind, Line, Lines};
 use crate::workbench::workload::Picture;
 use crate::workbench::world::Failure;
 
@@ -33,54 +31,64 @@ pub(super) fn leads_with_picture(report: &Report<'_>) -> bool {
     is_complete && results.verdict == Verdict::Invalid && results.finding.verdict() == Verdict::Invalid
 }
 
-pub(super) fn header(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
+/// Returns the class and the words for the verdict of a test.
+pub(super) const fn verdict_label(outcome: &Outcome) -> (&'static str, &'static str) {
+    let name = outcome.verdict.name();
+    if outcome.task_failure.is_some() { ("invalid", "task failed") } else { (name, name) }
+}
+
+pub(super) fn header(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) -> Markup {
     html! {
         header {
-            h1 { (report.world.workload().name()) " " span.verdict { (report.verdict()) } }
-            (summary(report, picture))
-            p.note { "Tested: " (printable(report.program)) }
+            h1 { (outcome.workload.name) " " span.verdict { (verdict_label(outcome).1) } }
+            (summary(report, outcome, picture))
+            p.note {
+                "Tested: " (printable(report.program))
+                @if let Some(task) = &outcome.task { "; task " (printable(task)) }
+            }
         }
     }
 }
 
-fn summary(report: &Report<'_>, picture: Option<&Picture>) -> Markup {
-    if let Some(reason) = report.cut_short {
-        return html! {
+fn summary(report: &Report<'_>, outcome: &Outcome, picture: Option<&Picture>) -> Markup {
+    let Outcome { lines, workload, cut_short, task_failure, .. } = outcome;
+    let failure = report.results.failure.as_ref().filter(|failure| failure.verdict == report.results.verdict);
+    match (outcome.verdict, failure) {
+        (Status::Incomplete, _) => html! {
             p {
-                "The test was interrupted: " (printable(reason)) ". "
+                "The test was interrupted: " (printable(cut_short.as_deref().unwrap_or_default())) ". "
                 "It has no verdict; everything recorded until then is below."
             }
-        };
+        },
+        (Status::Valid, _) => html! {
+            @if let Some(reason) = task_failure {
+                section.reason { p.lead { strong { "The test fails its task: " (printable(reason)) } } }
+            } @else {
+                p { "Every result is correct for " (workload.name) "." }
+            }
+            (bullet_list(&texts(lines, Kind::Note)))
+        },
+        (_, Some(failure)) => failure_section(report, failure, lines),
+        (verdict, None) => html! {
+            @if verdict == Status::Unknown {
+                p { "The results do not show whether the nodes are correct for " (workload.name) "." }
+            }
+            (reason_section(report, lines, picture))
+        },
     }
+}
 
-    let workload = report.world.workload().name();
-    let Some(diagnostic) = report.diagnostic() else {
-        return html! {
-            p { "Every result is correct for " (workload) "." }
-            (bullet_list(&report.explain()))
-            (states(report))
-        };
-    };
-    if let Some(failure) = &report.results.failure
-        && failure.verdict == report.results.verdict
-    {
-        return failure_section(report, failure, &diagnostic);
-    }
-    html! {
-        @if report.results.verdict == Verdict::Unknown {
-            p { "The results do not show whether the nodes are correct for " (workload) "." }
-        }
-        (reason_section(report, &diagnostic, picture))
-    }
+fn texts(lines: &Lines, kind: Kind) -> Vec<String> {
+    lines.of_kind(kind).map(Line::full).collect()
 }
 
 /// Shows why a node ended the test.
-fn failure_section(report: &Report<'_>, failure: &Failure, diagnostic: &Diagnostic) -> Markup {
+fn failure_section(report: &Report<'_>, failure: &Failure, lines: &Lines) -> Markup {
     html! {
         section.failure {
-            h2 { (printable(&diagnostic.finding)) }
+            h2 { (printable(lines.first(Kind::Finding).unwrap_or_default())) }
             p { (printable(&failure.reason)) }
-            (causes_and_help(report, diagnostic))
+            (causes_and_help(lines))
             @if let Some(line) = &failure.line {
                 h3 { "The line" }
                 pre { (printable(line)) }
@@ -92,54 +100,39 @@ fn failure_section(report: &Report<'_>, failure: &Failure, diagnostic: &Diagnost
                     pre { (printable(line)) }
                 }
             }
-            @for hint in report.hints {
-                p { (printable(hint)) }
+            @for note in lines.of_kind(Kind::Note) {
+                p { (printable(&note.text)) }
             }
 
-            @if !report.last_words.is_empty() {
-                h3 { "Last lines of its stderr" }
-                (output_lines(report.last_words))
-            }
-            (states(report))
+            (excerpt("Last lines of its stderr", &texts(lines, Kind::Stderr)))
+            (states(lines))
+            (bullet_list(&report.states().notes))
         }
     }
 }
 
-/// Shows the diagnostic with its picture, and below them the other evidence and sentences.
-fn reason_section(report: &Report<'_>, diagnostic: &Diagnostic, picture: Option<&Picture>) -> Markup {
-    let Diagnostic { finding, example, logged, causes: shown_causes, .. } = diagnostic;
-    let is_new = |sentence: &String| {
-        ![finding]
-            .into_iter()
-            .chain(example.first())
-            .chain(logged)
-            .chain(shown_causes)
-            .any(|shown| shown == sentence)
-    };
-    let causes: Vec<_> = report.results.why.iter().filter(|why| is_new(&why.sentence)).collect();
-    let (linked, unlinked) = causes.split_at(causes.len().min(CAUSES_MAX));
-    let sentences = report.explain_with(&[]).into_iter().filter(is_new);
-    let (visible, folded) = split_further(report, unlinked.iter().map(|why| why.line()).chain(sentences));
-
+/// Shows the finding with its picture, and below them the other evidence and sentences.
+fn reason_section(report: &Report<'_>, lines: &Lines, picture: Option<&Picture>) -> Markup {
+    let (visible, folded) = split_further(lines);
     html! {
         div.evidence {
             section.reason {
-                p.lead { strong { (printable(finding)) } }
-                @if let Some(sentence) = example.first() {
-                    p.example { (printable(sentence)) }
+                p.lead { strong { (printable(lines.first(Kind::Finding).unwrap_or_default())) } }
+                @if let Some(example) = lines.of_kind(Kind::Example).next() {
+                    p.example { (printable(&example.text)) }
                 }
-                (causes_and_help(report, diagnostic))
+                (causes_and_help(lines))
             }
             @if let Some(picture) = picture {
                 (figure(picture))
             }
         }
         section.further {
-            @for why in linked {
-                (cause(why))
+            @for line in lines.of_kind(Kind::FurtherCause).take(CAUSES_MAX) {
+                (cause(line))
             }
             (wrong_operations(report))
-            (states(report))
+            (states(lines))
         }
         (bullet_list(&visible))
         @if !folded.is_empty() {
@@ -152,35 +145,37 @@ fn reason_section(report: &Report<'_>, diagnostic: &Diagnostic, picture: Option<
 }
 
 /// Returns the visible and the folded sentences. The first errors that show a mistake are visible, and normal errors are not.
-fn split_further(report: &Report<'_>, sentences: impl Iterator<Item = String>) -> (Vec<String>, Vec<String>) {
-    let Results { errors, logged, .. } = report.results;
+fn split_further(lines: &Lines) -> (Vec<String>, Vec<String>) {
+    let causes = lines.of_kind(Kind::FurtherCause).skip(CAUSES_MAX);
+    let proof = lines.of_kind(Kind::Example).skip(1);
     let (mut visible, mut folded) = (Vec::new(), Vec::new());
     let (mut error_places, mut other_places) = (0..SENTENCES_MAX, 0..SENTENCES_MAX);
-    for sentence in sentences {
-        let place = match errors.iter().find(|line| line.sentence == sentence) {
-            Some(line) if !line.is_suspicious => None,
-            None if !logged.others.contains(&sentence) => other_places.next(),
-            _ => error_places.next(),
+    let is_further =
+        |line: &&Line| matches!(line.kind, Kind::Note | Kind::Error | Kind::NormalError | Kind::Detail);
+    for line in causes.chain(proof).chain(lines.0.iter().filter(is_further)) {
+        let place = match line.kind {
+            Kind::NormalError => None,
+            Kind::Error => error_places.next(),
+            _ => other_places.next(),
         };
-        if place.is_some() { &mut visible } else { &mut folded }.push(sentence);
+        if place.is_some() { &mut visible } else { &mut folded }.push(line.full());
     }
     (visible, folded)
 }
 
-fn causes_and_help(report: &Report<'_>, diagnostic: &Diagnostic) -> Markup {
+fn causes_and_help(lines: &Lines) -> Markup {
     html! {
-        @if let Some(sentence) = &diagnostic.logged {
-            p.why { "note: " (printable(sentence)) }
+        @for line in lines.of_kind(Kind::Logged) {
+            p.why { "note: " (printable(&line.text)) }
         }
-        @for sentence in &diagnostic.causes {
-            @if let Some(why) = report.results.why.iter().find(|why| why.sentence == *sentence) {
-                (cause(why))
-            } @else {
-                p.why { "why: " (printable(sentence)) }
-            }
+        @for line in lines.of_kind(Kind::Mistake) {
+            p.why { "why: " (printable(&line.text)) }
         }
-        @if let Some(help) = &diagnostic.help {
-            p.help { "help: " (with_code(help)) }
+        @for line in lines.of_kind(Kind::Cause) {
+            (cause(line))
+        }
+        @for line in lines.of_kind(Kind::Help) {
+            p.help { (with_code(&line.full())) }
         }
     }
 }
@@ -198,29 +193,30 @@ fn with_code(sentence: &str) -> Markup {
     }
 }
 
-fn states(report: &Report<'_>) -> Markup {
-    let States { title, lines, notes, .. } = report.states();
+fn states(lines: &Lines) -> Markup {
     html! {
-        @if !report.results.experiment.is_empty() {
-            h3 { "experiment" }
-            (output_lines(&report.results.experiment))
-        }
-        @if !lines.is_empty() {
-            h3 { (title) }
-            (output_lines(&lines))
-        }
-        (bullet_list(&notes))
+        (excerpt("experiment", &texts(lines, Kind::Experiment)))
+        (excerpt(lines.first(Kind::Moment).unwrap_or_default(), &texts(lines, Kind::State)))
     }
 }
 
-fn cause(why: &Why) -> Markup {
+fn excerpt(title: &str, lines: &[String]) -> Markup {
+    html! {
+        @if !lines.is_empty() {
+            h3 { (title) }
+            (output_lines(lines))
+        }
+    }
+}
+
+fn cause(line: &Line) -> Markup {
     html! {
         p.why {
-            (with_code(&why.line()))
-            @for id in &why.messages {
+            (with_code(&line.full()))
+            @for id in line.why.iter().flat_map(|why| &why.messages) {
                 " " a href={ "#msg=" (id) } { "message " (id) }
             }
-            @for index in &why.operations {
+            @for index in line.why.iter().flat_map(|why| &why.operations) {
                 " " a href={ "#op=" (index) } { "operation " (index) }
             }
         }

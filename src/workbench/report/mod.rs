@@ -3,18 +3,19 @@
 //! Files have no dates or machine names, so the same test writes the same bytes. Times count from the start of the nodes.
 
 mod edn;
-pub(super) mod files;
+pub(crate) mod files;
 mod finished;
 mod header;
 pub(super) mod html;
-mod json;
 pub mod junit;
+pub(crate) mod outcome;
 mod over_time;
 mod page;
 mod pictures;
 mod recordings;
 pub mod runs;
 pub mod store;
+mod summary;
 mod timeline;
 
 use std::path::Path;
@@ -23,6 +24,7 @@ use std::{fs, io};
 pub use self::edn::last_line;
 use self::files::write_texts;
 pub use self::finished::Report;
+use self::outcome::{Outcome, RESULTS};
 use self::page::{Place, page};
 use self::pictures::Pictures;
 pub use self::recordings::write_recordings;
@@ -57,9 +59,9 @@ pub fn write_recorded(
         // The usual name of a file can contain a key, and the key of a recorded history can be any text.
         picture.file = format!("picture-{}.svg", index + 1);
     }
-    let page = page(&report, &pictures, &[], Place::Elsewhere);
+    let page = page(&report, &Outcome::of(&report), &pictures, &[], Place::Elsewhere);
 
-    write_texts(folder, pictures.files().chain([("results.json", &*json), ("index.html", &*page)]))
+    write_texts(folder, pictures.files().chain([(RESULTS, &*json), ("index.html", &*page)]))
 }
 
 impl Report<'_> {
@@ -77,40 +79,33 @@ impl Report<'_> {
     /// # Errors
     /// See [`write`](Self::write).
     pub fn write_judged(&self, folder: &Path) -> io::Result<()> {
-        self.write_files(folder, &self.json(), Place::Elsewhere)
+        self.write_files(folder, &Outcome::of(self), Place::Elsewhere)
     }
 
-    /// Like [`write_judged`](Self::write_judged), with a link to the list of tests. `results` is [`json`](Self::json), with
-    /// any further fields.
+    /// Like [`write_judged`](Self::write_judged), with a link to the list of tests, and with what a command has added to
+    /// the outcome.
     #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands have a store"))]
-    pub(crate) fn write_in_store(&self, folder: &Path, results: &serde_json::Value) -> io::Result<()> {
-        self.write_files(folder, results, Place::Store)
+    pub(crate) fn write_in_store(&self, folder: &Path, outcome: &Outcome) -> io::Result<()> {
+        self.write_files(folder, outcome, Place::Store)
     }
 
-    fn write_files(&self, folder: &Path, results: &serde_json::Value, place: Place) -> io::Result<()> {
+    fn write_files(&self, folder: &Path, outcome: &Outcome, place: Place) -> io::Result<()> {
+        let results = outcome.json();
         let json = format!("{results:#}\n");
-        let edn = edn::results(results);
-        let log = self.jepsen_log(&edn);
+        let edn = edn::results(&results);
+        let log = jepsen_log(outcome, &edn);
 
         let pictures = Pictures::new(self);
-        let page = page(self, &pictures, &self.node_logs(folder), place);
+        let page = page(self, outcome, &pictures, &self.node_logs(folder), place);
 
-        let files =
-            [("results.json", &*json), ("results.edn", &edn), ("jepsen.log", &log), ("index.html", &page)];
+        let files = [(RESULTS, &*json), ("results.edn", &edn), ("jepsen.log", &log), ("index.html", &page)];
         // The page is last, because a folder with a page counts as finished.
         write_texts(folder, pictures.files().chain(files))
     }
 
     /// The contents of `results.json`.
     pub fn json(&self) -> serde_json::Value {
-        json::results(self)
-    }
-
-    fn jepsen_log(&self, results_edn: &str) -> String {
-        let explanations: Vec<_> = self.explain().iter().map(|line| printable(line).into_owned()).collect();
-        let explanations = explanations.join("\n");
-        let verdict = if self.cut_short.is_none() { last_line(self.results.verdict) } else { "" };
-        format!("{explanations}\n{results_edn}\n\n{verdict}\n")
+        Outcome::of(self).json()
     }
 
     /// Returns the paths of the nodes' logs that exist, relative to the folder.
@@ -118,4 +113,11 @@ impl Report<'_> {
         let logs = self.world.settings().node_numbers().map(|node| format!("node-logs/n{node}.log"));
         logs.filter(|log| folder.join(log).exists()).collect()
     }
+}
+
+fn jepsen_log(outcome: &Outcome, results_edn: &str) -> String {
+    let reasons = outcome.explanations.iter().chain(&outcome.task_failure);
+    let reasons = reasons.map(|line| printable(line)).collect::<Vec<_>>().join("\n");
+    let verdict = if outcome.cut_short.is_none() { last_line(outcome.task_verdict()) } else { "" };
+    format!("{reasons}\n{results_edn}\n\n{verdict}\n")
 }

@@ -3,8 +3,9 @@
 use maud::{DOCTYPE, Markup, html};
 
 use super::finished::Report;
-use super::header::{header, leads_with_picture};
+use super::header::{header, leads_with_picture, verdict_label};
 use super::html::{figure, head, list_link, version_note};
+use super::outcome::Outcome;
 use super::pictures::Pictures;
 use super::timeline;
 use crate::time::Duration;
@@ -27,9 +28,15 @@ pub(super) enum Place {
 }
 
 /// Returns the page with these pictures and links to these logs.
-pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String], place: Place) -> String {
+pub(super) fn page(
+    report: &Report<'_>,
+    outcome: &Outcome,
+    pictures: &Pictures,
+    logs: &[String],
+    place: Place,
+) -> String {
     let workload = report.world.workload().name();
-    let verdict = report.verdict();
+    let (class, verdict) = verdict_label(outcome);
     let (leading, others) =
         pictures.found.split_at(pictures.found.len().min(leads_with_picture(report).into()));
 
@@ -55,12 +62,12 @@ pub(super) fn page(report: &Report<'_>, pictures: &Pictures, logs: &[String], pl
         html lang="en" {
             (head(&format!("{workload}: {verdict}"), timeline::STYLE))
             body {
-                main class=(verdict) {
+                main class=(class) {
                     nav {
                         @if place == Place::Store { (list_link(workload)) }
                         @for (name, _) in &sections { a href={ "#" (id(name)) } { (name) } }
                     }
-                    (header(report, leading.first()))
+                    (header(report, outcome, leading.first()))
                     @for (name, content) in &sections { div id=(id(name)) { (content) } }
                     (version_note())
                 }

@@ -6,9 +6,11 @@ use std::io;
 use std::path::Path;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use serde_json::{Value, json};
 
+use super::files::check_own_page;
+use super::header::verdict_label;
 use super::html::head;
+use super::outcome::{Outcome, RESULTS, Status};
 use super::store::finished_reports;
 use crate::json::text::beginning;
 use crate::workbench::text::format::{brief, counted, printable, thousands, with_path};
@@ -38,19 +40,23 @@ const SCRIPT: PreEscaped<&str> =
 /// Writes the list of tests in a store.
 ///
 /// # Errors
-/// If the store cannot be read or the list cannot be written.
+/// If the store cannot be read, if the list cannot be written, or if its `index.html` is another page.
 pub fn write_index(store: &Path) -> io::Result<()> {
+    let index = store.join("index.html");
+    check_own_page(&index, "runs")?;
+
     let tests = finished_reports(store)?;
+    let known: BTreeSet<_> = tests.iter().collect();
     // The report of a reduced test is newer than its original, so it comes first.
     let mut originals = BTreeSet::new();
     let rows = tests.iter().filter_map(|folder| {
         if originals.remove(folder) {
             return None;
         }
-        let results = read_results(folder)?;
-        let original = results["original"].as_str().map(|name| folder.with_file_name(name));
-        let original = original.filter(|original| tests.contains(original));
-        let row = row(store, folder, &results, original.as_deref())?;
+        let outcome = read_outcome(folder)?;
+        let original = outcome.original.as_ref().map(|name| folder.with_file_name(name));
+        let original = original.filter(|original| known.contains(original));
+        let row = row(store, folder, &outcome, original.as_deref())?;
         originals.extend(original);
         Some(row)
     });
@@ -61,80 +67,68 @@ pub fn write_index(store: &Path) -> io::Result<()> {
     let unfinished = store.join(format!(".index-{}.html", std::process::id()));
     let page = page(&rows, unlisted, store.join(GRADES_PAGE).is_file());
     fs::write(&unfinished, page.into_string()).map_err(with_path(&unfinished))?;
-    fs::rename(&unfinished, store.join("index.html"))
+    fs::rename(&unfinished, index)
 }
 
 /// Returns the row of a test. `original` is the folder of its report before the reduction.
-fn row(store: &Path, folder: &Path, results: &Value, original: Option<&Path>) -> Option<Markup> {
+fn row(store: &Path, folder: &Path, outcome: &Outcome, original: Option<&Path>) -> Option<Markup> {
     let name = folder.file_name()?.to_str()?;
     let link =
         |folder: &Path| Some(format!("{}/index.html", printable(folder.strip_prefix(store).ok()?.to_str()?)));
     let page = link(folder)?;
-    let workload = results["workload"]["name"].as_str()?;
-    let verdict = printable(results["verdict"].as_str()?);
-    let reason =
-        if verdict == "valid" { "" } else { results["explanations"][0].as_str().unwrap_or_default() };
-
-    let program =
-        results["subject"]["name"].as_str().or_else(|| results["program"].as_str()).unwrap_or_default();
+    let (class, verdict) = if outcome.program.is_empty() { ("", "") } else { verdict_label(outcome) };
+    let reason = outcome.explanations.first().filter(|_| outcome.verdict != Status::Valid);
+    let reason = reason.or(outcome.task_failure.as_ref()).map_or("", String::as_str);
+    let program = outcome.subject.as_ref().map_or(&outcome.program, |subject| &subject.name);
 
     Some(html! {
-        tr class=(verdict) {
+        tr class=(class) {
             th { a href=(page) { (date_and_time(name)) } }
-            td { (printable(workload)) }
+            td { (printable(&outcome.workload.name)) }
             td.program { (printable(&beginning(program, PROGRAM_MAX))) }
             td {
                 span.verdict { (verdict) }
-                @if results["reduced"] == true { " " span.note { "reduced" } }
+                @if outcome.reduced { " " span.note { "reduced" } }
             }
             td {
                 div { (printable(&beginning(reason, REASON_MAX))) }
-                span.note { (printable(&settings(results))) }
+                span.note { (printable(&settings(outcome))) }
                 @if let Some(page) = original.and_then(link) { " " a.note href=(page) { "original" } }
             }
         }
     })
 }
 
-/// Reads the `results.json` of a test, or returns a placeholder if the file is too large.
-fn read_results(folder: &Path) -> Option<Value> {
-    let file = folder.join("results.json");
-    if fs::metadata(&file).ok()?.len() > RESULTS_MAX {
-        let workload = folder.parent()?.file_name()?.to_str()?;
-        let reason = "results.json is too large for this list";
-        return Some(json!({"workload": {"name": workload}, "verdict": "", "explanations": [reason]}));
+/// Reads the outcome of a test, or returns a placeholder without a program if the file is too large.
+fn read_outcome(folder: &Path) -> Option<Outcome> {
+    if fs::metadata(folder.join(RESULTS)).ok()?.len() <= RESULTS_MAX {
+        return Outcome::read(folder).ok().filter(|outcome| !outcome.workload.name.is_empty());
     }
-    serde_json::from_slice(&fs::read(file).ok()?).ok()
+    let mut outcome = Outcome::default();
+    folder.parent()?.file_name()?.to_str()?.clone_into(&mut outcome.workload.name);
+    outcome.explanations.push(format!("{RESULTS} is too large for this list"));
+    Some(outcome)
 }
 
 /// Describes the settings: `5 nodes, 10 clients, 100 a second, 60 s, 100 ms latency, partition, seed 7, virtual time`.
-fn settings(results: &Value) -> String {
-    let mut parts = Vec::new();
-    if let Some(kind) = results["kind"].as_str() {
-        parts.push(kind.to_owned());
+fn settings(outcome: &Outcome) -> String {
+    let mut parts = Vec::from_iter(outcome.kind.clone());
+    parts.extend(outcome.task.as_ref().map(|task| format!("task {task}")));
+    for (count, noun) in [(outcome.nodes, "node"), (outcome.concurrency, "client")] {
+        parts.extend((count > 0).then(|| counted(count, noun)));
+    }
+    for (value, unit) in [
+        (outcome.rate.unwrap_or_default(), "a second"),
+        (outcome.time_limit_ms / 1e3, "s"),
+        (outcome.latency_ms, "ms latency"),
+    ] {
+        let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
+        parts.extend((value > 0.0).then(|| format!("{number} {unit}")));
     }
 
-    for (key, noun) in [("nodes", "node"), ("concurrency", "client")] {
-        let count = results[key].as_u64().and_then(|count| usize::try_from(count).ok());
-        parts.extend(count.filter(|count| *count > 0).map(|count| counted(count, noun)));
-    }
-    for (key, divisor, unit) in
-        [("rate", 1.0, "a second"), ("time_limit_ms", 1e3, "s"), ("latency_ms", 1.0, "ms latency")]
-    {
-        let value = results[key].as_f64().unwrap_or_default() / divisor;
-        if value > 0.0 {
-            let number = if value.fract() == 0.0 { value.to_string() } else { brief(value) };
-            parts.push(format!("{number} {unit}"));
-        }
-    }
-
-    if let Some(faults) = results["nemesis"].as_array() {
-        parts.extend(faults.iter().filter_map(Value::as_str).map(str::to_owned));
-    }
-    if let Some(seed) = results["seed"].as_u64() {
-        parts.push(format!("seed {seed}"));
-    }
-    if results["subject"]["is_virtual"] == true {
+    parts.extend_from_slice(&outcome.nemesis);
+    parts.extend(outcome.seed.map(|seed| format!("seed {seed}")));
+    if outcome.subject.as_ref().is_some_and(|subject| subject.is_virtual) {
         parts.push("virtual time".to_owned());
     }
     parts.join(", ")

@@ -46,6 +46,14 @@ impl Anchor {
     }
 }
 
+/// Whether a text is empty, or begins as each picture does.
+#[cfg(all(unix, feature = "cli"))]
+pub(crate) fn can_begin(text: &str) -> bool {
+    let without_digits = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+    let start = without_digits(&Svg::new(0, 0).markup);
+    without_digits(text).bytes().zip(start.bytes()).all(|(found, expected)| found == expected)
+}
+
 impl Svg {
     pub(crate) fn new(width: usize, height: usize) -> Self {
         let markup = format!(

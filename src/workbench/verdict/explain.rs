@@ -1,106 +1,54 @@
-//! The results of a test as sentences.
+//! The results of a test as lines.
 
-use super::why::Why;
+use super::lead::{Lead, anomaly_lines};
+use super::line::{Kind, Line, Lines};
 use super::{Reason, Results, SilentNode};
 use crate::workbench::checker::set_full::UNREPORTED;
+use crate::workbench::checker::stats::INVALID_IN_MAELSTROM;
 use crate::workbench::checker::{Verdict, kafka};
 use crate::workbench::text::format::{Seconds, counted};
 use crate::workbench::workload::is_in_maelstrom;
 use crate::workbench::world::{Failure, UnexpectedReplies};
 
-pub(super) const ISOLATED: &str =
+const ISOLATED: &str =
     "no node sent a message to another node, so each node has only the values that its own clients wrote";
+
+const CUT_PLAN: &str =
+    "no result is wrong, but the plan has only the part of its test before a node ended it";
+
+const DEBUGGER: &str = "this line is from Python's debugger, which needs the node's stdin and stdout: replace breakpoint() \
+                        with prints to stderr, and repeat the test with --sim and the same --seed";
 
 impl Results {
     /// The reasons for the verdict and further observations, the most important first.
     pub fn explain(&self) -> Vec<String> {
-        let mut sentences = self.explain_with(&self.why);
+        let mut sentences = self.lines(None).into_sentences();
         sentences.extend_from_slice(&self.states);
         sentences
     }
 
-    /// Like [`explain`](Self::explain), with only these causes and without the states of the nodes.
-    pub(crate) fn explain_with(&self, causes: &[Why]) -> Vec<String> {
-        let mut sentences = Vec::new();
-        let is_unknown = self.verdict == Verdict::Unknown && self.failure.is_none();
-        if is_unknown {
-            // Without wrong results, a limit of the test is the reason for the verdict.
-            sentences.extend(self.excuse.iter().chain(&self.stall).chain(&self.unapplied).cloned());
+    /// Returns the reasons and observations. Those of the `lead` get the kinds of a short summary, and its headline.
+    pub(crate) fn lines(&self, lead: Option<&Lead<'_>>) -> Lines {
+        let mut writer = Writer { results: self, lead, lines: Lines::default() };
+        writer.complete_test();
+        // These reasons have no sentence of their own: the first one about the test is their finding.
+        if lead.is_some() && writer.lines.first(Kind::Finding).is_none() {
+            writer.lines.lead_with_first();
         }
-        sentences.extend(self.logged.cause.as_ref().map(|cause| cause.sentence.clone()));
-        for reason in &self.reasons {
-            self.explain_nodes(reason, &mut sentences);
-        }
-
-        if self.failure.is_some() {
-            self.explain_swapped(&mut sentences);
-            sentences.extend(causes.iter().map(Why::line));
-            sentences.extend_from_slice(&self.losses);
-            sentences.extend(self.error_sentences());
-            // The test is incomplete, so the results of the checkers are not reliable.
-            return sentences;
-        }
-
-        // The reason of the verdict comes before the remarks of a checker that found nothing wrong.
-        let are_counts_first =
-            self.finding.verdict() == Verdict::Valid && self.stats.verdict != Verdict::Valid;
-        if are_counts_first {
-            self.explain_stats(&mut sentences);
-        }
-        self.explain_finding(causes, &mut sentences);
-        sentences.extend_from_slice(&self.losses);
-        if !are_counts_first {
-            self.explain_stats(&mut sentences);
-        }
-
-        sentences.extend(self.excuse.iter().chain(&self.stall).filter(|_| !is_unknown).cloned());
-        sentences.extend(self.notes.iter().cloned());
-        self.explain_limit(&mut sentences);
-        self.explain_unexpected_messages(&mut sentences);
-        self.explain_polling(&mut sentences);
-        self.explain_unused_nodes(&mut sentences);
-        sentences
+        writer.lines
     }
 
-    /// The findings of a test that ended early, without sentences about what it has not shown.
-    pub(crate) fn explain_so_far(&self, causes: &[Why]) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for reason in &self.reasons {
-            self.explain_nodes(reason, &mut sentences);
-        }
+    /// Like [`lines`](Self::lines) for a test that ended early, without sentences about what it has not shown.
+    pub(crate) fn lines_so_far(&self, lead: Option<&Lead<'_>>) -> Lines {
+        let mut writer = Writer { results: self, lead, lines: Lines::default() };
+        writer.reasons();
         if self.reasons.contains(&Reason::Anomaly) {
-            self.explain_finding(causes, &mut sentences);
+            writer.finding();
         }
-        sentences.extend_from_slice(&self.notes);
-        sentences.extend(self.error_sentences());
-        sentences.extend_from_slice(&self.logged.others);
-        sentences
-    }
-
-    pub(crate) fn error_sentences(&self) -> impl Iterator<Item = String> {
-        self.errors.iter().map(|line| line.sentence.clone())
-    }
-
-    /// Adds the sentences of a reason that concerns single nodes. The checker and the counts explain their own results.
-    pub(super) fn explain_nodes(&self, reason: &Reason, sentences: &mut Vec<String>) {
-        match reason {
-            Reason::Ended(_) => self.explain_failure(sentences),
-            Reason::ProtocolError => self.explain_protocol_errors(sentences),
-            Reason::Unresponsive => self.explain_unresponsive(sentences),
-            Reason::NoRecovery => sentences.extend_from_slice(&self.stuck),
-            Reason::Unsupported(_) => self.explain_unsupported(sentences),
-            Reason::Unread(_) => self.explain_unread(sentences),
-            Reason::Unmet(_, sentence) => sentences.push(sentence.clone()),
-            Reason::Anomaly
-            | Reason::Undecided
-            | Reason::NothingChecked
-            | Reason::NoSuccess(_)
-            | Reason::NotObserved(_)
-            | Reason::Unavailable
-            | Reason::RealTime
-            | Reason::BusyMachine
-            | Reason::PowerLossNotApplied => {}
-        }
+        writer.lines.add(Kind::Detail, &self.notes);
+        writer.errors();
+        writer.lines.add(Kind::Error, &self.logged.others);
+        writer.lines
     }
 
     /// Whether Maelstrom has the workload, and its checks found nothing.
@@ -125,121 +73,8 @@ impl Results {
         if self.is_valid_in_maelstrom() { format!("{UNREPORTED}{instead}") } else { String::new() }
     }
 
-    fn explain_failure(&self, sentences: &mut Vec<String>) {
-        let Some(Failure { node, at, reason, line, .. }) = &self.failure else { return };
-        sentences.push(format!("n{node} ended the test after {}: {reason}", Seconds(*at)));
-        if let Some(line) = line {
-            sentences.push(format!("the line: {line}"));
-        }
-        if self.breaches.is_empty() {
-            self.explain_debugger(sentences);
-        }
-    }
-
-    fn explain_protocol_errors(&self, sentences: &mut Vec<String>) {
-        for Failure { node, at, reason, line, unnoticed, count, .. } in &self.breaches {
-            let times = if *count > 1 { format!(", {count} times") } else { String::new() };
-            sentences.push(format!("protocol error of n{node} at {}{times}: {reason}", Seconds(*at)));
-            if let Some(line) = line {
-                sentences.push(format!("the line: {line}"));
-            }
-            if let Some(instead) = unnoticed
-                && self.is_valid_in_maelstrom()
-            {
-                sentences.push(format!("Maelstrom does not report this: {instead}"));
-            }
-        }
-        self.explain_debugger(sentences);
-    }
-
-    pub(super) fn explain_debugger(&self, sentences: &mut Vec<String>) {
-        if self
-            .failure
-            .iter()
-            .chain(&self.breaches)
-            .filter_map(|failure| failure.line.as_deref())
-            .any(is_from_pdb)
-        {
-            sentences.push(
-                "this line is from Python's debugger, which needs the node's stdin and stdout: replace breakpoint() with \
-                 prints to stderr, and repeat the test with --sim and the same --seed"
-                    .to_owned(),
-            );
-        }
-    }
-
-    pub(super) fn explain_swapped(&self, sentences: &mut Vec<String>) {
-        if let Some((node, client)) = self.swapped {
-            sentences.push(format!(
-                "n{node} sent itself a message with src {client}: src and dest may be swapped"
-            ));
-        }
-    }
-
-    fn explain_unresponsive(&self, sentences: &mut Vec<String>) {
-        for &SilentNode { node, since, asked: requests } in &self.silent {
-            let remark = self.maelstrom_remark("it counts missing responses and goes on");
-            let threads = self.threads.get(&node).map(|threads| format!("; {threads}")).unwrap_or_default();
-            let in_time = if self.late_answers.count > 0 { " in time" } else { "" };
-            sentences.push(format!(
-                "n{node} stopped responding: it responded to none of {}{in_time} since {}, and no fault affected the last \
-                 requests{threads}{remark}",
-                counted(requests, "request"),
-                Seconds(since)
-            ));
-        }
-    }
-
-    fn explain_unsupported(&self, sentences: &mut Vec<String>) {
-        for f in &self.unsupported {
-            sentences.push(format!(
-                "every {f} failed with error 10, not supported: the node does not handle this request"
-            ));
-        }
-    }
-
-    fn explain_unread(&self, sentences: &mut Vec<String>) {
-        for (node, f) in &self.unread {
-            let remark = self.maelstrom_remark("it checks only the other nodes");
-            sentences.push(format!("n{node} answered no final {f}, so its state was not checked{remark}"));
-        }
-    }
-
-    /// Adds the sentences of the workload's checker, and the causes of its anomalies.
-    fn explain_finding(&self, causes: &[Why], sentences: &mut Vec<String>) {
-        if self.is_isolated && self.finding.verdict() == Verdict::Invalid {
-            sentences.push(ISOLATED.to_owned());
-            // The isolation of the nodes already explains all missing values.
-            if self.finding.is_mere_lack() {
-                return;
-            }
-        }
-
-        // The list of anomalies can be long, so the causes follow its first sentence.
-        let mut anomalies = self.describe_anomalies().into_iter();
-        sentences.extend(anomalies.next());
-        sentences.extend(causes.iter().map(Why::line));
-        sentences.extend(anomalies);
-    }
-
-    /// Adds the kinds of operations without enough successes, and the errors.
-    fn explain_stats(&self, sentences: &mut Vec<String>) {
-        if !self.is_test {
-            return;
-        }
-        if is_in_maelstrom(self.workload) {
-            sentences.extend(self.stats.explain());
-        } else {
-            sentences.extend(self.stats.explain_with_remark(""));
-        }
-        if self.verdict != Verdict::Valid {
-            sentences.extend(self.error_sentences());
-            sentences.extend_from_slice(&self.logged.others);
-        }
-    }
-
     /// The sentences of the workload's checker. They say that Maelstrom passes the test only if all its checks do.
-    pub(super) fn describe_anomalies(&self) -> Vec<String> {
+    fn describe_anomalies(&self) -> Vec<String> {
         let finding = &self.finding;
         let mut sentences =
             if self.is_run_valid() { finding.explain() } else { finding.explain_without_maelstrom() };
@@ -251,17 +86,20 @@ impl Results {
         sentences
     }
 
-    fn explain_limit(&self, sentences: &mut Vec<String>) {
-        if let Some((limit, at)) = &self.cut_short {
-            sentences.push(format!(
-                "the operations ended early, after {}: a test records at most {limit}",
-                Seconds(*at)
-            ));
-        }
+    fn describe_unresponsive(&self, &SilentNode { node, since, asked: requests }: &SilentNode) -> String {
+        let remark = self.maelstrom_remark("it counts missing responses and goes on");
+        let threads = self.threads.get(&node).map(|threads| format!("; {threads}")).unwrap_or_default();
+        let in_time = if self.late_answers.count > 0 { " in time" } else { "" };
+        format!(
+            "n{node} stopped responding: it responded to none of {}{in_time} since {}, and no fault affected the last \
+             requests{threads}{remark}",
+            counted(requests, "request"),
+            Seconds(since)
+        )
     }
 
-    /// Describes unexpected messages, which do not make a test invalid.
-    fn explain_unexpected_messages(&self, sentences: &mut Vec<String>) {
+    /// Describes what does not make a test invalid.
+    fn observations(&self) -> Vec<String> {
         let late = if self.was_paused {
             "arrived after the timeout of the client; a paused node may have delayed some of them"
         } else {
@@ -271,29 +109,30 @@ impl Results {
         let stray = "had an in_reply_to that is not the msg_id of a request of the client";
         let borrowed = "had a src that is not the sending node, which is allowed for forwarded messages";
 
+        let mut sentences = self.notes.clone();
+        sentences.extend(self.cut_short.as_ref().map(|(limit, at)| {
+            format!("the operations ended early, after {}: a test records at most {limit}", Seconds(*at))
+        }));
         sentences.extend(describe_unexpected(&self.late_answers, "response", late));
         sentences.extend(describe_unexpected(&self.repeated_answers, "response", repeated));
         sentences.extend(describe_unexpected(&self.stray_answers, "response", stray));
         sentences.extend(describe_unexpected(&self.borrowed_names, "message", borrowed));
-    }
-
-    fn explain_polling(&self, sentences: &mut Vec<String>) {
-        for (node, at) in &self.polling {
-            sentences.push(format!(
+        sentences.extend(self.polling.iter().map(|(node, at)| {
+            format!(
                 "n{node} polls without waiting, first at {}: a handler checks a condition in a loop. In virtual time the loop \
                  runs only when something happens; wait with node.sleep",
                 Seconds(*at)
-            ));
-        }
+            )
+        }));
+        sentences.extend(self.describe_unused_nodes());
+        sentences
     }
 
     /// Lists the nodes that got no request.
-    fn explain_unused_nodes(&self, sentences: &mut Vec<String>) {
+    fn describe_unused_nodes(&self) -> Option<String> {
         const LISTED_MAX: usize = 10;
         let (unused, has_too_few_clients) = &self.unasked;
-        if unused.is_empty() {
-            return;
-        }
+        unused.first()?;
 
         let mut nodes: Vec<_> = unused.iter().take(LISTED_MAX).map(|node| format!("n{node}")).collect();
         if unused.len() > LISTED_MAX {
@@ -304,7 +143,259 @@ impl Results {
         } else {
             "there were fewer operations than clients"
         };
-        sentences.push(format!("no client sent a request to {}: {reason}", nodes.join(" ")));
+        Some(format!("no client sent a request to {}: {reason}", nodes.join(" ")))
+    }
+}
+
+/// Adds the lines of a test in the order of the full summary.
+struct Writer<'a> {
+    results: &'a Results,
+    lead: Option<&'a Lead<'a>>,
+    lines: Lines,
+}
+
+/// Returns the kind of a line that a short summary has only under a condition.
+const fn short_if(is_short: bool, kind: Kind) -> Kind {
+    if is_short { kind } else { Kind::Detail }
+}
+
+impl Writer<'_> {
+    fn leads(&self, is_wanted: impl Fn(&Reason) -> bool) -> bool {
+        self.lead.is_some_and(|lead| is_wanted(lead.reason))
+    }
+
+    /// Returns the kind of a line that explains the lead, unless an exception does.
+    fn mistake_if(&self, is_explaining: bool) -> Kind {
+        short_if(is_explaining && !self.has_exception(), Kind::Mistake)
+    }
+
+    fn has_exception(&self) -> bool {
+        self.results.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake)
+    }
+
+    /// Adds sentences, of which only the first has this kind.
+    fn add_first_as(&mut self, kind: Kind, sentences: impl IntoIterator<Item = String>) {
+        let mut sentences = sentences.into_iter();
+        self.lines.add(kind, sentences.next());
+        self.lines.add(Kind::Detail, sentences);
+    }
+
+    fn complete_test(&mut self) {
+        let results = self.results;
+        let limits = results.excuse.iter().chain(&results.stall);
+        let is_unknown = results.verdict == Verdict::Unknown && results.failure.is_none();
+        if is_unknown {
+            // Without wrong results, a limit of the test is the reason for the verdict.
+            self.lines.add(Kind::Detail, limits.clone().chain(&results.unapplied));
+        }
+        self.logged();
+        self.reasons();
+
+        let loss_kind = short_if(self.lead.is_some(), Kind::Note);
+        if results.failure.is_some() {
+            self.swapped();
+            self.causes();
+            self.add_first_as(loss_kind, results.losses.clone());
+            // The test is incomplete, so the results of the checkers are not reliable.
+            return self.errors();
+        }
+
+        // The reason of the verdict comes before the remarks of a checker that found nothing wrong.
+        let are_counts_first =
+            results.finding.verdict() == Verdict::Valid && results.stats.verdict != Verdict::Valid;
+        if are_counts_first {
+            self.counts();
+        }
+        self.finding();
+        self.add_first_as(loss_kind, results.losses.clone());
+        if !are_counts_first {
+            self.counts();
+        }
+
+        self.lines.add(Kind::Detail, limits.filter(|_| !is_unknown));
+        self.lines.add(Kind::Detail, results.observations());
+    }
+
+    fn logged(&mut self) {
+        let kind = if self.has_exception() { Kind::Mistake } else { Kind::Logged };
+        let kind = short_if(self.leads(|reason| !matches!(reason, Reason::Unsupported(_))), kind);
+        self.lines.add(kind, self.results.logged.cause.as_ref().map(|cause| &cause.sentence));
+    }
+
+    /// Adds the reasons that concern single nodes. The checker and the counts explain their own results.
+    fn reasons(&mut self) {
+        let results = self.results;
+        for reason in &results.reasons {
+            let lead = self.lead.filter(|lead| lead.reason == reason);
+            self.lines.add_headline(lead.and_then(|lead| lead.headline.as_ref()));
+            let kind = |kind| short_if(lead.is_some(), kind);
+            match reason {
+                Reason::Ended(_) => self.failure(kind(Kind::Example)),
+                Reason::ProtocolError => self.protocol_errors(kind(Kind::Example)),
+                Reason::Unresponsive => {
+                    let nodes = results.silent.iter().map(|node| results.describe_unresponsive(node));
+                    self.add_first_as(kind(Kind::Example), nodes);
+                }
+                Reason::NoRecovery => self.add_first_as(kind(Kind::Finding), results.stuck.clone()),
+                Reason::Unsupported(_) => {
+                    let sentences = results.unsupported.iter().map(|f| {
+                        format!("every {f} failed with error 10, not supported: the node does not handle this request")
+                    });
+                    self.add_first_as(kind(Kind::Mistake), sentences);
+                }
+                Reason::Unread(_) => {
+                    let remark = results.maelstrom_remark("it checks only the other nodes");
+                    let sentences = results.unread.iter().map(|(node, f)| {
+                        format!("n{node} answered no final {f}, so its state was not checked{remark}")
+                    });
+                    self.lines.add(Kind::Detail, sentences);
+                }
+                Reason::Unmet(_, sentence) => self.lines.add(kind(Kind::Finding), [sentence]),
+                Reason::CutPlan => self.lines.add(kind(Kind::Finding), [CUT_PLAN]),
+                Reason::Anomaly
+                | Reason::Undecided
+                | Reason::NothingChecked
+                | Reason::NoSuccess(_)
+                | Reason::NotObserved(_)
+                | Reason::Unavailable
+                | Reason::RealTime
+                | Reason::BusyMachine
+                | Reason::PowerLossNotApplied => {}
+            }
+        }
+    }
+
+    fn failure(&mut self, kind: Kind) {
+        let Some(Failure { node, at, reason, line, .. }) = &self.results.failure else { return };
+        let start = format!("n{node} ended the test after {}: ", Seconds(*at));
+        self.lines.0.push(Line::new(kind, format!("{start}{reason}")).short_from(start.len()));
+        self.lines.add(kind, line.iter().map(|line| format!("the line: {line}")));
+        if self.results.breaches.is_empty() {
+            self.debugger();
+        }
+    }
+
+    /// `kind` is that of the first error.
+    fn protocol_errors(&mut self, mut kind: Kind) {
+        let results = self.results;
+        if self.leads(|reason| matches!(reason, Reason::Ended(_))) {
+            kind = self.mistake_if(results.breach_behind_timeout().is_some());
+        }
+        for Failure { node, at, reason, line, unnoticed, count, .. } in &results.breaches {
+            let times = if *count > 1 { format!(", {count} times") } else { String::new() };
+            self.lines.add(kind, [format!("protocol error of n{node} at {}{times}: {reason}", Seconds(*at))]);
+            self.lines.add(kind, line.iter().map(|line| format!("the line: {line}")));
+            kind = Kind::Detail;
+            let instead = unnoticed.iter().filter(|_| results.is_valid_in_maelstrom());
+            self.lines.add(kind, instead.map(|instead| format!("Maelstrom does not report this: {instead}")));
+        }
+        self.debugger();
+    }
+
+    fn debugger(&mut self) {
+        let failures = self.results.failure.iter().chain(&self.results.breaches);
+        if failures.filter_map(|failure| failure.line.as_deref()).any(is_from_pdb) {
+            let is_explaining =
+                self.leads(|reason| matches!(reason, Reason::Ended(_) | Reason::ProtocolError));
+            self.lines.add(self.mistake_if(is_explaining), [DEBUGGER]);
+        }
+    }
+
+    fn swapped(&mut self) {
+        let Some((node, client)) = self.results.swapped else { return };
+        let kind = self.mistake_if(self.leads(|reason| matches!(reason, Reason::Ended(_))));
+        self.lines.add(
+            kind,
+            [format!("n{node} sent itself a message with src {client}: src and dest may be swapped")],
+        );
+    }
+
+    fn causes(&mut self) {
+        let mut is_short = self.lead.is_some_and(|lead| lead.has_cause);
+        for why in &self.results.why {
+            self.lines.0.push(Line::of_cause(if is_short { Kind::Cause } else { Kind::FurtherCause }, why));
+            is_short = false;
+        }
+    }
+
+    /// Adds the sentences of the workload's checker, and the causes of its anomalies.
+    fn finding(&mut self) {
+        let results = self.results;
+        let is_lead = self.leads(|reason| *reason == Reason::Anomaly);
+        let mut anomalies = self.add_headline().into_iter();
+        let is_explained = results.is_explained_by_isolation();
+        if results.is_isolated && results.finding.verdict() == Verdict::Invalid {
+            let kind = self.mistake_if(is_lead && (is_explained || results.why.is_empty()));
+            self.lines.add(kind, [ISOLATED]);
+        }
+
+        if is_explained {
+            self.lines.0.extend(anomalies.next().filter(Line::is_short).map(Line::at_end));
+            let cause = results.why.first().filter(|_| self.lead.is_some_and(|lead| lead.has_cause));
+            return self.lines.0.extend(cause.map(|why| Line::of_cause(Kind::Cause, why).at_end()));
+        }
+
+        // The list of anomalies can be long, so the causes follow its first sentence.
+        self.lines.0.extend(anomalies.next());
+        self.causes();
+        self.lines.0.extend(anomalies);
+    }
+
+    /// Adds the headline of the anomalies, and returns their lines.
+    fn add_headline(&mut self) -> Vec<Line> {
+        let results = self.results;
+        let sentences = results.describe_anomalies();
+        if let Some(lead) = self.lead.filter(|_| results.reasons.contains(&Reason::Anomaly)) {
+            let headline = results.finding.headline();
+            let finding = headline.as_ref().map(|headline| &headline.sentence);
+            if *lead.reason == Reason::Anomaly {
+                self.lines.add_headline(finding);
+                return anomaly_lines(sentences, headline.as_ref());
+            }
+            // An anomaly need not be a consequence of the main reason.
+            let also = finding
+                .or(sentences.first())
+                .map(|finding| Line::new(Kind::Note, format!("also, {finding}")));
+            self.lines.0.extend(also.map(Line::at_end));
+        }
+        sentences.into_iter().map(|sentence| Line::new(Kind::Detail, sentence)).collect()
+    }
+
+    /// Adds the kinds of operations without enough successes, and the errors.
+    fn counts(&mut self) {
+        let Results { stats, workload, is_test, verdict, logged, .. } = self.results;
+        if !is_test {
+            return;
+        }
+        let remark = if is_in_maelstrom(workload) { INVALID_IN_MAELSTROM } else { "" };
+        for f in stats.without_success.keys() {
+            let is_lead = self.leads(|reason| matches!(reason, Reason::NoSuccess(other) if other == f));
+            self.lines.add(short_if(is_lead, Kind::Finding), stats.explain_no_success(f, remark));
+        }
+        let is_lead = self.leads(|reason| *reason == Reason::Unavailable);
+        self.lines.add(short_if(is_lead, Kind::Finding), stats.explain_availability());
+
+        if *verdict != Verdict::Valid {
+            self.errors();
+            self.lines.add(Kind::Error, &logged.others);
+        }
+    }
+
+    fn errors(&mut self) {
+        let errors = &self.results.errors;
+        let short = match self.lead.map(|lead| lead.reason) {
+            Some(Reason::NoSuccess(_) | Reason::Unavailable) => Some((0, Kind::Example)),
+            Some(Reason::Anomaly) => errors.iter().position(|error| error.is_absorbed).zip(Some(Kind::Note)),
+            _ => None,
+        };
+        for (index, error) in errors.iter().enumerate() {
+            let kind = match short {
+                Some((chosen, kind)) if chosen == index => kind,
+                _ if error.is_suspicious => Kind::Error,
+                _ => Kind::NormalError,
+            };
+            self.lines.add(kind, [&error.sentence]);
+        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! The verdict of a test, and its reasons.
 
 pub(crate) mod catalog;
-pub(crate) mod diagnostic;
 pub(crate) mod effects;
 mod errors;
 mod evidence;
@@ -11,6 +10,8 @@ mod file;
 pub(crate) mod focus;
 mod incomplete;
 mod judge;
+pub(crate) mod lead;
+pub(crate) mod line;
 mod logged;
 mod order;
 mod purpose;

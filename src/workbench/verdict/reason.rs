@@ -33,6 +33,9 @@ pub(crate) enum Reason {
     Unavailable,
     /// The test is otherwise valid, but fails a requirement of its exercise, as the sentence explains.
     Unmet(Requirement, String),
+    /// The plan lacks the rest of a test that ended early.
+    #[cfg_attr(not(all(unix, feature = "cli")), allow(dead_code, reason = "only commands repeat reports"))]
+    CutPlan,
     /// A node depends on real time, which can be the cause of missing responses or values.
     RealTime,
     /// A node lacked CPU time, or the machine had a stall.
@@ -56,6 +59,7 @@ impl Reason {
             | Self::Undecided
             | Self::NothingChecked
             | Self::NotObserved(_)
+            | Self::CutPlan
             | Self::RealTime
             | Self::BusyMachine
             | Self::PowerLossNotApplied => Verdict::Unknown,
@@ -122,6 +126,7 @@ mod tests {
             (Reason::NotObserved("cas".into()), [Unknown, Unknown, Valid]),
             (Reason::Unavailable, [Invalid, Invalid, Invalid]),
             (Reason::Unmet(Requirement::StoresWrites, String::new()), [Invalid, Invalid, Invalid]),
+            (Reason::CutPlan, [Unknown, Unknown, Unknown]),
             (Reason::RealTime, [Unknown, Unknown, Unknown]),
             (Reason::BusyMachine, [Unknown, Unknown, Unknown]),
             (Reason::PowerLossNotApplied, [Unknown, Unknown, Unknown]),

@@ -24,9 +24,10 @@ fn exit_statuses_are_those_of_jepsen() {
     assert_eq!(status, Some(1));
     assert!(stdout.starts_with("INVALID: 2 operations\n  anomalies: nonlinearizable\n"), "{stdout}");
     let (status, stdout, _) = check(&["-"], "");
-    assert_eq!(
-        (status, &*stdout),
-        (Some(2), "unknown: 0 operations\n  no operation succeeded, so nothing was checked\n")
+    assert_eq!(status, Some(2));
+    assert!(
+        stdout
+            .starts_with("unknown: 0 operations\n  no operation succeeded, so nothing was checked\n  help: ")
     );
     let (status, _, stderr) = check(&["-"], "{:type :invoke");
     assert_eq!(status, Some(254));

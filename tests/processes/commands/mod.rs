@@ -12,4 +12,5 @@ mod open;
 mod project;
 mod released_commands;
 mod serve;
+mod store;
 mod trace;

@@ -1,12 +1,14 @@
 //! `messenger.toml`: its keys, its errors, its build, and the flags that win over it.
 
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{chown, symlink};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 
+use rustix::process::geteuid;
 use serde_json::{Value, json};
 
-use crate::support::{messenger, numbered_folder, run_in, run_text};
+use crate::support::{HAS_TRACER, messenger, numbered_folder, run, run_in, run_text};
 
 /// The build adds a line to the file `builds`.
 const PROGRAM: &str =
@@ -42,7 +44,7 @@ fn the_file_gives_the_program_its_build_and_defaults() {
     assert_eq!(used_keys(&folder, "test"), "bin, args, build, workload, time-limit, rate, node-count, seed");
     assert_eq!(builds(&folder), 1);
 
-    let command = "messenger test --bin ./node --workload echo --time-limit 0.1 --rate 200 --node-count 2 --seed 7 -- node echo";
+    let command = "messenger test --no-project --bin ./node -w echo --time-limit 0.1 --rate 200 --node-count 2 --seed 7 -- node echo";
     let repeated = latest(&folder, "results.json")["command"].as_str().unwrap().to_owned();
     assert!(repeated.starts_with("sh -c 'echo built | tee -a builds' && "), "{repeated}");
     assert!(repeated.ends_with(command), "{repeated}");
@@ -174,12 +176,141 @@ fn a_grade_builds_once_and_reads_no_file_of_a_submission() {
 }
 
 #[test]
-fn the_file_of_a_parent_folder_is_not_read() {
-    let folder = project(PROGRAM).join("inner");
-    fs::create_dir(&folder).unwrap();
-    let output = run_in(&folder, "test -w echo --sim", 0);
-    assert!(output.starts_with("testing messenger's own node for echo"), "{output}");
-    assert!(output.contains("note: this folder has no messenger.toml"), "{output}");
+fn a_subfolder_uses_the_project_and_its_store_unless_a_program_is_named() {
+    let root = project([PROGRAM, SHORT_TEST].concat());
+    let inner = root.join("src/inner");
+    fs::create_dir_all(&inner).unwrap();
+
+    let output = run_in(&inner, "test --junit here.xml", 0);
+    assert!(output.contains("\ntesting ./node node echo;"), "{output}");
+    let page = output.lines().find_map(|line| line.strip_prefix("  report: ")).unwrap();
+    assert!(inner.join(page).is_file() && inner.join("here.xml").is_file() && !inner.join("store").exists());
+    assert!(run_in(&inner, "logs", 0).contains("echo_ok"));
+    assert_eq!(builds(&root), 1);
+
+    fs::copy(root.join("store/latest/plan.json"), inner.join("plan.json")).unwrap();
+    run_in(&inner, "test --plan plan.json", 0);
+    assert!(run_in(&inner, "clean", 0).starts_with("removed 1 report,"));
+
+    for flags in ["--bin ../../node", "--no-project"] {
+        let output =
+            run_in(&inner, &format!("test -w echo --node-count 1 --time-limit 0.1 --rate 200 {flags}"), 0);
+        assert!(output.starts_with("testing ") && inner.join("store/latest").exists(), "{output}");
+    }
+    assert_eq!(builds(&root), 2);
+}
+
+#[test]
+fn the_file_of_another_user_is_not_used_from_a_subfolder() {
+    let root = project(PROGRAM);
+    // Only root can give a file away.
+    if chown(root.join("messenger.toml"), Some(geteuid().as_raw() + 1), None).is_ok() {
+        fs::create_dir(root.join("inner")).unwrap();
+        let output = run_in(&root.join("inner"), "test -w echo --sim", 0);
+        assert!(output.contains("belongs to another user") && builds(&root) == 0, "{output}");
+    }
+}
+
+#[test]
+fn each_command_can_ignore_the_file() {
+    let folder = project("of = 'another program'");
+    run_in(&folder, "test --no-project -w echo --sim --time-limit 1", 0);
+    for command in ["logs", "clean"] {
+        assert!(run_in(&folder, command, 254).contains("unknown key `of`"));
+        run_in(&folder, &format!("{command} --no-project"), 0);
+    }
+    assert!(run_in(&folder, "serve --help", 0).contains("--no-project"));
+}
+
+#[test]
+fn a_build_stops_at_its_first_failed_line() {
+    let lines = [
+        ("false\ntouch late", 255),
+        ("false && true\n\n# a comment\ntouch late", 255),
+        ("for part in 1 2; do\n  test $part = 2\ndone\ntouch late", 255),
+        ("mkdir sub && cd sub\ntrue &&\n  touch ../late", 0),
+        ("cat > text <<END\na && b\nEND\ntest \"$(cat text)\" = 'a && b' && \\\n  touch late", 0),
+        ("false; touch late", 0),
+    ];
+    for (build, status) in lines {
+        for end in ["\n", "\r\n"] {
+            let text = format!("bin = './node'\nbuild = {0}\n{build}\n{0}\n{SHORT_TEST}", "'".repeat(3));
+            let folder = project(text.replace('\n', end));
+            run_in(&folder, "test", status);
+            assert_eq!(folder.join("late").exists(), status == 0, "{build}");
+        }
+    }
+}
+
+#[test]
+fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
+    // The build signals its parent, and then waits for a child that holds the pipe of stderr.
+    let folder = project("bin = './node'\nbuild = 'sh -c \"kill -TERM $PPID; sleep 600\"; touch late'\n");
+    fs::write(folder.join("junit.xml"), "an earlier success").unwrap();
+    let mut command = messenger(&["test", "--junit", "junit.xml"]);
+    command.current_dir(&folder);
+    let output = run(command, b"");
+    assert_eq!(output.status.signal(), Some(15), "{output:?}");
+    assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains("was interrupted"));
+    assert!(!folder.join("late").exists());
+}
+
+#[test]
+fn a_mistake_in_the_options_leaves_no_earlier_success() {
+    let folder = numbered_folder();
+    for command in ["test --task 9", "explore --task 9", "grade missing.toml"] {
+        fs::write(folder.join("junit.xml"), "an earlier success").unwrap();
+        run_in(&folder, &format!("{command} --junit junit.xml"), 254);
+        assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
+    }
+}
+
+#[test]
+fn a_task_or_a_workload_without_its_flag_is_refused() {
+    let folder = project([PROGRAM, "task = '1'\n"].concat());
+    for (words, flags) in
+        [("test 3c", "test --task 3c"), ("explore 4", "explore --task 4"), ("test g-set", "test -w g-set")]
+    {
+        assert!(run_in(&folder, words, 254).contains(&format!("messenger {flags}`?")), "{words}");
+    }
+    assert!(run_in(&folder, "test 3b --bin ./node", 254).contains("--task 3b"));
+    assert!(
+        run_in(&numbered_folder(), "test -w echo --sim --time-limit 1 -n 5", 0)
+            .contains("use --node-count 5")
+    );
+}
+
+#[test]
+fn a_grade_applies_isolate_or_refuses() {
+    let folder = project([PROGRAM, "isolate = true\n"].concat());
+    assert!(run_in(&folder, "grade gossip-glomers --task 1", 254).contains("needs virtual time"));
+    if HAS_TRACER {
+        assert!(run_in(&folder, "grade the-messenger --sim", 254).contains("a conversation"));
+        run_in(&folder, "grade gossip-glomers --task 1 --sim --seeds 1", 0);
+        assert_eq!(latest(&folder, "plan.json")["isolate"], true);
+    }
+}
+
+#[test]
+fn the_last_line_names_the_flags_that_change_a_task() {
+    let folder = numbered_folder();
+    let last_line = |words: &str| run_in(&folder, words, 0).lines().last().unwrap().to_owned();
+    for flags in
+        ["--nemesis none", "--node-count 1", "--nodes a,b", "--time-limit 1", "--seed 2", "--test-count 2"]
+    {
+        let line = last_line(&format!("test --sim --task 3c {flags}"));
+        assert!(line.starts_with("task 3c-broadcast: not verified: ") && line.ends_with(flags), "{line}");
+    }
+    for flags in ["--nemesis partition", "--test-count 9", "--verbose"] {
+        assert!(
+            last_line(&format!("test --sim --task 3c {flags}")).starts_with("task 3c-broadcast: passed ")
+        );
+    }
+    assert!(last_line("explore --task 3c --seeds 1 --nemesis none").ends_with("changed by --nemesis none"));
+    assert_eq!(
+        last_line("grade gossip-glomers --sim --task 3c --seeds 1"),
+        "1 of 1 passed, but only with --seeds 1"
+    );
 }
 
 #[test]
@@ -217,6 +348,11 @@ fn a_task_has_the_tests_of_its_grade() {
 fn a_valid_test_can_exceed_a_limit_of_its_task() {
     let folder = numbered_folder();
     let output = run_in(&folder, "test --sim --task 3d --time-limit 3 --latency 900 --junit junit.xml", 1);
+    let page = fs::read_to_string(folder.join("store/latest/index.html")).unwrap();
+    assert!(
+        page.contains("The test fails its task: milliseconds") && !page.contains("Every result is correct")
+    );
+    assert!(fs::read_to_string(folder.join("store/index.html")).unwrap().contains("task failed"));
     assert!(
         output.contains("broadcast: valid") && output.contains("task 3d-broadcast: FAILED: "),
         "{output}"

@@ -342,13 +342,13 @@ fn an_ignored_sighup_does_not_end_a_test() {
 #[test]
 fn the_command_in_the_results_has_the_seed() {
     let folder = folder("command");
-    let common = "test -w echo --time-limit 0.1 --json --store 'my store'";
+    let common = "test -w echo --time-limit 0.1 --store 'my store'";
     for (given, expected) in [
         ("--seed 3 --sim", "--sim --seed 3"),
         ("--seed=3 --test-count=1 --sim", "--sim --seed 3"),
         ("--seed 3 --node-count 1 -- --seed 5", "--node-count 1 --seed 3 -- --seed 5"),
     ] {
-        let (_, stdout, stderr) = in_folder(&folder, &format!("{common} {given}"));
+        let (_, stdout, stderr) = in_folder(&folder, &format!("{common} --json {given}"));
         let results: serde_json::Value = serde_json::from_str(&stdout).unwrap_or_else(|_| panic!("{stderr}"));
         let command = results["command"].as_str().unwrap();
         assert!(command.ends_with(&format!(" {common} {expected}")), "{command}");

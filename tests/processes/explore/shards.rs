@@ -131,7 +131,7 @@ fn files_that_are_not_shards_of_one_search_are_refused() {
     for (files, expected) in [
         ("one one", "one: shard 1/2 is also in one"),
         ("one thirds", "thirds: this is shard 2/3 of `-w echo --time-limit 2`: expected one of the 2"),
-        ("one other", "other: this is shard 2/2 of `-w echo --time-limit 2 --seed 5`"),
+        ("one other", "other: this is shard 2/2 of `-w echo --time-limit 2 --first-seed 5`"),
         ("seeds", "seeds: expected a file of `explore --summary`: found the result of one seed"),
         ("cut", "cut: expected a file of `explore --summary`: EOF"),
         ("empty", "the file is empty"),
@@ -185,4 +185,46 @@ fn a_large_file_that_is_no_summary_needs_little_memory() {
     )
     .unwrap();
     shell(&folder, "ulimit -v 400000; messenger merge other.json", 254);
+}
+
+#[test]
+fn equal_values_in_another_notation_are_one_search() {
+    let folder = folder("notation");
+    let shard = |part: u8, flags: &str| {
+        shell(
+            &folder,
+            &format!("messenger explore --seeds 1 --shard {part}/2 --summary {part}.json {flags}"),
+            0,
+        );
+    };
+    shard(1, "--task 3b --latency 100 --time-limit 2 --rate 10");
+    for (flags, status) in [
+        (
+            "--rate=10.0 --time-limit 2000ms --latency 100ms --task 3b-broadcast --seed 0 --node-count 5 --jobs 1",
+            0,
+        ),
+        ("--task 3b --latency 101 --time-limit 2 --rate 10", 254),
+        ("--task 3c --latency 100 --time-limit 2 --rate 10", 254),
+        ("--task 3b --latency 100 --time-limit 2 --rate 10 --seed 2", 254),
+        ("--task 3b --latency 100 --time-limit 2 --rate 10 --check-determinism", 254),
+    ] {
+        shard(2, flags);
+        shell(&folder, "messenger merge 1.json 2.json", status);
+    }
+}
+
+#[test]
+fn a_saved_failure_of_several_shards_counts_once() {
+    let folder = folder("saved");
+    let search = "messenger explore -w broadcast --planted --nemesis partition --jobs 1";
+    shell(&folder, &format!("{search}; mkdir saved && cp store/latest/plan.json saved"), 0);
+    for part in 1..=3 {
+        shell(
+            &folder,
+            &format!("{search} --regressions saved --shard {part}/3 --summary night/{part}.json"),
+            1,
+        );
+    }
+    let (stdout, _) = shell(&folder, "messenger merge night", 1);
+    assert!(stdout.contains("\n1 of 1 seed failed\n  missing values: 1 seed ("), "{stdout}");
 }

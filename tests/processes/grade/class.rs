@@ -184,7 +184,7 @@ fn a_task_fails_at_its_first_failed_seed_and_names_the_command() {
     let output = grade(&folder, "suite.toml --sim", 1);
     assert!(output.contains("expected at most 1, found 2.00"), "{output}");
     assert!(
-        output.contains("repeat with: messenger test -w echo") && output.contains(" --sim --seed 2\n"),
+        output.contains("repeat with: messenger grade suite.toml --task a --sim --seed 2 --seeds 1\n"),
         "{output}"
     );
 }

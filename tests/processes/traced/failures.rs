@@ -54,10 +54,7 @@ fn last_repeats_the_newest_failure_also_after_it_has_passed() {
 
     run_in(&root, &format!("{TEST} -- wrong"), 1);
     assert_has(&run_in(&root, "test --last", 254), "--bin is missing");
-    assert_has(
-        &run_in(&root, &format!("{LAST} -- wrong"), 1),
-        "repeat with: messenger test --plan store/echo/",
-    );
+    assert_has(&run_in(&root, &format!("{LAST} -- wrong"), 1), "messenger test --plan store/echo/");
 
     run_in(&root, &format!("{TEST} -- crash"), 255);
     let crash = repeating_latest(&root);
@@ -66,6 +63,50 @@ fn last_repeats_the_newest_failure_also_after_it_has_passed() {
         assert_has(&output, &crash);
         assert_has(&output, "in virtual time");
     }
+}
+
+#[test]
+fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
+    let Some(root) = with_node("whole") else { return };
+    run_in(&root, &format!("{TEST} --rate 50 -- crash"), 255);
+    let report = Path::new("store").join(fs::read_link(root.join("store/latest")).unwrap());
+    assert_has(&run_in(&root, LAST, 0), "as a whole");
+    assert!(read(&root.join("store/latest/plan.json"))["operations"].as_array().unwrap().len() > 20);
+
+    // The plan of the repetition is as short as the first one.
+    for plan in [report.to_str().unwrap(), "store/latest"] {
+        assert_has(
+            &run_in(&root, &format!("test --sim --bin ./node.py --plan {plan}"), 2),
+            "only the part of its test",
+        );
+    }
+
+    run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
+    run_in(&root, LAST, 2);
+    run_in(&root, &format!("{EXPLORE} -- crash"), 1);
+    run_in(&root, LAST, 0);
+}
+
+#[test]
+fn last_repeats_an_unknown_test_and_refuses_a_newer_format() {
+    let root = folder("unknown");
+    run_in(&root, "test -w kafka --sim --rate 0.1 --time-limit 3 --seed 1", 2);
+    let report = root.join("store/latest").canonicalize().unwrap();
+    assert_has(&run_in(&root, "test --last", 2), report.file_name().unwrap().to_str().unwrap());
+
+    fs::write(report.join("results.json"), r#"{"version": 2, "verdict": {"later": 1}}"#).unwrap();
+    assert_has(&run_in(&root, "test --last", 254), "version 2 needs a newer messenger");
+}
+
+#[test]
+fn last_reads_the_failed_task_of_version_0_1_6() {
+    let root = folder("released");
+    run_in(&root, "test -w broadcast --sim --node-count 3 --time-limit 2 --rate 10 --latency 1000", 0);
+    let report = fs::read_link(root.join("store/latest")).unwrap();
+    let record =
+        json!({"time": "30000101T000000.000", "name": "3d-broadcast", "repetition": {"report": report}});
+    fs::write(root.join("store/failed-task"), record.to_string()).unwrap();
+    assert_has(&run_in(&root, "test --last", 1), "task 3d-broadcast: FAILED");
 }
 
 #[test]
@@ -94,7 +135,7 @@ fn last_does_not_pass_with_the_default_node_in_place_of_a_planted_one() {
     run_in(&root, "explore -w broadcast --planted --regressions saved", 1);
     assert!(!root.join("saved").exists());
     assert_has(&run_in(&root, "test --last", 254), "a planted bug");
-    run_in(&root, "test --last --sim --planted", 1);
+    run_in(&root, "test --last --planted", 1);
 }
 
 #[test]
@@ -112,9 +153,19 @@ fn last_counts_a_failed_grade() {
     let grade = "grade suite.toml --sim --seeds 1 --bin ./node.py";
 
     run_in(&root, &format!("{grade} -- slow"), 1);
-    let output = run_in(&root, LAST, 254);
-    assert_has(&output, "task quick (latency: expected at most 50");
-    assert_has(&output, "messenger grade suite.toml --task quick --seeds 1 --bin ./node.py --sim -- slow");
+    assert_has(
+        &run_in(&root, &format!("{LAST} -- slow"), 1),
+        "task quick: FAILED: latency: expected at most 50",
+    );
+    assert_has(&run_in(&root, LAST, 0), "this test meets the rules of task quick");
+
+    let talk = "about = ''\n[[task]]\nname = 'talk'\nabout = ''\nconversation = [{script = '== hello'}]";
+    fs::write(root.join("talk.toml"), talk).unwrap();
+    run_in(&root, "grade talk.toml --bin true", 1);
+    assert_has(
+        &run_in(&root, LAST, 254),
+        "repeats that check: messenger grade talk.toml --task talk --bin true",
+    );
 
     run_in(&root, &format!("{grade} -- wrong"), 1);
     let failure = repeating_latest(&root);

@@ -13,6 +13,7 @@ mod logs;
 mod moment;
 mod power_loss;
 mod remains;
+mod repetition;
 pub mod scenarios;
 mod screens;
 mod signals;

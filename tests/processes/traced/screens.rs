@@ -85,6 +85,10 @@ fn assert_screen(folder: &Path, name: &str, words: &str, status: i32, parts: &[&
         rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in its place in\n{visible}")).1;
     }
 
+    if words.starts_with("test") || words.starts_with("check") {
+        assert_in_full_summary(folder, words, &output);
+    }
+
     let screen = format!("$ messenger {words}\n{}\n", rows.join("\n"));
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/data/screens/{name}.txt"));
     if std::env::var_os("WRITE_SCREENS").is_some() {
@@ -92,6 +96,19 @@ fn assert_screen(folder: &Path, name: &str, words: &str, status: i32, parts: &[&
     } else {
         let expected = fs::read_to_string(path).unwrap();
         assert!(screen == expected, "{name} has changed; WRITE_SCREENS=1 accepts this:\n{screen}");
+    }
+}
+
+/// Checks that each row of a short summary is in the output for a pipe, apart from its label and from what is shortened.
+#[track_caller]
+fn assert_in_full_summary(folder: &Path, words: &str, short: &str) {
+    let mut command = messenger(&words.split(' ').collect::<Vec<_>>());
+    command.arg0("messenger").current_dir(folder).env("NO_COLOR", "1");
+    let full = masked(&run_text(command, b"").1);
+    for row in masked(short).lines().map(str::trim) {
+        let labels = ["why: ", "note: ", "violated models: "];
+        let text = labels.into_iter().find_map(|label| row.strip_prefix(label)).unwrap_or(row);
+        assert!(text.split('…').all(|part| full.contains(part.trim())), "`{row}` is not in\n{full}");
     }
 }
 
@@ -290,6 +307,18 @@ fn an_interrupted_test_counts_its_operations() {
 const PLANTED: &str = "test -w lin-kv --sim --planted --seed 1 --rate 100 --time-limit 2";
 
 #[test]
+fn passed_tasks_take_a_few_lines() {
+    let words = "test --sim --task 1,3a,3c";
+    assert_screen(
+        &numbered_folder(),
+        "passed-tasks",
+        words,
+        0,
+        &["testing ", "1-echo: passed", "3c-broadcast: passed"],
+    );
+}
+
+#[test]
 fn verbose_prints_the_text_of_a_pipe() {
     let folder = numbered_folder();
     let words = format!("{PLANTED} --verbose");
@@ -298,7 +327,7 @@ fn verbose_prints_the_text_of_a_pipe() {
     let (_, piped, _) = run_text(command, b"");
 
     let (_, shown) = in_terminal(&folder, &words, COLUMNS, &[("NO_COLOR", "1")]);
-    assert!(piped.contains(" operations a second\n") && !piped.contains("help: "), "{piped}");
+    assert!(piped.contains(" operations a second\n") && piped.contains("\n  help: "), "{piped}");
     assert_eq!(masked(&shown), masked(&piped));
 }
 

@@ -342,6 +342,8 @@ fn the_program_of_a_report_is_named_but_not_started() {
 
     for plan in ["store/latest", "store/latest/plan.json", "store/latest/index.html"] {
         let output = project.test(&format!("--plan {plan}"), 254);
+        let report = Path::new("store").join(fs::read_link(project.0.join("store/latest")).unwrap());
+        let plan = plan.replace("store/latest", report.to_str().unwrap());
         let command = format!("run: messenger test --plan {plan} --sim --bin ./node.py -- 'a b;c'\n");
         assert!(output.ends_with(&command), "{output}");
     }

@@ -2,14 +2,13 @@
 
 use std::fmt::Display;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::string::FromUtf8Error;
 
 use toml::de::{DeTable, DeValue};
 
 use super::keys::WITHOUT_KEY;
 use crate::cli::input::{line_at, read_text};
-use crate::cli::job::command_line::PROJECT_FILE;
 use crate::cli::print::terminal::invalid;
 
 const MEBIBYTES_MAX: usize = 1;
@@ -18,7 +17,8 @@ pub(super) struct Entry {
     /// The key with hyphens, as in a flag.
     pub(super) key: String,
     pub(super) value: Value,
-    pub(super) line: usize,
+    line: usize,
+    file: PathBuf,
 }
 
 /// A value. Numbers are texts, as on the command line.
@@ -31,7 +31,7 @@ pub(super) enum Value {
 impl Entry {
     /// Returns an error that names the file, the line and the key.
     pub(super) fn error(&self, problem: impl Display) -> io::Error {
-        error_in(self.line, format_args!("{}: {problem}", self.key))
+        error_in(&self.file, self.line, format_args!("{}: {problem}", self.key))
     }
 
     pub(super) fn text(&self) -> io::Result<&str> {
@@ -43,12 +43,13 @@ impl Entry {
 }
 
 /// Returns the entries in the order of their lines. A key that is not in `known` is an error.
-pub(super) fn read(known: &[&str]) -> io::Result<Vec<Entry>> {
-    let text = read_text(Path::new(PROJECT_FILE), MEBIBYTES_MAX)
+pub(super) fn read(file: &Path, known: &[&str]) -> io::Result<Vec<Entry>> {
+    let error_in = |line, problem: &dyn Display| error_in(file, line, problem);
+    let text = read_text(file, MEBIBYTES_MAX)
         .or_else(|error| error.downcast().map(from_latin_1))
-        .map_err(|error| invalid(format!("{PROJECT_FILE}: {error}")))?;
+        .map_err(|error| invalid(format!("{}: {error}", file.display())))?;
     let table = DeTable::parse(&text).map_err(|error| {
-        error_in(line_at(&text, error.span().map_or(0, |span| span.start)), error.message())
+        error_in(line_at(&text, error.span().map_or(0, |span| span.start)), &error.message())
     })?;
     let mut pairs: Vec<_> = table.get_ref().iter().collect();
     pairs.sort_by_key(|(key, _)| key.span().start);
@@ -58,23 +59,23 @@ pub(super) fn read(known: &[&str]) -> io::Result<Vec<Entry>> {
         let line = line_at(&text, written.span().start);
         let key = written.get_ref().replace('_', "-");
         if WITHOUT_KEY.contains(&&*key) {
-            return Err(error_in(line, format_args!("--{key} has no key: pass it on the command line")));
+            return Err(error_in(line, &format_args!("--{key} has no key: pass it on the command line")));
         }
         if !known.contains(&&*key) {
             let nearest = nearest(&key, known);
             return Err(error_in(
                 line,
-                format_args!("unknown key `{written}`: the nearest key is `{nearest}`"),
+                &format_args!("unknown key `{written}`: the nearest key is `{nearest}`"),
             ));
         }
         if let Some(earlier) = entries.iter().find(|entry| entry.key == key) {
-            return Err(error_in(line, format_args!("{key}: line {} has the same key", earlier.line)));
+            return Err(error_in(line, &format_args!("{key}: line {} has the same key", earlier.line)));
         }
 
         let value = convert(value.get_ref()).ok_or_else(|| {
-            error_in(line, format_args!("{key}: expected a string, a number, a list of them, true or false"))
+            error_in(line, &format_args!("{key}: expected a string, a number, a list of them, true or false"))
         })?;
-        entries.push(Entry { key, value, line });
+        entries.push(Entry { key, value, line, file: file.to_owned() });
     }
     Ok(entries)
 }
@@ -84,8 +85,8 @@ fn from_latin_1(error: FromUtf8Error) -> String {
     error.into_bytes().into_iter().map(char::from).collect()
 }
 
-fn error_in(line: usize, problem: impl Display) -> io::Error {
-    invalid(format!("{PROJECT_FILE}: line {line}: {problem}"))
+fn error_in(file: &Path, line: usize, problem: impl Display) -> io::Error {
+    invalid(format!("{}: line {line}: {problem}", file.display()))
 }
 
 fn nearest<'a>(key: &str, known: &[&'a str]) -> &'a str {

@@ -2,11 +2,12 @@
 
 use std::ffi::OsString;
 
-use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Command};
+use clap::error::ErrorKind;
+use clap::{Arg, Command};
 
-use crate::cli::job::nodes::own_node;
-use crate::cli::job::options::options_in_plan;
+use crate::cli::job::flags::{Flags, POSITIONAL, name_of};
+use crate::cli::job::nodes::{NodesArgs, is_own_node, names_nodes};
+use crate::cli::job::options::{NO_PROJECT, options_in_plan};
 
 /// The keys that select the program. Only `bin` is a flag.
 const PROGRAM: [&str; 3] = ["bin", "args", "build"];
@@ -16,8 +17,9 @@ pub(super) const WITHOUT_KEY: [&str; 9] =
     ["plan", "last", "node", "planted", "submissions", "list", "no-sim", "no-project", "help"];
 
 /// What `grade` uses apart from the program. The other settings belong to its tasks.
-const OF_GRADE: [&str; 10] = [
+const OF_GRADE: [&str; 11] = [
     "sim",
+    "isolate",
     "json",
     "verbose",
     "csv",
@@ -28,9 +30,6 @@ const OF_GRADE: [&str; 10] = [
     "store",
     "store-limit",
 ];
-
-/// The flags that set the nodes of a test, by their ids.
-const NODES: [&str; 4] = ["node_count", "nodes", "names", "nodes_file"];
 
 /// Returns all keys.
 pub(super) fn all(program: &Command) -> Vec<&str> {
@@ -52,26 +51,31 @@ pub(super) fn is_used_by(subcommand: &str, key: &str) -> bool {
     }
 }
 
+/// Whether flags name the program to test.
+pub(super) fn selects_program(flags: &Flags) -> bool {
+    flags.has("--bin") || flags.has("--submissions") || flags.iter().any(is_own_node)
+}
+
 /// What the user has typed.
 pub(super) struct Given<'a> {
     pub(super) command: &'a Command,
-    matches: ArgMatches,
+    pub(super) flags: Flags,
     has_separator: bool,
     /// Whether the file's key `task` applies.
     has_task_key: bool,
 }
 
 impl<'a> Given<'a> {
-    /// Parses the words from the subcommand on. Returns `None` if they ask for the help.
+    /// Parses the words from the subcommand on. Returns `None` if they have a mistake, or ask for the help.
     pub(super) fn parse(command: &'a Command, words: &[OsString]) -> Option<Self> {
         // A flag can require another one, which only the file has.
+        let error = command.clone().try_get_matches_from(words).err();
+        if error.is_some_and(|error| error.kind() != ErrorKind::MissingRequiredArgument) {
+            return None;
+        }
         let matches = command.clone().ignore_errors(true).try_get_matches_from(words).ok()?;
-        Some(Self {
-            command,
-            matches,
-            has_separator: words.iter().any(|word| word == "--"),
-            has_task_key: false,
-        })
+        let has_separator = words.iter().any(|word| word == "--");
+        Some(Self { command, flags: Flags::of(command, &matches), has_separator, has_task_key: false })
     }
 
     /// Lets the key `task` override the other keys as its flag does, unless the command line overrides that key.
@@ -81,12 +85,7 @@ impl<'a> Given<'a> {
 
     /// Whether the subcommand can use a key of the file.
     pub(super) fn needs_file(&self) -> bool {
-        !self.has("no_project") && (self.flag("bin").is_some() || !self.has("store"))
-    }
-
-    fn has(&self, id: &str) -> bool {
-        self.matches.ids().any(|known| known == id)
-            && self.matches.value_source(id) == Some(ValueSource::CommandLine)
+        !self.flags.has(NO_PROJECT) && (self.flag("bin").is_some() || self.leaves("store"))
     }
 
     pub(super) fn flag(&self, key: &str) -> Option<&'a Arg> {
@@ -95,10 +94,13 @@ impl<'a> Given<'a> {
 
     /// Whether the subcommand uses a key, and the command line does not override it.
     pub(super) fn leaves(&self, key: &str) -> bool {
-        is_used_by(self.command.get_name(), key)
+        let name = self.command.get_name();
+        // The positional argument of `grade` is its suite.
+        let has_node_args = self.has_separator || (self.flags.has(POSITIONAL) && name != "grade");
+        is_used_by(name, key)
             && match key {
-                "bin" | "build" => !self.selects_program(),
-                "args" => !self.selects_program() && !self.has_separator && !self.has("positional"),
+                "bin" | "build" => !selects_program(&self.flags),
+                "args" => !selects_program(&self.flags) && !has_node_args,
                 _ => self.flag(key).is_some_and(|flag| !self.conflicts_with(flag) && !self.overrides(flag)),
             }
     }
@@ -108,37 +110,25 @@ impl<'a> Given<'a> {
         self.flag("real-time").is_some_and(|flag| self.conflicts_with(flag))
     }
 
-    pub(super) fn selects_program(&self) -> bool {
-        self.has("bin") || self.has("submissions") || self.selects_own_node()
-    }
-
-    fn selects_own_node(&self) -> bool {
-        self.has("planted") || self.values("node").any(|name| own_node(name).is_some())
-    }
-
-    fn values(&self, id: &str) -> impl Iterator<Item = &str> {
-        self.matches.try_get_raw(id).ok().flatten().into_iter().flatten().filter_map(|value| value.to_str())
-    }
-
     fn conflicts_with(&self, flag: &Arg) -> bool {
         let excludes = |a, b| self.command.get_arg_conflicts_with(a).contains(&b);
-        let mut given = self.command.get_arguments().filter(|arg| self.has(arg.get_id().as_str()));
+        let mut given = self.command.get_arguments().filter(|arg| self.flags.has(&name_of(arg)));
         given.any(|arg| arg == flag || excludes(arg, flag) || excludes(flag, arg))
     }
 
     /// Whether a default would change what the command line means, although the parser accepts both.
     fn overrides(&self, flag: &Arg) -> bool {
-        let has_typed_test = ["task", "plan", "last"].into_iter().any(|id| self.has(id));
+        let flags = &self.flags;
+        let has_typed_test =
+            ["--task", "--rules", "--plan", "--last"].into_iter().any(|name| flags.has(name));
         let has_test = has_typed_test || self.has_task_key;
-        let has_nodes = NODES.into_iter().any(|id| self.has(id))
-            || self.values("node").any(|name| own_node(name).is_none());
         match flag.get_id().as_str() {
-            "sim" => self.values("rate").any(|rate| rate == "max"),
+            "sim" => flags.value("--rate").is_some_and(|rate| rate == "max"),
             // The failures of messenger's own nodes do not belong to the project.
-            "regressions" | "real_time" | "new_starts" | "isolate" => self.selects_own_node(),
+            "regressions" | "real_time" | "new_starts" | "isolate" => flags.iter().any(is_own_node),
             "task" => has_typed_test,
             "seed" | "first_seed" | "test_count" => has_test,
-            id if NODES.contains(&id) => has_test || has_nodes,
+            id if NodesArgs::IDS.contains(&id) => has_test || flags.iter().any(names_nodes),
             _ => has_test && options_in_plan().contains(flag.get_id()),
         }
     }

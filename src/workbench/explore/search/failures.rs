@@ -59,6 +59,18 @@ impl Failures {
         })
     }
 
+    /// Removes a failed test that another shard has counted.
+    pub(super) fn remove(&mut self, failure: &str, seed: u64) {
+        self.failed = self.failed.saturating_sub(1);
+        if let Some(kind) = self.kind(failure) {
+            kind.count = kind.count.saturating_sub(1);
+            if let Some(index) = kind.seeds.iter().position(|&listed| listed == seed) {
+                kind.seeds.remove(index);
+            }
+        }
+        self.kinds.retain(|kind| kind.count > 0);
+    }
+
     /// Adds the failures of another shard.
     pub(super) fn add_shard(&mut self, other: Self) {
         self.failed = self.failed.saturating_add(other.failed);

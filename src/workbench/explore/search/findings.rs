@@ -34,6 +34,9 @@ pub(crate) struct Findings {
     /// The programs outside the test that nodes have reached. An entry above the maximum stands for all further ones.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     outside_peers: BTreeSet<String>,
+    /// The saved plans that have failed: the name of each file, its kind of failure and its seed. Each shard runs them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    saved_failures: BTreeSet<(String, String, u64)>,
 
     /// The virtual time of all tests.
     #[serde(skip)]
@@ -103,14 +106,28 @@ impl Findings {
     }
 
     /// Adds a saved plan that has failed, as a failed seed.
-    pub(crate) fn add_saved_failure(&mut self, tried: &Tried, signature: &str, references: References) {
+    pub(crate) fn add_saved_failure(
+        &mut self,
+        file: &str,
+        tried: &Tried,
+        signature: &str,
+        references: References,
+    ) {
         self.add_counts(tried);
         self.failures.add(signature, tried.seed);
         self.failures.set_references(signature, references);
+        self.saved_failures.insert((file.to_owned(), signature.to_owned(), tried.seed));
     }
 
     /// Adds the summary of another shard. The sums saturate, because its numbers come from a file.
-    pub(crate) fn add_shard(&mut self, shard: Self) {
+    pub(crate) fn add_shard(&mut self, mut shard: Self) {
+        for (_, failure, seed) in shard.saved_failures.intersection(&self.saved_failures) {
+            shard.seeds = shard.seeds.saturating_sub(1);
+            shard.effects.seeds = shard.effects.seeds.saturating_sub(1);
+            shard.failures.remove(failure, *seed);
+        }
+        self.saved_failures.append(&mut shard.saved_failures);
+
         self.seeds = self.seeds.saturating_add(shard.seeds);
         self.failures.add_shard(shard.failures);
         self.unknown.add_shard(shard.unknown);

@@ -212,6 +212,7 @@ fn cause(results: &Results) -> String {
         Some(Reason::NotObserved(kind)) => format!("no successful {kind}"),
         Some(Reason::Undecided) => "undecided".to_owned(),
         Some(Reason::NothingChecked) => "nothing checked".to_owned(),
+        Some(Reason::CutPlan) => "cut plan".to_owned(),
         Some(Reason::RealTime) => "wait in real time".to_owned(),
         Some(Reason::BusyMachine) => "busy machine".to_owned(),
         Some(Reason::PowerLossNotApplied) => "power loss not applied".to_owned(),

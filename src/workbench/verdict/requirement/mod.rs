@@ -11,6 +11,7 @@ mod writes;
 use crate::time::Instant;
 use crate::workbench::checker::Interval;
 use crate::workbench::checker::requirement::{Requirement, Requirements};
+use crate::workbench::environment::nemesis::Window;
 use crate::workbench::history::{Invocation, Names};
 use crate::workbench::world::World;
 
@@ -19,18 +20,18 @@ const REQUESTS_MIN: usize = 10;
 
 /// A completed test.
 #[derive(Clone, Copy)]
-pub(crate) struct Observed<'a> {
-    pub(crate) history: &'a [Invocation],
-    pub(crate) names: &'a Names,
+struct Observed<'a> {
+    history: &'a [Invocation],
+    names: &'a Names,
     /// When faults were active.
-    pub(crate) faults: &'a [Interval],
+    faults: &'a [Interval],
     /// Whether a search has drawn or reduced the test. It can have so few keys that a correct node misses most by chance.
-    pub(crate) is_drawn: bool,
+    is_drawn: bool,
 }
 
 impl Observed<'_> {
     /// Returns the first requirement that the test fails, and why.
-    pub(crate) fn unmet(self, requirements: Requirements) -> Option<(Requirement, String)> {
+    fn unmet(self, requirements: Requirements) -> Option<(Requirement, String)> {
         requirements.iter().find_map(|requirement| Some((requirement, self.judge(requirement)?)))
     }
 
@@ -47,11 +48,21 @@ impl Observed<'_> {
 ///
 /// `is_isolated` is whether the nodes sent each other no message. Then no fault has hindered one.
 pub(super) fn unmet(world: &World, names: &Names, is_isolated: bool) -> Option<(Requirement, String)> {
-    let windows = if is_isolated { &[] } else { world.faults() };
-    let faults: Vec<_> = windows
-        .iter()
-        .map(|window| Interval { invoked: window.from, completed: window.to.unwrap_or(Instant::END) })
-        .collect();
+    let faults = intervals(if is_isolated { &[] } else { world.faults() });
     Observed { history: world.history(), names, faults: &faults, is_drawn: true }
         .unmet(world.settings().search.requirements)
+}
+
+/// Returns why the test of a task fails a requirement. Such a test has enough keys and requests for stricter rules.
+#[cfg(unix)]
+pub(crate) fn unmet_in_task(world: &World, names: &Names, requirements: Requirements) -> Option<String> {
+    let faults = intervals(world.faults());
+    let test = Observed { history: world.history(), names, faults: &faults, is_drawn: false };
+    test.unmet(requirements).map(|(_, reason)| reason)
+}
+
+fn intervals(faults: &[Window]) -> Vec<Interval> {
+    let interval =
+        |window: &Window| Interval { invoked: window.from, completed: window.to.unwrap_or(Instant::END) };
+    faults.iter().map(interval).collect()
 }

@@ -19,9 +19,4 @@ impl Why {
         let messages = messages.iter().map(|entry| entry.id).collect();
         Self { sentence, messages, operations: operations.to_vec() }
     }
-
-    /// The cause as a line of a report.
-    pub(crate) fn line(&self) -> String {
-        format!("why: {}", self.sentence)
-    }
 }

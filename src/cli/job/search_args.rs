@@ -1,24 +1,13 @@
 //! Options of `messenger explore`.
 
-use std::ffi::OsString;
-use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::thread;
 
 use clap::{ArgAction, Args};
 
+use super::options::{JobArgs, OutputArgs};
 use crate::args::{seconds, whole_number};
-use crate::cli::browser::Browser;
-use crate::cli::job::command_line::ProjectArgs;
-use crate::cli::job::nodes::NodesArgs;
-use crate::cli::job::options::{LoadArgs, LoggingArgs, WorkloadArgs, options_in_plan, program_parser};
-use crate::cli::outcome::{COMMAND_LABEL, REPORT_LABEL};
-use crate::cli::print::screen::{Rank, Screen};
-use crate::cli::print::terminal::{ignore_broken_pipe, print_styled};
-use crate::cli::print::text::Text;
-use crate::cli::store::clean::StoreLimit;
 use crate::time::Duration;
-use crate::workbench::checker::requirement::Requirements;
 use crate::workbench::explore::search::{Options, Shard};
 
 /// The number of seeds if no option limits the search.
@@ -29,96 +18,63 @@ const DEFAULT_SEEDS: u64 = 1_000;
 #[command(after_help = EXAMPLES, args_override_self = true,
     mut_arg("workload", |arg| arg.required(false).default_value("lin-kv")),
     mut_arg("node_count", |arg| arg.help("Number of nodes, named n0, n1 and so on; also of the reduced test")),
-    mut_arg("nemesis", |arg| arg.action(ArgAction::Append).help("Faults of which each seed has some")))]
-pub(crate) struct ExploreArgs {
-    /// Node to test: a file, or a program on PATH [default: messenger's own node]
-    #[arg(long, value_name = "FILE", value_parser = program_parser())]
-    pub(super) bin: Option<PathBuf>,
-    /// Fail if virtual time is not available for --bin [default: run its tests in real time]
-    #[arg(long)]
-    pub(super) sim: bool,
+    mut_arg("nemesis", |arg| arg.action(ArgAction::Append).help("Faults of which each seed has some")),
+    mut_arg("sim", |arg| arg.help("Fail if virtual time is not available for --bin [default: run its tests in real time]")),
+    mut_arg("planted", |arg| arg.help("Run a node that has a bug on purpose: broadcast and lin-kv have one")),
+    mut_arg("plan", |arg| arg.value_name("FILE").conflicts_with("check_determinism").help(PLAN_HELP)),
+    mut_arg("args", |arg| arg.requires("bin")),
+    mut_arg("junit", |arg| arg.help("Write the result of the search to this file as JUnit XML")),
+    mut_arg("junit_stable_names", |arg| arg.help("No effect: the name of a search in that file has no seed")))]
+pub(in crate::cli) struct ExploreArgs {
+    #[command(flatten)]
+    pub(in crate::cli) job: JobArgs,
     /// Run the tests of --bin in real time
     #[arg(long, visible_alias = "no-sim", requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
-    pub(super) real_time: bool,
-    /// Run a node that has a bug on purpose: broadcast and lin-kv have one
-    #[arg(long, conflicts_with = "bin")]
-    pub(super) planted: bool,
+    pub(in crate::cli) real_time: bool,
     /// Exercise of gossip-glomers, such as 3c: sets the workload, nodes, latency, faults and what is checked
     #[arg(long, value_name = "NAME", conflicts_with_all = ["workload", "consistency_models", "plan"])]
-    pub(super) task: Option<String>,
-    /// The requirements of that task.
-    #[arg(skip)]
-    pub(super) requirements: Requirements,
-    /// Run the operations and faults of this plan with each seed; at most 256 MiB
-    #[arg(long, value_name = "FILE", conflicts_with_all = options_in_plan(), conflicts_with = "check_determinism")]
-    pub(super) plan: Option<PathBuf>,
+    pub(in crate::cli) task: Option<String>,
     /// Save each reduced plan in this folder, and first run its plans that fit this search
     #[arg(long, value_name = "FOLDER")]
-    pub(super) regressions: Option<PathBuf>,
+    pub(in crate::cli) regressions: Option<PathBuf>,
     /// Maximum number of seeds [default: 1000; with --for, no limit]
     #[arg(long, visible_alias = "test-count", value_name = "COUNT", value_parser = whole_number(1..=u64::MAX))]
     seeds: Option<u64>,
     /// First seed [default: 0, or the seed of --plan]
     #[arg(long, visible_alias = "seed", value_name = "NUMBER", value_parser = whole_number(0..=u64::MAX))]
-    pub(super) first_seed: Option<u64>,
+    pub(in crate::cli) first_seed: Option<u64>,
     /// Stop after this time, in seconds
     #[arg(long = "for", value_name = "SECONDS", value_parser = seconds)]
-    pub(super) time: Option<Duration>,
+    pub(in crate::cli) time: Option<Duration>,
     /// Go on after a failure, and reduce one test of each kind of failure at the end
     #[arg(long)]
-    pub(super) keep_going: bool,
+    pub(in crate::cli) keep_going: bool,
     /// Maximum time for removing operations and faults from a failed test, in seconds
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
-    pub(super) shrink: Duration,
+    pub(in crate::cli) shrink: Duration,
     /// Run one part of the seeds: 3/16 is the third of sixteen disjoint parts; --seeds counts for each part
     #[arg(long, value_name = "PART/PARTS", default_value = "1/1", value_parser = Shard::parse)]
-    pub(super) shard: Shard,
+    pub(in crate::cli) shard: Shard,
     /// Number of tests that run in parallel [default: the number of cores]
     #[arg(long, value_name = "COUNT", value_parser = whole_number::<u16>(1..=1024))]
     jobs: Option<u16>,
     /// Print the result of each seed as JSON, one seed per line
     #[arg(long)]
-    pub(super) json: bool,
+    pub(in crate::cli) json: bool,
     /// Write the result of the search to this file as one JSON object; `messenger merge` combines those of shards
     #[arg(long, value_name = "FILE")]
-    pub(super) summary: Option<PathBuf>,
+    pub(in crate::cli) summary: Option<PathBuf>,
     /// Run each seed twice and print the first difference
     #[arg(long)]
-    pub(super) check_determinism: bool,
+    pub(in crate::cli) check_determinism: bool,
     /// Start the program of --bin anew for each test [default: most tests copy a program that starts slowly]
     #[arg(long, requires = "bin")]
-    new_starts: bool,
+    pub(super) new_starts: bool,
     #[command(flatten)]
-    pub(super) nodes: NodesArgs,
-    #[command(flatten)]
-    pub(super) load: LoadArgs,
-    #[command(flatten)]
-    pub(super) workload: WorkloadArgs,
-    #[command(flatten)]
-    pub(super) logging: LoggingArgs,
-    #[allow(clippy::doc_markdown, reason = "the help is plain text")]
-    /// Write the result of the search to this file as JUnit XML
-    #[arg(long, value_name = "FILE")]
-    pub(super) junit: Option<PathBuf>,
-    /// No effect: the name of a search in that file has no seed
-    #[arg(long, requires = "junit")]
-    junit_stable_names: bool,
-    #[command(flatten)]
-    pub(super) browser: Browser,
-    /// Folder of the reports
-    #[arg(long, value_name = "FOLDER", default_value = "store")]
-    pub(super) store: PathBuf,
-    #[command(flatten)]
-    pub(super) limit: StoreLimit,
-    #[command(flatten)]
-    _project: ProjectArgs,
-    /// Arguments for the nodes, as in Maelstrom
-    #[arg(value_name = "ARGS", hide = true)]
-    pub(super) positional: Vec<OsString>,
-    /// Arguments for the nodes
-    #[arg(last = true, value_name = "ARGS", requires = "bin")]
-    pub(super) args: Vec<OsString>,
+    pub(in crate::cli) output: OutputArgs,
 }
+
+const PLAN_HELP: &str = "Run the operations and faults of this plan with each seed; at most 256 MiB";
 
 const EXAMPLES: &str = "Examples:
   Find and explain a deliberate bug:
@@ -140,17 +96,17 @@ Exit status: 0 no seed failed, 1 a seed failed, 2 most seeds are unknown, 254 in
 
 impl ExploreArgs {
     /// Whether an option, the task or the plan sets the nodes. Then a reduced test has to keep them all.
-    pub(super) fn has_fixed_nodes(&self) -> bool {
-        self.nodes.is_given() || self.plan.is_some()
+    pub(in crate::cli) fn has_fixed_nodes(&self) -> bool {
+        self.job.nodes.is_given() || self.job.plan.is_some()
     }
 
     /// The number of tests that run in parallel.
-    pub(super) fn jobs(&self) -> usize {
+    pub(in crate::cli) fn jobs(&self) -> usize {
         self.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from)
     }
 
     /// `default_seed` is the first seed if no option sets one.
-    pub(super) fn search_options(&self, default_seed: u64) -> Options {
+    pub(in crate::cli) fn search_options(&self, default_seed: u64) -> Options {
         Options {
             first_seed: self.first_seed.unwrap_or(default_seed),
             shard: self.shard,
@@ -163,38 +119,5 @@ impl ExploreArgs {
             // These outputs name the report of each failure.
             reports_simulated_failures: self.json || self.summary.is_some(),
         }
-    }
-}
-
-/// Returns `None` if the output has its full form.
-pub(super) fn screen(args: &ExploreArgs) -> Option<Screen> {
-    Screen::of_stdout(args.logging.verbose || args.json)
-}
-
-pub(super) fn print_line(args: &ExploreArgs, line: &str) -> io::Result<()> {
-    print_lines(args, &[line])
-}
-
-/// Prints lines as [`print_text`] does. On a terminal, wraps each that is not a command or a path.
-pub(super) fn print_lines(args: &ExploreArgs, lines: &[impl AsRef<str>]) -> io::Result<()> {
-    let lines = lines.iter().map(AsRef::as_ref);
-    let Some(mut screen) = screen(args) else { return print_text(args, &lines.collect()) };
-    for line in lines {
-        match line.strip_prefix("  ") {
-            Some(rest) if rest.starts_with(COMMAND_LABEL) || rest.starts_with(REPORT_LABEL) => {
-                screen.verbatim(Rank::Always, "", rest);
-            }
-            _ => screen.line(line),
-        }
-    }
-    print_text(args, &screen.finish())
-}
-
-/// Prints to stdout, or with `--json` to stderr.
-pub(super) fn print_text(args: &ExploreArgs, text: &Text) -> io::Result<()> {
-    if args.json {
-        ignore_broken_pipe(anstream::stderr().write_all(text.as_bytes()))
-    } else {
-        print_styled(text)
     }
 }

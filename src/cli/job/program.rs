@@ -1,47 +1,52 @@
-//! The nodes that the options of `test` and `explore` select.
+//! The nodes that a job tests.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{env, io};
 
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-
-use crate::cli::job::command_line::{after_build, without_project};
-use crate::cli::job::own_node::OwnNode;
-use crate::cli::print::shell::{quoted, quoted_command};
+use super::command_line::CommandLine;
+use super::options::{JobArgs, program};
+use super::own_node::{Choice, OwnNode};
+use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::invalid;
 use crate::workbench::driver::subject::{Driver, Executable, Subject};
 use crate::workbench::environment::settings::Settings;
-use crate::workbench::report::Report;
+use crate::workbench::report::outcome;
 use crate::workbench::traced;
 use crate::workbench::workload::Workload;
 use crate::workbench::world::answer_within;
+use crate::workbench::world::plan::Plan;
 
 /// The program of `--bin`, or else this program's own nodes.
-#[derive(Clone, Copy)]
-pub(in crate::cli) struct Tested<'a> {
-    pub(in crate::cli) bin: Option<&'a Path>,
+pub(in crate::cli) struct Program<'a> {
+    pub(super) bin: Option<PathBuf>,
     pub(in crate::cli) own: OwnNode<'a>,
     /// The arguments for the nodes.
-    pub(in crate::cli) args: &'a [OsString],
-    pub(in crate::cli) workload: &'static dyn Workload,
+    args: Vec<OsString>,
+    workload: &'static dyn Workload,
     pub(in crate::cli) is_virtual: bool,
-    pub(in crate::cli) shows_stderr: bool,
+    shows_stderr: bool,
 }
 
-/// The field `subject` of `results.json`.
-#[derive(Deserialize, Serialize)]
-pub(in crate::cli) struct SubjectRecord {
-    /// See [`Tested::name`].
-    pub(in crate::cli) name: String,
-    /// See [`Tested::is_built_in`].
-    pub(in crate::cli) is_built_in: bool,
-    pub(in crate::cli) is_virtual: bool,
-}
+impl<'a> Program<'a> {
+    pub(super) fn new(
+        args: &JobArgs,
+        is_virtual: bool,
+        plan: &Plan,
+        line: &CommandLine<'a>,
+    ) -> io::Result<Self> {
+        let own = OwnNode { choice: args.nodes.choice(args.bin.is_some(), args.planted)?, ..line.own };
+        Ok(Self {
+            bin: args.bin.clone().map(program),
+            own: own.for_test(plan.workload.name(), &plan.settings),
+            args: [&args.positional[..], &args.args].concat(),
+            workload: plan.workload,
+            is_virtual,
+            shows_stderr: args.logging.log_stderr,
+        })
+    }
 
-impl<'a> Tested<'a> {
     pub(in crate::cli) const fn driver(&self) -> Driver {
         Driver::new(self.is_virtual, self.bin.is_some())
     }
@@ -52,6 +57,10 @@ impl<'a> Tested<'a> {
             self.own.check(self.workload.name())?;
         }
         match self.driver() {
+            Driver::RealTime if self.own.choice == Choice::Planted => Err(invalid("--planted needs --sim")),
+            Driver::RealTime if self.bin.is_none() && program_name() == "maelstrom" => {
+                Err(invalid("--bin is missing: expected the node to test, such as ./node.py"))
+            }
             Driver::Simulated if !self.args.is_empty() => {
                 Err(invalid("with --sim, arguments for the nodes need --bin"))
             }
@@ -77,22 +86,22 @@ impl<'a> Tested<'a> {
     /// Returns the program of `--bin`, or this program with the arguments that make it a node.
     fn executable(&self, settings: &Settings) -> io::Result<Executable> {
         let mut args = Vec::new();
-        let path = if let Some(path) = self.bin {
-            path.to_owned()
+        let path = if let Some(path) = &self.bin {
+            path.clone()
         } else {
             args.extend(self.own.arguments(self.workload.name()));
             args.push("--answer-within".into());
             args.push(format!("{}ms", answer_within(self.workload.patience(settings)).as_millis()).into());
             env::current_exe()?
         };
-        args.extend_from_slice(self.args);
+        args.extend_from_slice(&self.args);
         Ok(Executable { path, args, shows_stderr: self.shows_stderr })
     }
 
     /// Names the nodes: the command of the program, or a text such as `messenger's own node for echo`.
     pub(in crate::cli) fn name(&self) -> String {
-        match self.bin {
-            Some(path) => quoted_command(path, self.args),
+        match &self.bin {
+            Some(path) => quoted_command(path, &self.args),
             None => self.own.name(self.workload.name()),
         }
     }
@@ -113,29 +122,8 @@ impl<'a> Tested<'a> {
         self.bin.is_none() && self.own.only.is_none()
     }
 
-    /// Returns the contents of `results.json` for a test of these nodes.
-    pub(in crate::cli) fn results(&self, report: &Report<'_>) -> Value {
-        let subject =
-            SubjectRecord { name: self.name(), is_built_in: self.is_built_in(), is_virtual: self.is_virtual };
-        let mut results = report.json();
-        results["subject"] = json!(subject);
-        results
-    }
-
-    /// Returns the command that runs a plan with these nodes, quoted for a shell.
-    pub(in crate::cli) fn command_for(&self, plan: &Path) -> String {
-        let mut words = vec![self.own.command(), format!("test --plan {}", quoted(plan.as_os_str()))];
-        words.extend(self.is_virtual.then(|| "--sim".to_owned()));
-        // A project file would add its `sim` or its program.
-        if self.driver() != Driver::Traced {
-            words.extend(without_project(Path::new("")).map(str::to_owned));
-        }
-        words.extend(self.own.choice.option());
-        words.extend(self.bin.map(|path| format!("--bin {}", quoted(path.as_os_str()))));
-        if !self.args.is_empty() {
-            words.push("--".to_owned());
-            words.extend(self.args.iter().map(|word| quoted(word)));
-        }
-        after_build(words.join(" "))
+    /// Returns what an outcome records of these nodes.
+    pub(in crate::cli) fn record(&self) -> outcome::Subject {
+        outcome::Subject { name: self.name(), is_built_in: self.is_built_in(), is_virtual: self.is_virtual }
     }
 }

@@ -1,32 +1,31 @@
-//! The nodes that the report of a plan has tested. They are only named: a file never selects the program to start.
+//! The report of a plan. Its nodes are only named: a file never selects the program to start.
 
 use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 
-use serde::Deserialize;
-
-use crate::cli::input::read_text;
-use crate::cli::job::options::plan_file;
-use crate::cli::job::own_node::OwnNode;
-use crate::cli::job::tested::{SubjectRecord, Tested};
+use super::command_line::CommandLine;
+use super::plans::plan_file;
+use super::program::Program;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::workbench::checker::Verdict;
-
-const RESULTS_MEBIBYTES_MAX: usize = 16;
+use crate::workbench::report::outcome::{Outcome, Status, Subject};
+use crate::workbench::verdict::lead::CUT_PLAN;
+use crate::workbench::world::plan::Plan;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 ///
-/// `is_last` also refuses the default node in place of another own node, because the user has not chosen the report.
+/// `plan` is `None` for `--last`. That also refuses the default node in place of another own node, because the user has not
+/// chosen the report.
 pub(super) fn check(
-    plan: &Path,
+    plan: Option<&Path>,
     origin: Option<&Origin>,
-    tested: &Tested<'_>,
-    is_last: bool,
+    program: &Program<'_>,
+    line: &CommandLine<'_>,
 ) -> io::Result<()> {
-    let is_selected = tested.bin.is_some() || tested.own.choice.option().is_some();
-    let is_default = !is_selected && tested.is_built_in();
+    let is_last = plan.is_none();
+    let is_selected = program.bin.is_some() || program.own.is_chosen();
+    let is_default = !is_selected && program.is_built_in();
     let Some(origin) = origin else {
         if is_default {
             print_note(&"no report beside the plan names its program: use --bin to test yours");
@@ -34,15 +33,16 @@ pub(super) fn check(
         return Ok(());
     };
 
-    let SubjectRecord { name: nodes, is_built_in, is_virtual: was_virtual } = &origin.subject;
+    let Subject { name: nodes, is_built_in, is_virtual: was_virtual } = &origin.subject;
     if is_default && !is_built_in {
+        let test = plan.map_or("--last".to_owned(), |plan| format!("--plan {}", quoted(plan.as_os_str())));
         return Err(invalid(format!(
             "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-            origin.command_for(plan, tested.own)
+            origin.command(&test, line)
         )));
     }
 
-    if (is_last || !is_selected) && *nodes != tested.name() {
+    if (is_last || !is_selected) && *nodes != program.name() {
         if is_last && is_default {
             return Err(invalid(format!(
                 "--last: the last failure is a test of {nodes}: select the node with --bin, --node or --planted"
@@ -50,77 +50,69 @@ pub(super) fn check(
         }
         print_note(&format_args!("the report of this plan is a test of {nodes}"));
     }
-    if *was_virtual && !tested.is_virtual {
+    if *was_virtual && !program.is_virtual {
         print_note(&"the test of this plan ran in virtual time: add --sim to repeat it exactly");
     }
     Ok(())
 }
 
-/// What the report of a plan has tested, and with which verdict.
-pub(super) struct Origin {
-    verdict: String,
-    subject: SubjectRecord,
-    command: Option<String>,
-}
-
-/// The fields of `results.json` that an [`Origin`] needs.
-#[derive(Deserialize)]
-struct Fields {
-    verdict: String,
-    program: String,
-    subject: Option<SubjectRecord>,
-    command: Option<String>,
+/// The test that has written a plan.
+pub(in crate::cli) struct Origin {
+    pub(super) outcome: Outcome,
+    pub(super) subject: Subject,
 }
 
 impl Origin {
+    pub(super) fn new(outcome: Outcome) -> Self {
+        let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
+        Self { outcome, subject }
+    }
+
     /// Returns `None` if the plan is not part of a complete report.
     pub(super) fn read(plan: &Path) -> Option<Self> {
         let plan = plan_file(plan);
-        let results = plan.with_file_name("results.json");
-        if !plan.ends_with("plan.json") || !results.is_file() {
-            return None;
-        }
-        let text = read_text(&results, RESULTS_MEBIBYTES_MAX).ok()?;
-        let Fields { verdict, program, subject, command } = serde_json::from_str(&text).ok()?;
-        Some(Self { verdict, subject: subject.unwrap_or_else(|| released_subject(&program)), command })
+        let folder = plan.parent().filter(|_| plan.ends_with("plan.json"))?;
+        Outcome::read(folder).ok().filter(|outcome| !outcome.program.is_empty()).map(Self::new)
     }
 
-    pub(super) const fn was_virtual(&self) -> bool {
-        self.subject.is_virtual
+    pub(in crate::cli) fn is_unknown(&self) -> bool {
+        self.outcome.verdict == Status::Unknown
     }
 
-    pub(super) fn is_unknown(&self) -> bool {
-        self.verdict == Verdict::Unknown.name()
+    /// Whether the plan lacks the rest of its test. A reduced test is meant to end at its failure, unless nothing is left of it.
+    pub(in crate::cli) fn is_cut(&self, plan: &Plan) -> bool {
+        let Outcome { failure, reduced, finding, .. } = &self.outcome;
+        let is_meant = *reduced && plan.operations.as_ref().is_some_and(|operations| !operations.is_empty());
+        (failure.is_some() && !is_meant) || finding.as_deref() == Some(CUT_PLAN)
     }
 
-    /// Returns the command that tests the program with a plan. Each word of the file is quoted again, so a shell runs no
+    /// Returns the command that runs a test with the program. Each word of the file is quoted again, so a shell runs no
     /// other command.
-    fn command_for(&self, plan: &Path, own: OwnNode<'_>) -> String {
+    fn command(&self, test: &str, line: &CommandLine<'_>) -> String {
         let sim = if self.subject.is_virtual { " --sim" } else { "" };
-        let test = format!("test --plan {}{sim}", quoted(plan.as_os_str()));
 
         // A `NodeProgram` tests itself.
-        let command = self.command.as_deref().map(quoted_words).unwrap_or_default();
+        let command = self.outcome.command.as_deref().map(quoted_words).unwrap_or_default();
         let has_bin = command.iter().any(|word| word == "--bin" || word.starts_with("--bin="));
         if let Some(program) = command.first().filter(|_| !has_bin) {
-            return format!("{program} {test}");
+            return format!("{program} test {test}{sim}");
         }
 
         let mut words = quoted_words(&self.subject.name);
         if words.len() > 1 {
             words.insert(1, "--".to_owned());
         }
-        format!("{} {test} --bin {}", own.command(), words.join(" "))
+        format!("{} test {test}{sim} --bin {}", line.own.command(), words.join(" "))
     }
 }
 
 /// Reads the subject from the field `program` of a report that has no field `subject`, as those of released versions.
-fn released_subject(program: &str) -> SubjectRecord {
+fn released_subject(program: &str) -> Subject {
     const TRACED: &str = ", in virtual time: computing takes no time, so only the network causes latency";
 
     let simulated = program.strip_suffix(TRACED).or_else(|| program.strip_suffix(", in virtual time"));
     let name = simulated.or_else(|| program.strip_suffix(" (use --bin to test yours)")).unwrap_or(program);
-    SubjectRecord {
+    Subject {
         name: name.to_owned(),
         is_built_in: name.starts_with("messenger's ") || name.starts_with("a node for "),
         is_virtual: simulated.is_some(),
@@ -139,7 +131,7 @@ mod tests {
     #[test]
     fn the_subject_of_a_released_report_is_in_its_description() {
         let read = |program| {
-            let SubjectRecord { name, is_built_in, is_virtual } = released_subject(program);
+            let Subject { name, is_built_in, is_virtual } = released_subject(program);
             (name, is_built_in, is_virtual)
         };
         let own = "messenger's own node for echo";

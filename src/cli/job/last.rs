@@ -1,0 +1,60 @@
+//! `--last`: the job of the newest test that did not pass.
+
+use std::io;
+
+use super::command_line::CommandLine;
+use super::flags::{Flag, Flags};
+use super::options::describes_test;
+use super::origin::{self, Origin};
+use super::test::Job;
+use super::test_args::TestArgs;
+use crate::cli::print::terminal::{invalid, print_note};
+use crate::cli::store::failure::{FailedTask, Failure, Repetition};
+use crate::workbench::report::outcome::Outcome;
+use crate::workbench::text::format::with_path;
+
+/// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
+pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
+    let store = &args.output.store.path;
+    let (report, task) = match Failure::newest(store)? {
+        None => return Err(invalid(format!("--last: {} has no failed test", store.display()))),
+        Some(Failure::Test(report)) => (report, Flags::default()),
+        Some(Failure::Task(FailedTask { name, repetition: Repetition::Report(report), .. })) => {
+            (store.join(report), Flags::default().with("--task", name))
+        }
+        Some(Failure::Task(FailedTask { name, repetition: Repetition::Grade { args, reason }, .. })) => {
+            let words = args.into_iter().map(|word| Flag { name: String::new(), value: Some(word.into()) });
+            let command = line.command("grade", &words.collect());
+            return Err(invalid(format!(
+                "--last: the last failure is task {name} ({reason}). Only a grade repeats that check: {command}"
+            )));
+        }
+    };
+
+    let origin = Origin::new(Outcome::read(&report)?);
+    let (_, recorded) = line.parse::<TestArgs>(&origin.outcome.flags).map_err(with_path(&report))?;
+    let recorded = recorded.filter(describes_test);
+    // The plan of a test that ended early has only the part before the end. A very long test has no plan.
+    let needs_flags = origin.outcome.failure.is_some() || !report.join("plan.json").exists();
+    let is_whole = needs_flags && !recorded.is_empty();
+    let test = if is_whole {
+        recorded
+    } else {
+        Flags::default().with("--plan", &report).chain(&recorded.only(&["--task", "--rules"])).chain(&task)
+    };
+
+    // With the other kind of time, the test can pass although the node has the bug.
+    let was_virtual = origin.subject.is_virtual;
+    if args.job.sim && !was_virtual {
+        print_note(&"the last failure was in real time, and may not occur in virtual time");
+    }
+    let given = line.flags.without(&["--last"]);
+    let test = test.filter(|flag| !given.has(&flag.name) || flag.name == "--node");
+    let job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
+    origin::check(None, Some(&origin), &job.program, line)?;
+    job.check()?;
+
+    let whole = if is_whole { " as a whole" } else { "" };
+    let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
+    Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
+}

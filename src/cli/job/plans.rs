@@ -1,0 +1,87 @@
+//! The files that `--plan` and `--regressions` name.
+
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use crate::cli::input::read_text;
+use crate::cli::print::terminal::invalid;
+use crate::workbench::report::outcome::RESULTS;
+use crate::workbench::text::format::with_path;
+use crate::workbench::workload::Workload;
+use crate::workbench::world::plan::Plan;
+
+/// The plan of a report has up to a million operations.
+const PLAN_MEBIBYTES_MAX: usize = 256;
+
+/// Maximum plans of a folder.
+const PLANS_MAX: usize = 10_000;
+
+/// Whether a path is a folder of plans. The report of a very long test has results, but no plan.
+pub(super) fn has_plans(path: &Path) -> bool {
+    path.is_dir() && !plan_file(path).exists() && !path.join(RESULTS).exists()
+}
+
+/// Returns the path of the same file without links, relative to the current folder if it is inside.
+pub(in crate::cli) fn without_links(path: &Path) -> PathBuf {
+    let has_link = path.ancestors().any(|part| part.is_symlink() && part.is_dir());
+    let Some(real) = path.canonicalize().ok().filter(|_| has_link) else { return path.to_owned() };
+    let current = env::current_dir().unwrap_or_default();
+    real.strip_prefix(&current).ok().filter(|_| real != current).unwrap_or(&real).to_owned()
+}
+
+/// Like [`plan_files`], but a folder without plans is an error.
+pub(super) fn some_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let files = plan_files(folder)?;
+    if files.is_empty() {
+        return Err(invalid(format!(
+            "--plan {}: the folder has no plan.json and no other *.json; expected a folder of plans, or the folder of \
+             a report, such as store/latest",
+            folder.display()
+        )));
+    }
+    Ok(files)
+}
+
+/// Returns the file that `--plan` names: the plan itself, or the folder or page of its report.
+pub(in crate::cli) fn plan_file(path: &Path) -> PathBuf {
+    if path.is_dir() {
+        path.join("plan.json")
+    } else if path.ends_with("index.html") {
+        path.with_file_name("plan.json")
+    } else {
+        path.to_owned()
+    }
+}
+
+/// Returns the files `*.json` of a folder in the order of their names, without hidden files.
+pub(in crate::cli) fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in folder.read_dir().map_err(with_path(folder))? {
+        let name = entry.map_err(with_path(folder))?.file_name();
+        if name.as_encoded_bytes().ends_with(b".json") && !name.as_encoded_bytes().starts_with(b".") {
+            files.push(folder.join(name));
+        }
+        if files.len() > PLANS_MAX {
+            return Err(invalid(format!(
+                "{}: too many plans: expected at most {PLANS_MAX}",
+                folder.display()
+            )));
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Reads the plan of `--plan`.
+pub(in crate::cli) fn read_plan(path: &Path, workloads: &[&'static dyn Workload]) -> io::Result<Plan> {
+    if path.is_dir() && !plan_file(path).exists() {
+        return Err(invalid(format!(
+            "--plan {}: the folder has no plan.json; expected the folder of a report, such as store/latest",
+            path.display()
+        )));
+    }
+
+    let path = &plan_file(path);
+    let text = read_text(path, PLAN_MEBIBYTES_MAX).map_err(with_path(path))?;
+    Plan::of_workloads(workloads, &text).map_err(|error| invalid(format!("{}: {error}", path.display())))
+}

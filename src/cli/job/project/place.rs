@@ -1,0 +1,57 @@
+//! Finds the project that encloses the current folder, and enters it.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{self, Path, PathBuf};
+use std::{env, io};
+
+use clap::{Command, ValueHint};
+use rustix::process::geteuid;
+
+use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL, name_of};
+use crate::cli::print::terminal::print_note;
+use crate::workbench::text::format::with_path;
+
+pub(in crate::cli) const PROJECT_FILE: &str = "messenger.toml";
+
+pub(super) fn has_file(folder: &Path) -> bool {
+    folder.join(PROJECT_FILE).symlink_metadata().is_ok()
+}
+
+/// Returns the nearest folder above this one that has a project file.
+pub(super) fn above(folder: &Path) -> Option<PathBuf> {
+    let folder = env::current_dir().ok()?.join(folder);
+    folder.ancestors().skip(1).find(|folder| folder.join(PROJECT_FILE).is_file()).map(Path::to_owned)
+}
+
+/// Whether the file of a folder belongs to the user. In a folder such as `/tmp`, another user could choose the build.
+pub(super) fn is_trusted(folder: &Path) -> bool {
+    let file = folder.join(PROJECT_FILE);
+    let is_own = [file.symlink_metadata(), file.metadata()]
+        .into_iter()
+        .all(|metadata| metadata.is_ok_and(|metadata| metadata.uid() == geteuid().as_raw()));
+    if !is_own {
+        print_note(&format_args!(
+            "{} belongs to another user, so it is not used: for the node of that project, run the command in its folder",
+            file.display()
+        ));
+    }
+    is_own
+}
+
+/// Makes a folder the current one. The paths in `flags` keep their meaning.
+pub(super) fn enter(folder: &Path, command: &Command, flags: &mut Flags) -> io::Result<()> {
+    let is_path = |name: &str| {
+        command.get_arguments().any(|arg| name_of(arg) == name && arg.get_value_hint() == ValueHint::AnyPath)
+    };
+    for flag in flags.iter_mut().filter(|flag| flag.name != NODE_ARGS) {
+        let Some(value) = flag.value.as_mut().filter(|value| *value != "-") else { continue };
+        // A suite can also be a name, and `--against` a command.
+        let may_be_file =
+            flag.name == "--against" || (flag.name == POSITIONAL && command.get_name() == "grade");
+        let is_file = if may_be_file { Path::new(value).is_file() } else { is_path(&flag.name) };
+        if is_file {
+            *value = path::absolute(&value)?.into();
+        }
+    }
+    env::set_current_dir(folder).map_err(with_path(folder))
+}

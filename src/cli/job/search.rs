@@ -1,0 +1,254 @@
+//! The job of a search: the settings that are fixed, and the settings that each seed draws.
+
+use std::ffi::OsStr;
+use std::io;
+use std::path::Path;
+
+use super::command_line::CommandLine;
+use super::faults::check_driver;
+use super::flags::{Flags, NODE_ARGS, POSITIONAL};
+use super::nodes::{check_fault_nodes, is_own_node};
+use super::options::{Concurrency, NO_PROJECT};
+use super::program::Program;
+use super::search_args::ExploreArgs;
+use super::{slips, task};
+use crate::cli::print::terminal::invalid;
+use crate::time::Duration;
+use crate::workbench::driver::subject::Driver;
+use crate::workbench::environment::fault::Fault;
+use crate::workbench::environment::settings::Settings;
+use crate::workbench::explore::search::{
+    DataFolder, NOTHING_DRAWN, Runner, Seeds, default_faults, nodes_in_faults,
+};
+use crate::workbench::explore::{Drawn, Swarm};
+use crate::workbench::grade::Task;
+use crate::workbench::traced;
+use crate::workbench::world::plan::Plan;
+
+/// The flags of a task that a search keeps. Seeds draw the others.
+const OF_TASK: [&str; 6] =
+    ["-w", "--consistency-models", "--latency", "--availability", "--nemesis", "--node-count"];
+
+/// Flags that do not change the test of any seed, and so can differ between shards.
+const OF_ONE_SHARD: [&str; 19] = [
+    "--shard",
+    "--summary",
+    "--store",
+    "--store-limit",
+    "--regressions",
+    "--junit",
+    "--jobs",
+    "--seeds",
+    "--for",
+    "--shrink",
+    "--keep-going",
+    "--json",
+    "--verbose",
+    "--junit-stable-names",
+    "--open",
+    "--log-stderr",
+    "--log-net-send",
+    "--log-net-recv",
+    NO_PROJECT,
+];
+
+/// The time limit of tests in real time, which are too slow for longer ones.
+const REAL_TIME_LIMIT: Duration = Duration::from_secs(5);
+
+/// Minimum time from the end of the last `--fault` to the default time limit.
+const TIME_AFTER_FAULTS: Duration = Duration::from_secs(5);
+
+/// The options of a search, with those of its task.
+pub(in crate::cli) struct Search {
+    pub(in crate::cli) args: ExploreArgs,
+    pub(in crate::cli) task: Option<Task>,
+    /// The flags that replace or extend the rules of the task.
+    pub(in crate::cli) changes: Flags,
+}
+
+impl Search {
+    pub(in crate::cli) fn resolve(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<Self> {
+        slips::check(&args.job, line)?;
+        Self::with_task(args, &line.flags, line)
+    }
+
+    fn with_task(args: ExploreArgs, flags: &Flags, line: &CommandLine<'_>) -> io::Result<Self> {
+        let Some(task) = task::of(flags)? else {
+            return Ok(Self { args, task: None, changes: Flags::default() });
+        };
+
+        let rules = task::flags(&task, line)?.only(&OF_TASK);
+        let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
+        let changes = task::replacing(&rules, flags);
+        let (args, _) = line.parse(task::under(&rules, flags).words())?;
+        Ok(Self { args, task: Some(task), changes })
+    }
+
+    /// Returns the flags that decide the tests. Of a program it has only the name, because its folder depends on the machine.
+    pub(in crate::cli) fn common_flags(line: &CommandLine<'_>) -> String {
+        let mut flags = line.flags.without(&OF_ONE_SHARD);
+        for path in flags.iter_mut().filter(|flag| flag.name == "--bin").flat_map(|flag| &mut flag.value) {
+            *path = Path::new(path).file_name().unwrap_or(path).to_owned();
+        }
+        flags.to_string()
+    }
+
+    /// Whether two texts of [`common_flags`](Self::common_flags) describe the same tests.
+    pub(in crate::cli) fn are_same(one: &str, other: &str, line: &CommandLine<'_>) -> bool {
+        let identity = |text: &str| {
+            let (args, flags) = line.parse(shlex::split(text)?).ok()?;
+            let Self { mut args, task, .. } = Self::with_task(args, &flags, line).ok()?;
+            args.job.args.splice(..0, args.job.positional.drain(..));
+            let ExploreArgs { job, first_seed, real_time, check_determinism, new_starts, .. } = args;
+            let first_seed = first_seed.or(job.plan.is_none().then_some(0));
+            Some((job, task.map(|task| task.name), first_seed, [real_time, check_determinism, new_starts]))
+        };
+        one == other || identity(one).is_some_and(|one| Some(one) == identity(other))
+    }
+
+    /// Returns the tested nodes, and the seeds without the default faults. `say` prints a line.
+    pub(in crate::cli) fn seeds<'a>(
+        &self,
+        line: &CommandLine<'a>,
+        say: impl Fn(&str) -> io::Result<()>,
+    ) -> io::Result<(Program<'a>, Seeds)> {
+        let args = &self.args;
+        let load = &args.job.load;
+        let planned = args.job.read_plan(line.own.workloads)?;
+        let is_isolated = planned.as_ref().map_or(load.isolate, |plan| plan.settings.search.isolates_nodes);
+        let is_virtual = args.job.bin.is_none() || is_virtual(args, is_isolated, say)?;
+        let driver = Driver::new(is_virtual, args.job.bin.is_some());
+
+        let planned_seed = planned.as_ref().map(|plan| plan.settings.seed);
+        let (mut plan, drawn) = match planned {
+            Some(plan) => (plan, NOTHING_DRAWN),
+            None => (self.fixed(driver)?, self.drawn(driver)),
+        };
+        let program = Program::new(&args.job, is_virtual, &plan, line)?;
+        program.check()?;
+        check_driver(&plan.settings, driver)?;
+        // The search needs no journal for simulated nodes: a test runs again for its report.
+        plan.settings.journal_size =
+            if driver.has_processes() { Settings::default().journal_size } else { 0 };
+
+        let first_seed = args.first_seed.unwrap_or(plan.settings.seed);
+        let seeds = Seeds {
+            swarm: Swarm { workload: plan.workload, fixed: plan.settings, drawn },
+            operations: plan.operations,
+            planned_seed,
+            clients_per_node: load.concurrency.and_then(Concurrency::per_node),
+            latency_spread: load.latency_dist,
+        };
+        seeds.settings(first_seed).check().map_err(|error| invalid(error.to_string()))?;
+        Ok((program, seeds))
+    }
+
+    fn fixed(&self, driver: Driver) -> io::Result<Plan> {
+        let args = &self.args;
+        let load = &args.job.load;
+        if driver.is_virtual() && load.has_maximum_rate() {
+            return Err(invalid("--rate max needs real time: expected a number"));
+        }
+
+        let mut fixed = args.job.settings(driver)?;
+        // Probes alone must not make a test without operations valid.
+        fixed.search.requires_progress = driver != Driver::RealTime && load.rate != Some(0.0);
+        fixed.search.kills_between_writes = driver == Driver::Traced;
+        fixed.search.requirements = self.task.as_ref().map(|task| task.requirements).unwrap_or_default();
+
+        // A fault names the same nodes as in `test`, where the first node can be n1.
+        if args.has_fixed_nodes() || nodes_in_faults(&fixed) > 0 {
+            args.job.nodes.apply(&load.fault, &mut fixed)?;
+            check_fault_nodes(&fixed)?;
+        }
+
+        if let Some(concurrency) = load.concurrency {
+            fixed.workers = concurrency.clients(fixed.nodes);
+        }
+
+        if load.time_limit.is_none() {
+            let shortest = if driver == Driver::RealTime { REAL_TIME_LIMIT } else { fixed.time_limit };
+            let ends =
+                load.fault.iter().map(|fault| fault.at + fault.lasts.unwrap_or_default() + TIME_AFTER_FAULTS);
+            fixed.time_limit = ends.fold(shortest, Duration::max).min(Settings::TIME_MAX);
+        }
+        Ok(Plan { workload: load.workload.0, settings: fixed, operations: None })
+    }
+
+    fn drawn(&self, driver: Driver) -> Drawn {
+        let load = &self.args.job.load;
+        Drawn {
+            nodes: !self.args.has_fixed_nodes(),
+            workers: load.concurrency.is_none(),
+            rate: load.rate.is_none(),
+            // The usual solution of an exercise makes more calls than a long latency allows.
+            latency: load.latency.is_none() && (self.task.is_none() || load.latency_dist.is_some()),
+            faults: &[],
+            subset_of_faults: true,
+            pace: load.nemesis_interval.is_none(),
+            time_limit: load.time_limit.is_none() && driver != Driver::RealTime && load.fault.is_empty(),
+            pause_after_init: true,
+        }
+    }
+}
+
+/// Returns the command that runs a plan with the nodes of a search.
+pub(in crate::cli) fn command_for(plan: &Path, program: &Program<'_>, line: &CommandLine<'_>) -> String {
+    let mut nodes = line
+        .flags
+        .filter(|flag| is_own_node(flag) || ["--bin", POSITIONAL, NODE_ARGS].contains(&&*flag.name));
+    for flag in nodes.iter_mut() {
+        match &*flag.name {
+            POSITIONAL => NODE_ARGS.clone_into(&mut flag.name),
+            "--bin" => flag.value = program.bin.as_ref().map(|path| OsStr::new(path).to_owned()),
+            _ => {}
+        }
+    }
+    let test = Flags::default().with("--plan", plan).with_switch("--sim", program.is_virtual);
+    line.command("test", &test.chain(&nodes))
+}
+
+/// Decides whether tests of a program run in virtual time.
+fn is_virtual(
+    args: &ExploreArgs,
+    is_isolated: bool,
+    say: impl Fn(&str) -> io::Result<()>,
+) -> io::Result<bool> {
+    if args.real_time || (args.job.load.has_maximum_rate() && !args.job.sim) {
+        return Ok(false);
+    }
+
+    match traced::check() {
+        Ok(()) => Ok(true),
+        Err(reason) if is_isolated => {
+            Err(invalid(format!("--isolate needs virtual time, which is not available: {reason}")))
+        }
+        Err(reason) if args.job.sim || args.check_determinism => {
+            Err(invalid(format!("virtual time is not available: {reason}")))
+        }
+        Err(reason) => say(&format!("tests run in real time, since virtual time is not available: {reason}"))
+            .map(|()| false),
+    }
+}
+
+/// Adds the default faults, unless an option selects faults. Checks the data folder if the faults depend on it.
+pub(in crate::cli) fn complete_faults(
+    args: &ExploreArgs,
+    runner: &Runner<'_>,
+    swarm: &mut Swarm,
+) -> io::Result<DataFolder> {
+    let has_defaults =
+        args.job.plan.is_none() && args.job.load.nemesis.is_none() && args.job.load.fault.is_empty();
+    // A correct node misses the required availability if it is stopped.
+    let stops_nodes = has_defaults && args.job.workload.availability.is_none();
+    let depends_on_files = stops_nodes || swarm.fixed.has_fault(Fault::needs_files);
+    let data_folder =
+        if depends_on_files { DataFolder::check(runner, swarm)? } else { DataFolder::Unchecked };
+
+    if has_defaults {
+        let mut faults = default_faults(runner.driver(), data_folder, stops_nodes);
+        faults.retain(|&fault| swarm.fixed.allows(fault));
+        swarm.fixed.faults = faults;
+    }
+    Ok(data_folder)
+}

@@ -1,0 +1,65 @@
+//! The jobs that a command line of `messenger test` selects.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::command_line::CommandLine;
+use super::flags::Flags;
+use super::test::Job;
+use super::test_args::TestArgs;
+use super::{last, origin, plans, slips, task};
+use crate::cli::print::terminal::invalid;
+use crate::workbench::text::format::with_path;
+
+/// The jobs of `messenger test`.
+pub(in crate::cli) enum Jobs<'a> {
+    /// One job for each task, or one without a task.
+    Tests(Vec<Job<'a>>),
+    /// The plans of a folder.
+    Plans(Vec<(PathBuf, Job<'a>)>),
+    /// The last failure, with a line that names it.
+    Last(String, Box<Job<'a>>),
+}
+
+impl<'a> Jobs<'a> {
+    /// Resolves a command line. All its mistakes are found before a test runs.
+    pub(in crate::cli) fn resolve(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<Self> {
+        slips::check(&args.job, line)?;
+        if args.last {
+            return last::resolve(args, line).map(|(heading, job)| Self::Last(heading, Box::new(job)));
+        }
+        let job = |flags: Flags| {
+            let job = Job::new(flags, line)?;
+            if let Some(plan) = job.flags.value("--plan") {
+                origin::check(Some(Path::new(plan)), job.origin.as_ref(), &job.program, line)?;
+            }
+            job.check().map(|()| job)
+        };
+
+        let tasks = task::select(&args.task)?;
+        let of_task = |number: &str| line.flags.with("--task", number);
+        let flags = match (&tasks[..], &args.job.plan) {
+            ([], _) => line.flags.clone(),
+            ([task], _) => of_task(task.number()),
+            (_, None) => {
+                return tasks
+                    .iter()
+                    .map(|task| job(of_task(task.number())))
+                    .collect::<io::Result<_>>()
+                    .map(Self::Tests);
+            }
+            (_, Some(_)) => return Err(invalid("--plan: found several tasks, expected at most one")),
+        };
+
+        let Some(folder) = args.job.plan.as_deref().filter(|path| plans::has_plans(path)) else {
+            return Ok(Self::Tests(vec![job(flags)?]));
+        };
+        let files = plans::some_files(folder)?;
+        origin::check(Some(folder), None, &Job::new(flags.with("--plan", &files[0]), line)?.program, line)?;
+        let of_file = |file: PathBuf| {
+            let job = Job::new(flags.with("--plan", &file), line)?;
+            job.check().map_err(with_path(&file)).map(|()| (file, job))
+        };
+        files.into_iter().map(of_file).collect::<io::Result<_>>().map(Self::Plans)
+    }
+}

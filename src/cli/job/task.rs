@@ -1,0 +1,141 @@
+//! The task of a job: `--task` for an exercise of Gossip Glomers, and `--rules` for a task of another suite.
+
+use std::io;
+use std::sync::LazyLock;
+
+use super::command_line::CommandLine;
+use super::flags::{Flag, Flags};
+use super::nodes::names_nodes;
+use super::options::is_setting;
+use super::test_args::TestArgs;
+use crate::cli::print::terminal::invalid;
+use crate::workbench::grade::{Suite, Task};
+use crate::workbench::world::plan::Plan;
+
+/// The suite of `test --task` and `explore --task`.
+pub(in crate::cli) const SUITE: &str = "gossip-glomers";
+
+/// The first seed of a task, unless an option sets it.
+pub(in crate::cli) const FIRST_SEED: u64 = 1;
+
+/// Number of tests in virtual time, unless the task or an option sets it.
+const DEFAULT_SEEDS: u64 = 3;
+
+/// A task, and how a job differs from it.
+pub(in crate::cli) struct Exercise {
+    pub(in crate::cli) task: Task,
+    /// The flags that make each test another one than the task's.
+    pub(in crate::cli) changes: Flags,
+    /// The flags that leave out tests of the task.
+    pub(in crate::cli) omissions: Flags,
+}
+
+impl Exercise {
+    /// Adds the requirements of a task to a plan, and compares `count` tests from its seed on with those of the task.
+    pub(super) fn new(
+        task: Task,
+        flags: &Flags,
+        plan: &mut Plan,
+        count: u64,
+        line: &CommandLine<'_>,
+    ) -> io::Result<Self> {
+        let workload = plan.workload.name();
+        if let Some(other) = task.workload().filter(|other| other != workload) {
+            return Err(invalid(format!(
+                "--task {}: the plan is a test of {workload}, expected {other}",
+                task.name
+            )));
+        }
+        task.requirements.check_workload(workload).map_err(invalid)?;
+        if !task.requirements.is_empty() {
+            plan.settings.search.requirements = task.requirements;
+        }
+
+        let (mut changes, mut omissions) = (Flags::default(), Flags::default());
+        if flags.has("--task") {
+            // `--isolate` keeps the test from other programs, and makes it no easier.
+            let settings = flags.filter(|flag| is_setting(flag) && flag.name != "--isolate");
+            changes = replacing_or_new(&self::flags(&task, line)?, &settings);
+            if flags.has("--plan")
+                || plan.settings.seed != FIRST_SEED
+                || count < test_count(&task, flags.has("--sim"))
+            {
+                omissions = flags.only(&["--plan", "--seed", "--test-count"]);
+            }
+        }
+        Ok(Self { task, changes, omissions })
+    }
+
+    /// The name of the task, with the flags that change its tests.
+    pub(in crate::cli) fn label(&self) -> String {
+        let Self { task, changes, .. } = self;
+        if changes.is_empty() { task.name.clone() } else { format!("{} (changed by {changes})", task.name) }
+    }
+}
+
+/// Returns the tasks of [`SUITE`] that the values of `--task` name.
+pub(super) fn select(values: &[String]) -> io::Result<Vec<&'static Task>> {
+    static EXERCISES: LazyLock<Suite> =
+        LazyLock::new(|| Suite::built_in(SUITE).expect("the suite is built in"));
+
+    if values.is_empty() {
+        return Ok(Vec::new());
+    }
+    EXERCISES.select(values).map_err(|name| {
+        let numbers: Vec<_> = EXERCISES.tasks.iter().map(Task::number).collect();
+        invalid(format!("--task {name}: no such task; expected {}", numbers.join(", ")))
+    })
+}
+
+/// Returns the only task that flags name.
+pub(super) fn of(flags: &Flags) -> io::Result<Option<Task>> {
+    if let Some(rules) = flags.value("--rules") {
+        return serde_json::from_slice(rules.as_encoded_bytes())
+            .map_err(|error| invalid(format!("--rules: {error}")));
+    }
+    let Some(name) = flags.value("--task").map(|name| name.to_string_lossy().into_owned()) else {
+        return Ok(None);
+    };
+    match select(std::slice::from_ref(&name))?[..] {
+        [task] => Ok(Some(task.clone())),
+        ref tasks => {
+            let numbers = tasks.iter().map(|task| task.number()).collect::<Vec<_>>().join(", ");
+            Err(invalid(format!("--task {name}: a search has one task; expected one of {numbers}")))
+        }
+    }
+}
+
+/// Returns the number of tests of a task, unless an option sets it.
+pub(in crate::cli) fn test_count(task: &Task, is_virtual: bool) -> u64 {
+    if is_virtual { task.seeds.unwrap_or(DEFAULT_SEEDS) } else { 1 }
+}
+
+/// Returns the flags of a task's test.
+pub(in crate::cli) fn flags(task: &Task, line: &CommandLine<'_>) -> io::Result<Flags> {
+    line.parse::<TestArgs>(task.flags()).map(|(_, flags)| flags)
+}
+
+/// Replaces `--task` with the flags of its test. A plan has its own settings.
+pub(super) fn expand(task: &Task, given: &Flags, line: &CommandLine<'_>) -> io::Result<Flags> {
+    let rules = if given.has("--plan") { Flags::default() } else { flags(task, line)? };
+    Ok(under(&rules, given))
+}
+
+/// Returns the given flags without `--task`, after those of a task that they do not replace.
+pub(super) fn under(rules: &Flags, given: &Flags) -> Flags {
+    let kept = rules.filter(|rule| !given.iter().any(|flag| replaces(flag, rule)));
+    kept.chain(&given.without(&["--task"]))
+}
+
+/// Returns the given flags that replace one of a task with another value.
+pub(super) fn replacing(rules: &Flags, given: &Flags) -> Flags {
+    replacing_or_new(rules, given).filter(|flag| rules.iter().any(|rule| replaces(flag, rule)))
+}
+
+fn replacing_or_new(rules: &Flags, given: &Flags) -> Flags {
+    given.filter(|flag| rules.iter().all(|rule| rule != flag))
+}
+
+fn replaces(flag: &Flag, rule: &Flag) -> bool {
+    flag.name == rule.name || (names_nodes(flag) && names_nodes(rule))
+}

@@ -1,0 +1,112 @@
+//! A job: the tests of `messenger test` for one task or one plan.
+
+use std::io;
+use std::path::Path;
+
+use super::command_line::CommandLine;
+use super::faults::check_driver;
+use super::flags::{Flags, NODE_ARGS, POSITIONAL};
+use super::options::describes_test;
+use super::origin::Origin;
+use super::plans;
+use super::program::Program;
+use super::task::{self, Exercise, FIRST_SEED};
+use super::test_args::TestArgs;
+use crate::cli::print::terminal::invalid;
+use crate::workbench::world::plan::Plan;
+
+/// The flags of `test` that only select its output, or further tests. A printed command has none of them.
+const OF_ONE_RUN: [&str; 8] = [
+    "--test-count",
+    "--json",
+    "--json-diagnostic",
+    "--junit",
+    "--junit-stable-names",
+    "--open",
+    "--store-limit",
+    "--no-list",
+];
+
+/// Tests that differ only in their seeds.
+pub(in crate::cli) struct Job<'a> {
+    pub(in crate::cli) program: Program<'a>,
+    /// The test of the first seed.
+    pub(in crate::cli) plan: Plan,
+    /// The number of tests.
+    pub(in crate::cli) count: u64,
+    pub(in crate::cli) task: Option<Exercise>,
+    /// The report whose plan the job repeats.
+    pub(in crate::cli) origin: Option<Origin>,
+    /// The flags that resolve to this job.
+    pub(super) flags: Flags,
+}
+
+impl<'a> Job<'a> {
+    /// Resolves flags of `messenger test` that have at most one task and one plan.
+    pub(in crate::cli) fn new(mut flags: Flags, line: &CommandLine<'a>) -> io::Result<Self> {
+        for flag in flags.iter_mut() {
+            match (&*flag.name, &mut flag.value) {
+                (POSITIONAL, _) => NODE_ARGS.clone_into(&mut flag.name),
+                // Each test changes `store/latest`.
+                ("--plan", Some(path)) => *path = plans::without_links(Path::new(path)).into(),
+                _ => {}
+            }
+        }
+
+        let task = task::of(&flags)?;
+        let expanded =
+            task.as_ref().map_or_else(|| Ok(flags.clone()), |task| task::expand(task, &flags, line))?;
+        let (args, _) = line.parse::<TestArgs>(expanded.words())?;
+        let mut plan = args.plan(line)?;
+        let is_exercise = flags.has("--task") && args.job.plan.is_none();
+        let seed = args.seed.or(is_exercise.then_some(FIRST_SEED));
+        match (seed, &args.job.plan) {
+            (Some(seed), _) => plan.settings.set_seed(seed),
+            (None, None) => plan.settings.seed = fastrand::u64(..1 << 32),
+            (None, Some(_)) => {}
+        }
+
+        let has_seeds = flags.has("--seed") || flags.has("--test-count");
+        let count = match &task {
+            Some(task) if is_exercise && !has_seeds => task::test_count(task, args.job.sim),
+            _ => args.test_count,
+        };
+        let task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
+        let program = Program::new(&args.job, args.job.sim, &plan, line)?;
+        let origin = args.job.plan.as_deref().and_then(Origin::read);
+        Ok(Self { program, plan, count, task, origin, flags })
+    }
+
+    /// Checks that the tests can run with their nodes and their kind of time.
+    pub(in crate::cli) fn check(&self) -> io::Result<()> {
+        let Self { program, plan, flags, .. } = self;
+        if program.is_virtual && plan.settings.rate.is_none() && !flags.has("--plan") {
+            return Err(invalid("--rate max needs real time: expected a number"));
+        }
+        check_driver(&plan.settings, program.driver())?;
+        plan.settings.check().map_err(|error| invalid(error.to_string()))?;
+        program.check()
+    }
+
+    /// Returns the plan of each test.
+    pub(in crate::cli) fn plans(&self) -> impl Iterator<Item = Plan> {
+        (0..self.count).map(|number| {
+            let mut plan = self.plan.clone();
+            plan.settings.set_seed(plan.settings.seed.wrapping_add(number));
+            plan
+        })
+    }
+
+    /// Returns the flags that resolve to the test of one seed.
+    pub(in crate::cli) fn flags(&self, seed: u64) -> Flags {
+        let flags = self.flags.without(&OF_ONE_RUN);
+        let is_planned = flags.has("--plan") && !flags.has("--seed") && seed == self.plan.settings.seed;
+        if is_planned { flags } else { flags.with("--seed", seed.to_string()) }
+    }
+
+    /// Returns the words that describe the test of a seed without its program, for `--last`.
+    pub(in crate::cli) fn description(&self, seed: u64) -> Vec<String> {
+        let words = self.flags(seed).filter(describes_test).words();
+        words.iter().map(|word| word.to_string_lossy().into_owned()).collect()
+    }
+}

@@ -1,0 +1,33 @@
+//! The file of `--junit`.
+
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
+
+use crate::workbench::report::junit::{self, Case, CaseOutcome};
+use crate::workbench::report::outcome::{Outcome, Status};
+use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::line::{Kind, Line};
+
+pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Result<()> {
+    fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
+}
+
+/// Returns the case of something that could not run.
+pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
+    Case { name: name.to_owned(), took: Duration::ZERO, outcome: CaseOutcome::Error(error.to_string()) }
+}
+
+/// Returns the result of a test, with its first reason and its next step. `footer` follows them.
+pub(in crate::cli) fn outcome(test: &Outcome, footer: Option<String>) -> CaseOutcome {
+    // An error on stderr stands before the reason of the verdict.
+    let reasons = test.explanations.iter().take(1 + usize::from(test.stderr_cause.is_some()));
+    let reasons = test.task_failure.clone().map_or_else(|| reasons.cloned().collect(), |reason| vec![reason]);
+    let lines = reasons.into_iter().chain(test.lines.of_kind(Kind::Help).map(Line::full)).chain(footer);
+    let text = lines.collect::<Vec<_>>().join("\n");
+    match test.verdict {
+        _ if test.is_passed() => CaseOutcome::Passed,
+        Status::Valid | Status::Invalid => CaseOutcome::Failed(text),
+        verdict => CaseOutcome::Error(format!("{}: {text}", verdict.name())),
+    }
+}

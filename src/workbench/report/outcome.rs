@@ -1,0 +1,345 @@
+//! The outcome of a test, which is the file `results.json`.
+
+use std::io::{self, BufReader, ErrorKind};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::finished::Report;
+use super::summary;
+use crate::time::Instant;
+use crate::workbench::checker::stats::{Counts, Stats};
+use crate::workbench::checker::{Quantiles, Verdict};
+use crate::workbench::environment::journal::Traffic;
+use crate::workbench::environment::nemesis::Window;
+use crate::workbench::events::files::{self, Fault, VERSION};
+use crate::workbench::events::moment::Moment;
+use crate::workbench::text::format::{millis, with_path};
+use crate::workbench::verdict::effects::{self, KindEffect};
+use crate::workbench::verdict::line::Lines;
+use crate::workbench::world::Failure;
+
+pub(crate) const RESULTS: &str = "results.json";
+
+/// All that a command prints about a test. The report of an earlier version, or of a benchmark, lacks some fields.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Outcome {
+    version: Option<u64>,
+    /// What has written the report, unless it is a test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) kind: Option<String>,
+    pub(crate) verdict: Status,
+    pub(crate) cut_short: Option<String>,
+    pub(crate) workload: Checked,
+    pub(crate) failure: Option<Ended>,
+    /// Why a valid test fails a limit or a requirement of its task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) task_failure: Option<String>,
+
+    /// The name of the finding, for `messenger help`.
+    pub(crate) finding: Option<String>,
+    pub(crate) lines: Lines,
+    pub(crate) explanations: Vec<String>,
+    pub(crate) stderr_cause: Option<String>,
+    pub(crate) causes: Vec<String>,
+    pub(crate) wrong_operations: Vec<usize>,
+    pub(crate) moment: Option<Moment>,
+    pub(crate) faults: Vec<Fault>,
+
+    /// Names the nodes, and says how they ran.
+    pub(crate) program: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) subject: Option<Subject>,
+    /// The shell command that repeats the test.
+    pub(crate) command: Option<String>,
+    /// The flags of `messenger test` that describe the whole test, without its program. The test of a search has none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) flags: Vec<String>,
+    /// The name of the task, with the flags that have changed it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) task: Option<String>,
+    /// Whether `--last` has run the test.
+    #[serde(skip_serializing_if = "is_false")]
+    pub(crate) is_repetition: bool,
+    #[serde(skip_serializing_if = "is_false")]
+    pub(crate) reduced: bool,
+    /// The name of the report of the same seed before its reduction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) original: Option<String>,
+    /// The path of the page. Only `--json` prints it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) report: Option<String>,
+
+    pub(crate) seed: Option<u64>,
+    pub(crate) nodes: usize,
+    pub(crate) concurrency: usize,
+    pub(crate) rate: Option<f64>,
+    pub(crate) time_limit_ms: f64,
+    pub(crate) latency_ms: f64,
+    pub(crate) nemesis: Vec<String>,
+    /// The fields that only scripts and the limits of tasks read.
+    #[serde(flatten, skip_deserializing)]
+    figures: Map<String, Value>,
+}
+
+/// The verdict of a test, if it has one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Status {
+    Valid,
+    Invalid,
+    Unknown,
+    #[default]
+    #[serde(other)]
+    Incomplete,
+}
+
+/// The result of the workload's checker.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Checked {
+    pub(crate) name: String,
+    #[serde(skip_deserializing)]
+    valid: Value,
+    #[serde(skip_deserializing)]
+    details: Value,
+}
+
+/// Why a node has ended the test.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Ended {
+    node: String,
+    at_us: u64,
+    reason: String,
+    line: Option<String>,
+    hints: Vec<String>,
+    pub(crate) last_words: Vec<String>,
+}
+
+/// The tested nodes.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct Subject {
+    /// The command of the program, or a text such as `messenger's own node for echo`.
+    pub(crate) name: String,
+    /// Whether the nodes are those of `messenger`, and not a user's.
+    pub(crate) is_built_in: bool,
+    pub(crate) is_virtual: bool,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_false(value: &bool) -> bool {
+    !*value
+}
+
+impl Status {
+    /// The verdict, which is unknown if the test is incomplete.
+    pub(crate) const fn verdict(self) -> Verdict {
+        match self {
+            Self::Valid => Verdict::Valid,
+            Self::Invalid => Verdict::Invalid,
+            Self::Unknown | Self::Incomplete => Verdict::Unknown,
+        }
+    }
+
+    pub(crate) const fn name(self) -> &'static str {
+        if matches!(self, Self::Incomplete) { "incomplete" } else { self.verdict().name() }
+    }
+}
+
+impl Outcome {
+    pub(crate) fn of(report: &Report<'_>) -> Self {
+        let Report { world, results, cut_short, .. } = *report;
+        let settings = world.settings();
+        let lead = report.lead();
+        let verdict = match results.verdict {
+            _ if cut_short.is_some() => Status::Incomplete,
+            Verdict::Valid => Status::Valid,
+            Verdict::Invalid => Status::Invalid,
+            Verdict::Unknown => Status::Unknown,
+        };
+
+        Self {
+            version: Some(VERSION),
+            verdict,
+            cut_short: cut_short.map(str::to_owned),
+            workload: Checked {
+                name: world.workload().name().to_owned(),
+                valid: verdict_json(results.finding.verdict()),
+                details: results.finding.json(),
+            },
+            failure: results.failure.as_ref().map(|failure| ended(report, failure)),
+            finding: lead.as_ref().map(|lead| lead.name.to_owned()),
+            lines: summary::lines(report, lead.as_ref()),
+            explanations: report.explain(),
+            stderr_cause: results.logged.cause.as_ref().map(|cause| cause.sentence.clone()),
+            causes: results.why.iter().map(|why| why.sentence.clone()).collect(),
+            wrong_operations: wrong_operations(report),
+            moment: Moment::of(world, results).filter(|_| cut_short.is_none()),
+            faults: world.faults().iter().map(fault).collect(),
+            program: report.program.to_owned(),
+            command: report.command.map(str::to_owned),
+            seed: Some(settings.seed),
+            nodes: settings.nodes,
+            concurrency: settings.workers,
+            rate: settings.rate,
+            time_limit_ms: millis(settings.time_limit),
+            latency_ms: millis(settings.latency.mean),
+            nemesis: settings.faults.iter().map(|fault| fault.name().to_owned()).collect(),
+            figures: figures(report, verdict),
+            ..Self::default()
+        }
+    }
+
+    /// Reads the outcome of a report.
+    ///
+    /// The kind of the error is `Unsupported` for a file of a newer format.
+    pub(crate) fn read(folder: &Path) -> io::Result<Self> {
+        let path = folder.join(RESULTS);
+        let reader = || files::open(&path).map(BufReader::new);
+        let read = || {
+            let outcome = serde_json::from_reader::<_, Self>(reader()?);
+            let version = match &outcome {
+                Ok(outcome) => files::Version { version: outcome.version },
+                // The fields of a newer format can have other types.
+                Err(_) => serde_json::from_reader(reader()?).unwrap_or_default(),
+            };
+            match version.error() {
+                Some(error) => Err(io::Error::new(ErrorKind::Unsupported, error)),
+                None => outcome.map_err(damaged),
+            }
+        };
+        read().map_err(with_path(&path))
+    }
+
+    /// Returns all fields, in the order of their names.
+    pub(crate) fn json(&self) -> Value {
+        json!(self)
+    }
+
+    /// Whether the test is valid, and meets the rules of its task.
+    pub(crate) fn is_passed(&self) -> bool {
+        self.verdict == Status::Valid && self.task_failure.is_none()
+    }
+
+    /// The verdict, which is invalid if the test fails its task.
+    pub(crate) fn task_verdict(&self) -> Verdict {
+        if self.task_failure.is_some() { Verdict::Invalid } else { self.verdict.verdict() }
+    }
+}
+
+fn damaged(error: serde_json::Error) -> io::Error {
+    if error.is_io() {
+        return error.into();
+    }
+    let text = format!(
+        "line {}: the file is damaged: run the test again, or delete this file to list the events without `--moment` \
+         and `wrong`",
+        error.line()
+    );
+    io::Error::new(ErrorKind::InvalidData, text)
+}
+
+fn figures(report: &Report<'_>, status: Status) -> Map<String, Value> {
+    let Report { world, results, .. } = report;
+    let settings = world.settings();
+    let figures = json!({
+        "messenger_version": env!("CARGO_PKG_VERSION"),
+        "valid": verdict_json(status.verdict()),
+        "experiment": results.experiment,
+        "protocol_errors": results.breaches.iter().map(protocol_error_json).collect::<Vec<_>>(),
+        "stats": stats_json(&results.stats),
+        "availability": {"valid": results.stats.is_available, "ok_fraction": results.stats.all.ok_fraction()},
+        "messages": {
+            "clients": traffic_json(results.clients),
+            "servers": traffic_json(results.servers),
+            "servers_per_operation": results.messages_per_operation,
+        },
+        "operations_per_second": results.operations_per_second,
+        "late_answers": results.late_answers.count,
+        "repeated_answers": results.repeated_answers.count,
+        "stray_answers": results.stray_answers.count,
+        "ended_at_bound": results.cut_short.as_ref().map(|(bound, _)| bound),
+        "effects": effects::by_kind(world).map(effect_json).collect::<Map<_, _>>(),
+        "latency_dist": settings.latency.spread.name(),
+        "nemesis_interval_ms": millis(settings.fault_interval),
+        "topology": settings.topology.to_string(),
+    });
+    let Value::Object(figures) = figures else { unreachable!("the figures are an object") };
+    figures
+}
+
+/// Returns the operations that the verdict is about, as indices into the history.
+fn wrong_operations(report: &Report<'_>) -> Vec<usize> {
+    const LISTED_MAX: usize = 100;
+
+    if report.results.verdict == Verdict::Valid {
+        return Vec::new();
+    }
+    report.results.offending(report.world.history()).into_iter().take(LISTED_MAX).collect()
+}
+
+fn verdict_json(verdict: Verdict) -> Value {
+    match verdict {
+        Verdict::Valid => json!(true),
+        Verdict::Unknown => json!("unknown"),
+        Verdict::Invalid => json!(false),
+    }
+}
+
+fn ended(report: &Report<'_>, failure: &Failure) -> Ended {
+    Ended {
+        node: format!("n{}", failure.node),
+        at_us: failure.at.as_micros(),
+        reason: failure.reason.clone(),
+        line: failure.line.clone(),
+        hints: report.hints.to_vec(),
+        last_words: report.last_words.to_vec(),
+    }
+}
+
+fn protocol_error_json(error: &Failure) -> Value {
+    json!({
+        "node": format!("n{}", error.node),
+        "at_us": error.at.as_micros(),
+        "reason": error.reason,
+        "line": error.line,
+        "count": error.count,
+        "maelstrom_would_not_have_noticed": error.unnoticed,
+    })
+}
+
+fn stats_json(stats: &Stats) -> Value {
+    let by_kind: Map<_, _> =
+        stats.kinds.iter().map(|(kind, counts)| (kind.clone(), counts_json(counts))).collect();
+    json!({"valid": verdict_json(stats.verdict), "all": counts_json(&stats.all), "by_kind": by_kind})
+}
+
+fn counts_json(counts: &Counts) -> Value {
+    json!({
+        "ok": counts.ok,
+        "fail": counts.fail,
+        "info": counts.info,
+        "rate": counts.rate,
+        "latencies_ms": counts.latencies.as_ref().map(Quantiles::json),
+    })
+}
+
+fn traffic_json(traffic: Traffic) -> Value {
+    json!({"sent": traffic.sent, "received": traffic.received})
+}
+
+fn effect_json(KindEffect { fault, count, effect, .. }: KindEffect) -> (String, Value) {
+    (fault.name().to_owned(), json!({"count": count, "effect": effect}))
+}
+
+fn fault(window: &Window) -> Fault {
+    Fault {
+        name: window.fault.name().to_owned(),
+        target: window.target.clone(),
+        from_us: window.from.as_micros(),
+        to_us: window.to.map(Instant::as_micros),
+        effect: window.effect,
+    }
+}

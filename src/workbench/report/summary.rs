@@ -1,0 +1,125 @@
+//! The summary of a test: its reasons, their evidence, its figures and the next step.
+
+use std::fmt::Write as _;
+
+use super::finished::Report;
+use crate::time::Duration;
+use crate::workbench::checker::Verdict;
+use crate::workbench::checker::stats::Counts;
+use crate::workbench::events::states::States;
+use crate::workbench::history::Invocation;
+use crate::workbench::text::format::{brief, thousands};
+use crate::workbench::verdict::effects;
+use crate::workbench::verdict::lead::Lead;
+use crate::workbench::verdict::line::{Kind, Line, Lines};
+
+/// Returns all lines of a test. `lead` is that of the report.
+pub(super) fn lines(report: &Report<'_>, lead: Option<&Lead<'_>>) -> Lines {
+    let Report { results, last_words, cut_short, .. } = *report;
+    let is_valid = results.verdict == Verdict::Valid && cut_short.is_none();
+    let mut lines = report.reasons(lead);
+    if is_valid {
+        // Each of these sentences qualifies the verdict.
+        lines.0.iter_mut().for_each(|line| line.kind = Kind::Note);
+    } else if lead.is_none() {
+        lines.lead_with_first();
+    }
+
+    lines.add(Kind::Figure, wrong_operations(report));
+    lines.add(Kind::Experiment, &results.experiment);
+    let States { title, lines: states, notes, .. } = report.states();
+    lines.add(if is_valid { Kind::Note } else { Kind::Detail }, notes);
+    lines.add(Kind::Moment, states.first().map(|_| title));
+    lines.add(Kind::State, states);
+    lines.add(Kind::Stderr, last_words);
+
+    let latencies =
+        results.stats.all.latencies.filter(|latencies| is_valid && latencies.max > Duration::ZERO);
+    let operations = (is_valid || cut_short.is_some()).then(|| operations(&results.stats.all));
+    let totals = operations.into_iter().chain(latencies.map(|latencies| format!("latency: {latencies}")));
+    lines.0.extend(totals.map(|total| Line::new(Kind::Overview, total).at_end()));
+    add_figures(report, is_valid, &mut lines);
+    lines.finish(lead.and_then(|lead| results.help(lead)))
+}
+
+/// Names the first operations that an invalid verdict is about, with their nodes and times.
+fn wrong_operations(report: &Report<'_>) -> Option<String> {
+    const LISTED_MAX: usize = 3;
+
+    let Report { world, results, cut_short, .. } = *report;
+    if results.verdict != Verdict::Invalid || results.failure.is_some() || cut_short.is_some() {
+        return None;
+    }
+    let describe = |index: usize| {
+        let Invocation { node, interval, .. } = world.history().get(index)?;
+        Some(format!("{index} at n{node} ({})", results.names.time(interval.invoked)))
+    };
+    let operations: Vec<_> =
+        results.offending(world.history()).into_iter().filter_map(describe).take(LISTED_MAX).collect();
+    (!operations.is_empty()).then(|| format!("see operation {}: `logs --moment`", operations.join(", ")))
+}
+
+/// Returns a text such as `operations: 40 ok, 5 info`.
+fn operations(&Counts { ok, fail, info, .. }: &Counts) -> String {
+    let mut line = format!("operations: {} ok", thousands(ok));
+    for (count, name) in [(fail, "fail"), (info, "info")].into_iter().filter(|&(count, _)| count > 0) {
+        let _ = write!(line, ", {} {name}", thousands(count));
+    }
+    line
+}
+
+/// Adds the lines that count operations, messages and faults. A short summary has some of them if the test is valid.
+fn add_figures(report: &Report<'_>, is_valid: bool, lines: &mut Lines) {
+    let Report { world, results, .. } = *report;
+    let total_if = |is_notable: bool| if is_valid && is_notable { Kind::Total } else { Kind::Figure };
+
+    for (kind, Counts { ok, fail, info, latencies, .. }) in &results.stats.kinds {
+        let latencies = latencies.map(|latencies| format!("; latency {latencies}")).unwrap_or_default();
+        lines.add(Kind::Figure, [format!("{kind}: {ok} ok, {fail} fail, {info} info{latencies}")]);
+    }
+
+    // With another verdict, the errors are among the reasons.
+    for error in results.errors.iter().filter(|_| results.verdict == Verdict::Valid) {
+        lines.add(if error.is_suspicious { Kind::Note } else { Kind::Figure }, [&error.sentence]);
+    }
+
+    // A shorter test gives no meaningful rate.
+    if results.operations_per_second > 0.0 && world.run_time() >= Duration::from_secs(1) {
+        lines.add(Kind::Figure, [describe_rate(results.operations_per_second)]);
+    }
+    lines.add(total_if(true), results.finding.summary());
+    let messages = format!(
+        "messages: {} with clients, {} between nodes and services ({:.2} per operation)",
+        results.clients.sent, results.servers.sent, results.messages_per_operation
+    );
+    lines.add(total_if(results.servers.sent > 0), [messages]);
+
+    let (settings, count) = (world.settings(), world.faults().len());
+    if count > 0 {
+        lines.add(total_if(true), [format!("faults: {count}")]);
+        lines.add(total_if(true), effects::by_kind(world).map(|kind| format!("  {kind}")));
+    } else if !settings.faults.is_empty() || !settings.planned_faults.is_empty() {
+        let none =
+            "faults: none, because the test ended before the first fault, or no node was available for it";
+        lines.add(total_if(true), [none]);
+    }
+}
+
+fn describe_rate(per_second: f64) -> String {
+    if per_second < 1.5 {
+        format!("{} operations a second", brief(per_second))
+    } else {
+        format!("{per_second:.0} operations a second")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_low_rate_has_decimals() {
+        let expected = ["0.200", "1.00", "5"].map(|rate| format!("{rate} operations a second"));
+        assert_eq!([0.2, 1.0, 5.2].map(describe_rate), expected);
+    }
+}

@@ -1,0 +1,293 @@
+//! The most important finding of a test: its name, its count and its next step.
+
+use super::line::{Kind, Line, Lines};
+use super::{Judgement, Reason, Results, catalog};
+use crate::workbench::checker::Verdict;
+use crate::workbench::cluster::{Failure, FailureKind, ProtocolErrorKind};
+use crate::workbench::environment::journal::Entry;
+use crate::workbench::text::format::{counted, share};
+use crate::workbench::workload::{Headline, UnknownCause};
+use crate::workbench::world::World;
+
+/// The name of an anomaly whose checker has no headline.
+const WRONG_RESULT: &str = "wrong-result";
+
+/// The name of [`Reason::CutPlan`].
+pub(crate) const CUT_PLAN: &str = "cut-plan";
+
+/// The reason with which a summary begins. Only its lines are in the short summary, without those of its consequences.
+pub(crate) struct Lead<'a> {
+    pub(super) reason: &'a Reason,
+    /// The name of the finding in the [`catalog`].
+    pub(crate) name: &'static str,
+    /// What is wrong and how often, unless the first sentence of the reason says that.
+    pub(super) headline: Option<String>,
+    /// Whether the first cause in the journal is about this reason.
+    pub(super) has_cause: bool,
+}
+
+impl Judgement {
+    /// Returns the name of the finding, unless the history is valid, and the lines of the summary.
+    #[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only `check` prints them"))]
+    pub(crate) fn lines(&self) -> (Option<&'static str>, Lines) {
+        let mut lines = Lines::default();
+        let name = if self.verdict == Verdict::Invalid {
+            let headline = self.finding.headline();
+            lines.add_headline(headline.as_ref().map(|headline| &headline.sentence));
+            lines.0.extend(anomaly_lines(self.finding.explain(), headline.as_ref()));
+            lines.add(Kind::Detail, &self.notes);
+            headline.map_or(WRONG_RESULT, |headline| headline.name)
+        } else {
+            lines.add(Kind::Note, self.explain());
+            if self.verdict == Verdict::Valid {
+                return (None, lines);
+            }
+            lines.lead_with_first();
+            match self.finding.unknown_cause() {
+                UnknownCause::NothingToCheck => "nothing-checked",
+                UnknownCause::Undecided => "undecided",
+            }
+        };
+        (Some(name), lines.finish(catalog::next_step(name, self.workload)))
+    }
+}
+
+/// Returns the sentences of a checker. The first one is the example of the headline, or the finding if there is none.
+pub(super) fn anomaly_lines(sentences: Vec<String>, headline: Option<&Headline>) -> Vec<Line> {
+    let mut sentences = sentences.into_iter();
+    let first = sentences.next().unwrap_or_else(|| "the checker gave no reason".to_owned());
+    // The sentence can start with the name of its anomaly, which the headline already has.
+    let repeated = first.split_once(": ").map(|(name, _)| name);
+    let repeated = repeated.filter(|name| headline.is_some_and(|headline| headline.sentence.ends_with(name)));
+    let first = match repeated.map(|name| name.len() + ": ".len()) {
+        Some(start) => Line::new(Kind::Example, first).short_from(start),
+        None => Line::new(if headline.is_some() { Kind::Example } else { Kind::Finding }, first),
+    };
+
+    let further = sentences.map(|sentence| {
+        let is_proof = headline.is_some_and(|headline| headline.proof.contains(&sentence));
+        Line::new(if is_proof { Kind::Example } else { Kind::Detail }, sentence)
+    });
+    [first].into_iter().chain(further).collect()
+}
+
+impl Results {
+    /// Returns `None` for a valid test.
+    pub(crate) fn lead(&self, world: &World) -> Option<Lead<'_>> {
+        let reason = self.main_reason()?;
+        let lead = |name, headline, has_cause| Lead { reason, name, headline, has_cause };
+        let mut lead = match reason {
+            Reason::Ended(_) => {
+                let failure = self.failure.as_ref()?;
+                let (time, noun) = (self.names.time(failure.at), failure_noun(&failure.kind));
+                let headline = format!("n{} ended the test after {time}: {noun}", failure.node);
+                lead(self.name_failure(failure, world), Some(headline), true)
+            }
+            Reason::ProtocolError => {
+                let breach = self.breaches.first()?;
+                let lines = counted(usize::try_from(breach.count).unwrap_or(usize::MAX), "line");
+                lead(failure_name(&breach.kind), Some(format!("{lines} on stdout broke the protocol")), false)
+            }
+            Reason::Anomaly => lead(self.name_anomaly(world), None, !self.is_explained_by_isolation()),
+            Reason::Unresponsive => {
+                let nodes = share(self.silent.len(), world.settings().nodes, "node");
+                // Otherwise the first cause can be that of an anomaly.
+                let has_cause = self.finding.verdict() != Verdict::Invalid || self.explains_a_timeout(world);
+                lead(reason_name(reason)?, Some(format!("{nodes} stopped responding")), has_cause)
+            }
+            Reason::Unsupported(kind) => {
+                let count =
+                    world.history().iter().filter(|invocation| invocation.operation.f == *kind).count();
+                let operations = share(count, count, &format!("{kind} operation"));
+                // An error on stderr that repeats a missing handler is no cause of it.
+                return Some(lead(reason_name(reason)?, Some(format!("{operations} failed")), false));
+            }
+            _ => lead(reason_name(reason)?, None, false),
+        };
+
+        // The other causes can be consequences of the mistake.
+        if self.logged.cause.as_ref().is_some_and(|logged| logged.is_mistake) {
+            (lead.name, lead.has_cause) = ("exception", false);
+        }
+        Some(lead)
+    }
+
+    /// Returns the next step after a finding.
+    pub(crate) fn help(&self, lead: &Lead<'_>) -> Option<String> {
+        catalog::next_step(lead.name, self.workload)
+    }
+
+    /// The first reason that decides the verdict, or the missing handler behind it.
+    fn main_reason(&self) -> Option<&Reason> {
+        let mut reasons = self.reasons.iter();
+        match self.verdict {
+            Verdict::Valid => None,
+            // A limit of the test comes first, because it can cause the missing results.
+            Verdict::Unknown => reasons.clone().find(|reason| reason.is_limit()).or_else(|| reasons.next()),
+            Verdict::Invalid => reasons.find(|reason| {
+                reason.verdict() == Verdict::Invalid || matches!(reason, Reason::Unsupported(_))
+            }),
+        }
+    }
+
+    fn name_failure(&self, failure: &Failure, world: &World) -> &'static str {
+        let Failure { node, kind, verdict, .. } = failure;
+        if self.swapped.is_some() {
+            return "swapped";
+        }
+        if let Some(breach) = self.breach_behind_timeout() {
+            return failure_name(&breach.kind);
+        }
+        match kind {
+            _ if *verdict != kind.verdict() && world.waits().real_time.is_some() => "real-time",
+            _ if *verdict != kind.verdict() => "busy-machine",
+            FailureKind::Timeout(_) if world.waits().starting_servers.contains(node) => "slow-init",
+            _ => failure_name(kind),
+        }
+    }
+
+    /// Returns the line that broke the protocol, if it can be the missing response that has ended the test.
+    pub(super) fn breach_behind_timeout(&self) -> Option<&Failure> {
+        let is_timeout = matches!(self.failure.as_ref()?.kind, FailureKind::Timeout(_));
+        self.breaches.first().filter(|_| is_timeout && self.swapped.is_none())
+    }
+
+    fn name_anomaly(&self, world: &World) -> &'static str {
+        let had_no_loss =
+            || world.faults().is_empty() && !world.journal().entries().iter().any(Entry::is_lost);
+        match self.finding.headline().map_or(WRONG_RESULT, |headline| headline.name) {
+            _ if self.is_explained_by_isolation() => "isolated",
+            // A retry cannot help if no message was dropped.
+            "lost" if had_no_loss() => "lost-without-fault",
+            name => name,
+        }
+    }
+
+    /// Whether all anomalies are missing values, and the nodes sent each other no message.
+    pub(super) fn is_explained_by_isolation(&self) -> bool {
+        self.is_isolated && self.finding.verdict() == Verdict::Invalid && self.finding.is_mere_lack()
+    }
+
+    /// Whether the first cause is about an operation without a response.
+    fn explains_a_timeout(&self, world: &World) -> bool {
+        let mut timeouts = self.silent.iter().filter_map(|node| node.first_timeout(world.history()));
+        self.why.first().is_some_and(|why| timeouts.any(|index| why.operations.contains(&index)))
+    }
+}
+
+/// The name of a reason in the catalog. Returns `None` if the name depends on its details.
+const fn reason_name(reason: &Reason) -> Option<&'static str> {
+    Some(match reason {
+        Reason::Ended(_) | Reason::ProtocolError | Reason::Anomaly => return None,
+        Reason::Unresponsive => "unresponsive",
+        Reason::NoRecovery => "no-recovery",
+        Reason::Unsupported(_) => "not-supported",
+        Reason::Unread(_) => "no-final-read",
+        Reason::Undecided => "undecided",
+        Reason::NothingChecked => "nothing-checked",
+        Reason::NoSuccess(_) => "no-success",
+        Reason::NotObserved(_) => "not-observed",
+        Reason::Unavailable => "unavailable",
+        Reason::Unmet(..) => "unmet-requirement",
+        Reason::CutPlan => CUT_PLAN,
+        Reason::RealTime => "real-time",
+        Reason::BusyMachine => "busy-machine",
+        Reason::PowerLossNotApplied => "power-loss-not-applied",
+    })
+}
+
+const fn failure_noun(kind: &FailureKind) -> &'static str {
+    match kind {
+        FailureKind::Protocol(_) => "protocol error",
+        FailureKind::Assertion(_) => "failed assertion",
+        FailureKind::Disagreement(_) => "disagreement",
+        FailureKind::Panic(_) => "panic",
+        FailureKind::Crash => "crash or exit",
+        FailureKind::Timeout(_) => "no response",
+        FailureKind::UnreadInbox => "unread stdin",
+        FailureKind::Limit(_) => "limit reached",
+        FailureKind::OutsidePeer => "outside peer",
+    }
+}
+
+const fn failure_name(kind: &FailureKind) -> &'static str {
+    match kind {
+        FailureKind::Protocol(kind) => match kind {
+            ProtocolErrorKind::LineTooLong
+            | ProtocolErrorKind::BlankLine
+            | ProtocolErrorKind::NotJson { .. }
+            | ProtocolErrorKind::InvalidEnvelope { .. }
+            | ProtocolErrorKind::UnknownKey => "not-a-message",
+            ProtocolErrorKind::UnknownSrc | ProtocolErrorKind::UnknownDest => "unknown-address",
+            ProtocolErrorKind::MissingInReplyTo => "no-in-reply-to",
+            ProtocolErrorKind::InvalidHeader { .. } | ProtocolErrorKind::WrongResponse { .. } => {
+                "wrong-response"
+            }
+        },
+        FailureKind::Assertion(_) => "assertion",
+        FailureKind::Disagreement(_) => "disagreement",
+        FailureKind::Panic(_) => "exception",
+        FailureKind::Crash => "exited",
+        FailureKind::Timeout(_) => "no-init",
+        FailureKind::UnreadInbox => "unread-stdin",
+        FailureKind::Limit(_) => "limit",
+        FailureKind::OutsidePeer => "outside-peer",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::checker::requirement::Requirement;
+
+    #[test]
+    fn each_reason_and_failure_has_a_next_step() {
+        let reasons = [
+            Reason::Unresponsive,
+            Reason::NoRecovery,
+            Reason::Unsupported("cas"),
+            Reason::Unread("read"),
+            Reason::Undecided,
+            Reason::NothingChecked,
+            Reason::NoSuccess(String::new()),
+            Reason::NotObserved(String::new()),
+            Reason::Unavailable,
+            Reason::Unmet(Requirement::StoresWrites, String::new()),
+            Reason::CutPlan,
+            Reason::RealTime,
+            Reason::BusyMachine,
+            Reason::PowerLossNotApplied,
+        ];
+        let failures = [
+            FailureKind::Protocol(ProtocolErrorKind::BlankLine),
+            FailureKind::Protocol(ProtocolErrorKind::UnknownDest),
+            FailureKind::Protocol(ProtocolErrorKind::MissingInReplyTo),
+            FailureKind::Protocol(ProtocolErrorKind::InvalidHeader { field: "type".into() }),
+            FailureKind::Assertion(String::new()),
+            FailureKind::Disagreement(String::new()),
+            FailureKind::Panic(String::new()),
+            FailureKind::Crash,
+            FailureKind::Timeout("init"),
+            FailureKind::UnreadInbox,
+            FailureKind::Limit(""),
+            FailureKind::OutsidePeer,
+        ];
+
+        let names = reasons
+            .iter()
+            .map(|reason| reason_name(reason).unwrap())
+            .chain(failures.iter().map(failure_name));
+        for name in names.chain([
+            "swapped",
+            "slow-init",
+            "isolated",
+            "lost",
+            "lost-without-fault",
+            "denied",
+            "unexpected",
+            "wrong-result",
+        ]) {
+            assert!(catalog::next_step(name, "echo").is_some(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! A line of the summary of a test. The terminal, the pipe, the page, JSON and `JUnit` print the same lines.
+
+use serde::{Deserialize, Serialize};
+
+use super::why::Why;
+
+/// A sentence, and what it is for.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) struct Line {
+    pub(crate) kind: Kind,
+    pub(crate) text: String,
+    /// The part of the text that a short summary shows, if the finding already has the rest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    part: Option<String>,
+    /// Whether the line only sums up others. Such lines end a full summary, whose first lines scripts read.
+    #[serde(skip)]
+    is_summary: bool,
+    /// The evidence of a cause.
+    #[serde(skip)]
+    pub(crate) why: Option<Why>,
+}
+
+/// What a line is for. A short summary has the kinds up to `Help`, in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Kind {
+    /// What is wrong, and how often.
+    Finding,
+    /// One occurrence of the finding, or the evidence for it.
+    Example,
+    /// An earlier error on stderr. It can be the cause, but a correct node can write it too.
+    Logged,
+    /// A cause that the test has seen directly, such as an exception.
+    Mistake,
+    /// A cause that the journal proves.
+    Cause,
+    /// The number of all operations, or their latency.
+    Overview,
+    /// Another figure of the whole test.
+    Total,
+    /// How the test differs from the same test without one of its faults.
+    Experiment,
+    /// One of the last lines of the node that ended the test.
+    Stderr,
+    /// The moment of the states.
+    Moment,
+    State,
+    /// A further reason of the verdict, or an observation that need not be its cause.
+    Note,
+    /// The next step.
+    Help,
+
+    FurtherCause,
+    /// Errors that only a mistake of a node causes.
+    Error,
+    /// Errors that a correct node can cause.
+    NormalError,
+    /// A count, or another fact that the page has in a section of its own.
+    Figure,
+    /// Any other sentence. Later versions can write further kinds.
+    #[serde(other)]
+    Detail,
+}
+
+impl Line {
+    pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
+        Self { kind, text: text.into(), part: None, is_summary: false, why: None }
+    }
+
+    pub(super) fn of_cause(kind: Kind, why: &Why) -> Self {
+        Self { why: Some(why.clone()), ..Self::new(kind, &why.sentence) }
+    }
+
+    /// Leaves the first bytes out of a short summary.
+    pub(super) fn short_from(self, start: usize) -> Self {
+        Self { part: Some(self.text[start..].to_owned()), ..self }
+    }
+
+    /// Moves the line to the end of the full summary.
+    pub(crate) fn at_end(self) -> Self {
+        Self { is_summary: true, ..self }
+    }
+
+    /// Whether a short summary has this line.
+    pub(crate) fn is_short(&self) -> bool {
+        self.kind <= Kind::Help
+    }
+
+    /// The text for a short summary, without a label.
+    pub(crate) fn short(&self) -> &str {
+        self.part.as_ref().unwrap_or(&self.text)
+    }
+
+    /// The text for a full summary, with its label.
+    pub(crate) fn full(&self) -> String {
+        match self.kind {
+            Kind::Cause | Kind::FurtherCause => format!("why: {}", self.text),
+            Kind::Help => format!("help: {}", self.text),
+            _ => self.text.clone(),
+        }
+    }
+}
+
+/// The lines of a summary, in the order of the full one.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Lines(pub(crate) Vec<Line>);
+
+impl Lines {
+    pub(crate) fn add(&mut self, kind: Kind, texts: impl IntoIterator<Item = impl Into<String>>) {
+        self.0.extend(texts.into_iter().map(|text| Line::new(kind, text)));
+    }
+
+    /// Adds a finding that counts what other lines describe.
+    pub(super) fn add_headline(&mut self, headline: Option<&String>) {
+        const LABEL: &str = "finding: ";
+        let line = |headline| {
+            Line::new(Kind::Finding, format!("{LABEL}{headline}")).short_from(LABEL.len()).at_end()
+        };
+        self.0.extend(headline.map(line));
+    }
+
+    /// Ends the summary with the lines that sum it up, and with the next step.
+    pub(crate) fn finish(mut self, help: Option<String>) -> Self {
+        self.0.sort_by_key(|line| line.is_summary);
+        self.add(Kind::Help, help);
+        self
+    }
+
+    pub(crate) fn of_kind(&self, kind: Kind) -> impl Iterator<Item = &Line> {
+        self.0.iter().filter(move |line| line.kind == kind)
+    }
+
+    pub(crate) fn first(&self, kind: Kind) -> Option<&str> {
+        self.of_kind(kind).next().map(Line::short)
+    }
+
+    /// Makes the first line the finding, and the others its notes. An error on stderr keeps its kind.
+    pub(crate) fn lead_with_first(&mut self) {
+        let others = self.0.iter_mut().filter(|line| !matches!(line.kind, Kind::Logged | Kind::Mistake));
+        for (number, line) in others.enumerate() {
+            let kind = if number == 0 { Kind::Finding } else { Kind::Note };
+            *line = Line::new(kind, line.full());
+        }
+    }
+
+    pub(crate) fn into_sentences(self) -> Vec<String> {
+        self.0.iter().map(Line::full).collect()
+    }
+}

@@ -1,0 +1,80 @@
+//! A store replaces only what Messenger wrote.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+
+use crate::support::{numbered_folder, run_in};
+
+const TEST: &str = "test -w echo --sim --time-limit 1";
+
+#[test]
+fn the_files_of_the_user_stay_in_the_folder_of_a_store() {
+    let root = numbered_folder();
+    let files = ["index.html", "grades.html", "failed-task", "latest", "current/notes", "class/ada/notes"];
+    for file in files {
+        fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
+        fs::write(root.join(file), "mine").unwrap();
+    }
+    fs::create_dir(root.join("echo")).unwrap();
+    symlink("../class", root.join("echo/latest")).unwrap();
+    let talk = "about = ''\n[[task]]\nname = 'talk'\nabout = ''\nconversation = [{script = '== hello'}]";
+    fs::write(root.join("talk.toml"), talk).unwrap();
+
+    let output = run_in(&root, &format!("{TEST} --test-count 2 --store ."), 0);
+    assert!(output.contains("note: no list of tests: ./index.html: messenger did not write"), "{output}");
+    assert_eq!(output.matches("is no link to a report").count(), 1, "{output}");
+    run_in(&root, "grade talk.toml --bin true --store .", 1);
+    assert!(
+        run_in(&root, "grade talk.toml --bin true --submissions class --store .", 254)
+            .contains("grades.html")
+    );
+    assert!(run_in(&root, "clean --store .", 0).starts_with("removed 2 reports"));
+
+    assert!(files.iter().all(|file| fs::read_to_string(root.join(file)).unwrap() == "mine"));
+    assert!(root.join("echo/latest/ada").is_dir() && !root.join(".gitignore").exists());
+}
+
+#[test]
+fn a_new_store_keeps_itself_out_of_git() {
+    for words in [TEST, "explore -w broadcast --planted --jobs 1", "grade gossip-glomers --sim --task 1"] {
+        let root = numbered_folder();
+        run_in(&root, words, words.starts_with("explore").into());
+        assert!(fs::read_to_string(root.join("store/.gitignore")).unwrap().ends_with("\n*\n"));
+        let report = fs::read_link(root.join("store/latest")).unwrap();
+        assert!(
+            fs::read_to_string(root.join("store/index.html")).unwrap().contains(report.to_str().unwrap())
+        );
+    }
+}
+
+#[test]
+fn clean_removes_cut_reports_and_benchmarks() {
+    let root = numbered_folder();
+    let report = |words: &str| {
+        run_in(&root, words, 0);
+        root.join("store/latest").canonicalize().unwrap()
+    };
+    let [empty, cut, with_picture] = [(); 3].map(|()| report(TEST));
+    for (folder, length) in [(&empty, 0), (&cut, 300), (&with_picture, 300)] {
+        for entry in fs::read_dir(folder).unwrap().flatten().filter(|entry| entry.path().is_file()) {
+            fs::File::options().write(true).open(entry.path()).unwrap().set_len(length).unwrap();
+        }
+    }
+    fs::write(with_picture.join("mine.svg"), "<svg><circle/></svg>").unwrap();
+    let benchmark = report("bench --flood --time-limit 0.1");
+    report(TEST);
+
+    assert!(run_in(&root, "clean", 0).starts_with("removed 3 reports"));
+    assert!([empty, cut, benchmark].iter().all(|folder| !folder.exists()) && with_picture.exists());
+}
+
+#[test]
+fn the_report_of_a_plan_stays_although_its_link_moves() {
+    for words in ["test --sim", "explore --seeds 1"] {
+        let root = numbered_folder();
+        run_in(&root, TEST, 0);
+        let first = root.join("store/latest").canonicalize().unwrap();
+        run_in(&root, &format!("{words} --plan store/latest --store-limit 0"), 0);
+        assert!(first.join("plan.json").exists());
+    }
+}
