@@ -17,6 +17,7 @@ use super::files::pipes::Pipes;
 use super::files::times::FileTimes;
 use super::ids::{Ids, Lookups};
 use super::launch::launch;
+use super::sockets::options::Early;
 use super::sockets::{Sockets, restore_file_limit};
 use super::threads::effort::Effort;
 use super::threads::thread::{Resume, State, Thread};
@@ -37,6 +38,7 @@ pub(crate) struct Node {
     pub(super) sockets: Sockets,
     /// Whether one of these sockets belongs to this node, or did.
     pub(super) has_sockets: bool,
+    pub(super) early_options: Early,
     /// The exit status of the node's first process.
     pub(crate) status: Option<ExitStatus>,
     /// A feature that the node used, but the tracer does not support.
@@ -137,6 +139,7 @@ impl Node {
             connections: Connections::default(),
             sockets,
             has_sockets: false,
+            early_options: Early::default(),
             pipes,
             status: None,
             unsupported: None,

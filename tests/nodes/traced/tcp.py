@@ -144,6 +144,14 @@ def inherited(servers):
     result(*(outcome(client.setsockopt, IPPROTO_TCP, socket.TCP_KEEPCNT, count) for count in (0, 128, 127)))
 
 
+def crowded(servers):
+    client = with_options(socket.socket(), TCP_KEEPIDLE=7)
+    for _ in range(10_000):
+        with_options(socket.socket(), TCP_KEEPIDLE=8).close()
+    client.connect(servers.listening)
+    result(client.getsockopt(IPPROTO_TCP, socket.TCP_KEEPIDLE))
+
+
 def shared(servers):
     """A child calls `listen` and `connect` for sockets of its parent."""
     server, client = socket.socket(), socket.socket()

@@ -64,6 +64,12 @@ fn options_survive_bind_listen_connect_accept_and_dup() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn options_survive_many_other_sockets_before_connect() {
+    compare("crowded", &["7"]);
+}
+
+#[test]
 fn listen_and_connect_apply_to_each_descriptor_in_each_process() {
     compare("shared", &["True None True", "b'ab'"]);
 }

@@ -59,7 +59,6 @@ use self::listing::Listing;
 use self::local::Local;
 pub(super) use self::mailbox::Mailbox;
 use self::mailbox::Post;
-use self::options::Early;
 use self::table::{Kind, Socket, Table};
 use super::launch::spawns::SPAWNS;
 use crate::time::Instant;
@@ -81,7 +80,6 @@ pub(super) struct Shared {
     pub(super) table: Table,
     pub(super) ends: Ends,
     requests: Requests,
-    pub(super) early_options: Early,
     /// The handovers of each node.
     pub(super) handovers: BTreeMap<usize, Handovers>,
     local: Local,

@@ -1,6 +1,6 @@
 //! The options that a node has set for a TCP socket. They outlast each [replacement](super::stand_in) of the socket.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use nix::libc::{self, IPPROTO_TCP, SOL_SOCKET};
@@ -33,8 +33,8 @@ const TIMERS: [(i32, i32, RangeInclusive<i32>); 5] = [
     (libc::TCP_USER_TIMEOUT, 0, 0..=i32::MAX),
 ];
 
-/// Maximum sockets whose [early](Early) options are kept. This is more than the ports that a test chooses.
-const EARLY_MAX: usize = 8_192;
+/// Minimum number of new sockets between two removals of the closed ones from [`Early`].
+const SWEEP_AFTER: usize = 256;
 
 fn timer(level: i32, name: i32) -> Option<(i32, RangeInclusive<i32>)> {
     let (_, default, values) = TIMERS.into_iter().find(|timer| (IPPROTO_TCP, timer.0) == (level, name))?;
@@ -66,21 +66,27 @@ pub(crate) fn settings(options: &Options) -> Settings {
     }
 }
 
-/// The options of the latest sockets that are not replaced yet, by their inodes.
+/// The options of a node's sockets that are not replaced yet. The node's limit of open files bounds their number.
 #[derive(Default)]
-pub(crate) struct Early(VecDeque<(u64, Options)>);
+pub(crate) struct Early {
+    by_inode: BTreeMap<u64, Options>,
+    /// Number of sockets that were open at the latest removal of closed ones.
+    swept: usize,
+}
 
 impl Early {
-    pub(crate) fn insert(&mut self, inode: u64, options: Options) {
-        if self.0.len() == EARLY_MAX {
-            self.0.pop_front();
+    /// Adds the options of a socket. `open` returns the inodes of the node's open sockets, and is rarely called.
+    pub(crate) fn insert(&mut self, inode: u64, options: Options, open: impl FnOnce() -> BTreeSet<u64>) {
+        if self.by_inode.len() >= self.swept + SWEEP_AFTER.max(self.swept) {
+            let open = open();
+            self.by_inode.retain(|inode, _| open.contains(inode));
+            self.swept = open.len();
         }
-        self.0.push_back((inode, options));
+        self.by_inode.insert(inode, options);
     }
 
     pub(crate) fn take(&mut self, inode: u64) -> Options {
-        let index = self.0.iter().rposition(|&(other, _)| other == inode);
-        index.and_then(|index| self.0.remove(index)).map(|(_, options)| options).unwrap_or_default()
+        self.by_inode.remove(&inode).unwrap_or_default()
     }
 }
 
@@ -89,12 +95,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn early_options_are_taken_once_and_the_oldest_are_forgotten() {
+    fn early_options_stay_until_they_are_taken_or_their_socket_is_closed() {
         let options = Options::from([((SOL_SOCKET, libc::SO_KEEPALIVE), 1)]);
         let mut early = Early::default();
-        for inode in 0..=EARLY_MAX as u64 {
-            early.insert(inode, options.clone());
+        for inode in 0..100_000 {
+            early.insert(inode, options.clone(), || [0].into());
+            assert!(early.by_inode.len() <= 1 + SWEEP_AFTER);
         }
-        assert_eq!([0, 1, 1].map(|inode| early.take(inode)), [Options::new(), options, Options::new()]);
+        assert_eq!([1, 0, 0].map(|inode| early.take(inode)), [Options::new(), options, Options::new()]);
     }
 }

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use nix::libc;
+use nix::unistd::Pid;
 
 use crate::workbench::relay::Endpoint;
 use crate::workbench::relay::addresses::{Binding, Protocol};
@@ -60,11 +61,15 @@ impl Node {
 
     /// Passes the node's processes to the table of sockets.
     pub(crate) fn show_processes(&self) {
+        self.sockets.lock().table.set_threads(self.number, self.thread_of_each_process());
+    }
+
+    pub(super) fn thread_of_each_process(&self) -> Vec<Pid> {
         let mut threads: Vec<_> =
             self.threads.iter().filter(|thread| !matches!(thread.state, State::Zombie)).collect();
         threads.sort_by_key(|thread| thread.process);
         threads.dedup_by_key(|thread| thread.process);
-        self.sockets.lock().table.set_threads(self.number, threads.iter().map(|thread| thread.tid).collect());
+        threads.iter().map(|thread| thread.tid).collect()
     }
 
     /// Adds a socket that has this descriptor to the table.

@@ -8,9 +8,9 @@ use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int, uint};
 use crate::workbench::tracer::node::Node;
 use crate::workbench::tracer::ptrace::memory;
-use crate::workbench::tracer::ptrace::procfs::socket_inode;
+use crate::workbench::tracer::ptrace::procfs::{socket_inode, socket_inodes};
 use crate::workbench::tracer::sockets::listing::state_number;
-use crate::workbench::tracer::sockets::options::{self, COMMON, NO_LINGER};
+use crate::workbench::tracer::sockets::options::{self, COMMON, NO_LINGER, Options};
 use crate::workbench::tracer::sockets::sockaddr;
 use crate::workbench::tracer::sockets::stand_in::Real;
 use crate::workbench::tracer::sockets::table::{Kind, Socket};
@@ -92,12 +92,17 @@ impl Node {
         let (level, name, tid) = (int(level), int(name), self.threads[index].tid);
         let is_kept = level != libc::SOL_SOCKET || COMMON.contains(&name) || REUSES.contains(&name);
         if let Some(inode) = socket_inode(tid, int(fd)).filter(|_| result == 0 && is_kept) {
-            let early = &mut self.sockets.lock().early_options;
-            let mut options = early.take(inode);
+            let mut options = self.early_options.take(inode);
             options.insert((level, name), read_value(tid, call));
-            early.insert(inode, options);
+            self.keep_early_options(inode, options);
         }
         Action::Return(result)
+    }
+
+    /// Keeps the options of a TCP socket until it is replaced.
+    pub(super) fn keep_early_options(&mut self, inode: u64, options: Options) {
+        let threads = self.thread_of_each_process();
+        self.early_options.insert(inode, options, || threads.into_iter().flat_map(socket_inodes).collect());
     }
 
     pub(super) fn gets_made_up_option(&mut self, index: usize, call: &Call) -> bool {

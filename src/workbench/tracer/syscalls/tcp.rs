@@ -42,10 +42,9 @@ impl Node {
     }
 
     /// Takes the options of a TCP socket for its replacement.
-    fn options_of(&self, inode: u64) -> Options {
-        let mut shared = self.sockets.lock();
-        let mut options = shared.early_options.take(inode);
-        options.extend(shared.table.get(inode).iter().flat_map(|bound| &bound.options));
+    fn options_of(&mut self, inode: u64) -> Options {
+        let mut options = self.early_options.take(inode);
+        options.extend(self.sockets.lock().table.get(inode).iter().flat_map(|bound| &bound.options));
         options
     }
 
@@ -149,7 +148,7 @@ impl Node {
             self.sockets.lock().table.release(old).expect("it is mapped");
 
         let inode = self.threads[index].replace_by_real(fd, is_v6, &options)?;
-        self.sockets.lock().early_options.insert(inode, options);
+        self.keep_early_options(inode, options);
         self.hand_over(index, fd, old)?;
         bound.map_or(Ok(()), |address| {
             self.map(index, fd, Real { inode, protocol: Protocol::Tcp, is_v6 }, address)
