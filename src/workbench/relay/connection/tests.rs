@@ -1,4 +1,4 @@
-use super::requests::REQUESTS_MAX;
+use super::requests::{REQUESTS_MAX, Replaced};
 use super::*;
 use crate::workbench::relay::Endpoint;
 
@@ -166,15 +166,32 @@ fn a_local_connection_has_no_timers() {
 }
 
 #[test]
-fn a_listener_forgets_a_request_after_a_time_a_kill_or_too_many_others() {
+fn a_request_ends_with_its_handshake_a_timeout_or_a_kill() {
     let mut requests = Requests::default();
-    for connection in 0..=REQUESTS_MAX as u64 {
+    for connection in 1..=3 {
         requests.insert(at(0), flow(connection), 7);
     }
-    assert_eq!(requests.take(at(0), flow(0)), None);
-    assert_eq!([requests.take(at(62), flow(1)), requests.take(at(62), flow(1))], [Some(7), None]);
-    assert_eq!(requests.take(at(63), flow(2)), None);
+    assert_eq!([requests.take(at(62), flow(1)), requests.take(at(62), flow(1))], [Ok(Some(7)), Ok(None)]);
+    assert_eq!(requests.take(at(63), flow(2)), Ok(None));
 
     requests.remove_node(1);
-    assert_eq!(requests.take(at(0), flow(3)), None);
+    assert_eq!(requests.take(at(0), flow(3)), Ok(None));
+}
+
+#[test]
+fn a_handshake_reports_the_limit_if_its_request_was_replaced_before_its_timeout() {
+    let max = REQUESTS_MAX as u64;
+    for (count, seconds, first) in
+        [(max, 62, Ok(Some(7))), (max + 1, 62, Err(Replaced)), (max + 1, 63, Ok(None))]
+    {
+        let mut requests = Requests::default();
+        requests.insert(at(0), flow(0), 7);
+        for connection in 1..count {
+            requests.insert(at(seconds), flow(connection), 7);
+        }
+        assert_eq!(
+            [0, 1].map(|connection| requests.take(at(seconds), flow(connection))),
+            [first, Ok(Some(7))]
+        );
+    }
 }

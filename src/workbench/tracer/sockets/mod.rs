@@ -157,10 +157,11 @@ impl Sockets {
         let shared = &mut *self.lock();
         match segment {
             Segment::Open => match shared.requests.take(shared.ends.now, flow) {
-                Some(listener) => {
+                Ok(Some(listener)) => {
                     shared.open(listener, flow).map_or_else(|error| shared.refuse(error), |()| Taken::All)
                 }
-                None => Taken::Refused,
+                Ok(None) => Taken::Refused,
+                Err(limit) => shared.refuse(Error::Limit(limit.to_string())),
             },
             _ => shared.ends.deliver(flow, segment),
         }
