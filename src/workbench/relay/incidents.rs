@@ -35,6 +35,8 @@ pub(crate) struct Incidents {
     peers: BTreeMap<(Protocol, SocketAddr), usize>,
     /// The destinations that had no binding and did not lead outside, each with its sender.
     misses: BTreeSet<(Protocol, SocketAddr, usize)>,
+    /// Whether a further miss had no room.
+    has_dropped_miss: bool,
     /// With `--isolate`: the ports at which a node has reached another one on loopback, with the sender and the receiver.
     crossings: BTreeMap<(Protocol, u16, usize), usize>,
     /// The first failure for each address, with its node.
@@ -66,8 +68,11 @@ impl Incidents {
     }
 
     pub(crate) fn note_miss(&mut self, node: usize, protocol: Protocol, address: SocketAddr) {
+        let miss = (protocol, address, node);
         if self.misses.len() < ENTRIES_MAX {
-            self.misses.insert((protocol, address, node));
+            self.misses.insert(miss);
+        } else {
+            self.has_dropped_miss |= !self.misses.contains(&miss);
         }
     }
 
@@ -107,40 +112,48 @@ impl Incidents {
 
     /// Returns the notes for the summary. `addresses` are those at the end of the test.
     pub(crate) fn notes(&self, addresses: &Addresses) -> Vec<String> {
-        let peers = self.peers.iter().map(|((protocol, address), node)| {
+        [self.peer_notes(), self.bind_notes(), self.miss_notes(addresses)].concat()
+    }
+
+    fn peer_notes(&self) -> Vec<String> {
+        let notes = self.peers.iter().map(|((protocol, address), node)| {
             format!("n{node} reached {address} ({protocol}), a program outside the test; --isolate refuses such peers")
         });
+        first_notes(notes, PEER_NOTES_MAX, "outside peer")
+    }
 
-        // A node can try an address before its peer binds it.
-        let mut misses: Vec<_> = self
-            .misses
-            .iter()
-            .filter(|&&(protocol, to, node)| !addresses.is_served(node, protocol, to))
-            .collect();
-        misses.dedup_by_key(|(protocol, address, _)| (*protocol, *address));
-        let misses = misses.iter().map(|&&(protocol, to, node)| describe_miss(addresses, node, protocol, to));
-
+    fn bind_notes(&self) -> Vec<String> {
         let mut binds: Vec<_> = self.failed_binds.iter().collect();
         binds.sort_by_key(|(_, (failure, _))| failure);
-        let binds = binds.iter().map(|&(&(protocol, address), &(failure, node))| {
+        let notes = binds.iter().map(|&(&(protocol, address), &(failure, node))| {
             format!("n{node} could not bind {address} ({protocol}): {}", describe_failure(failure, node))
         });
+        first_notes(notes, NOTES_MAX, "failed bind")
+    }
 
-        let peers = first_notes(peers, PEER_NOTES_MAX, "outside peer");
-        let misses = first_notes(misses, NOTES_MAX, "refused peer");
-        peers.chain(first_notes(binds, NOTES_MAX, "failed bind")).chain(misses).collect()
+    fn miss_notes(&self, addresses: &Addresses) -> Vec<String> {
+        // A node can try an address before its peer binds it.
+        let mut misses: Vec<_> = self.misses.iter().copied().collect();
+        misses.retain(|&(protocol, to, node)| !addresses.is_served(node, protocol, to));
+        misses.dedup_by_key(|&mut (protocol, to, _)| (protocol, to));
+
+        let notes = misses.iter().map(|&(protocol, to, node)| describe_miss(addresses, node, protocol, to));
+        let mut notes = first_notes(notes, NOTES_MAX, "refused peer");
+        if self.has_dropped_miss {
+            let max = thousands(ENTRIES_MAX);
+            notes.push(format!(
+                "the nodes tried more than {max} addresses that no node had at that time; later ones have no note"
+            ));
+        }
+        notes
     }
 }
 
 /// Returns at most `max` notes, and one with the number of the others.
-fn first_notes(
-    notes: impl ExactSizeIterator<Item = String>,
-    max: usize,
-    kind: &str,
-) -> impl Iterator<Item = String> {
+fn first_notes(notes: impl ExactSizeIterator<Item = String>, max: usize, kind: &str) -> Vec<String> {
     let bound = if notes.len() == ENTRIES_MAX { "at least " } else { "" };
     let rest = notes.len().checked_sub(max).filter(|&rest| rest > 0);
-    notes.take(max).chain(rest.map(|rest| format!("not listed: {bound}{}", counted(rest, kind))))
+    notes.take(max).chain(rest.map(|rest| format!("not listed: {bound}{}", counted(rest, kind)))).collect()
 }
 
 fn describe_miss(addresses: &Addresses, node: usize, protocol: Protocol, to: SocketAddr) -> String {
@@ -225,6 +238,22 @@ mod tests {
         addresses.bind(binding(Protocol::Tcp, "0.0.0.0:80"), |_| true).unwrap();
         let [note] = &incidents.notes(&addresses)[..] else { panic!("{incidents:?}") };
         assert!(note.starts_with("n0 could not reach 127.0.0.1:80 (TCP): it has not bound"), "{note}");
+    }
+
+    #[test]
+    fn a_miss_beyond_the_limit_has_a_note_even_if_all_earlier_addresses_are_bound_later() {
+        let mut addresses = Addresses::new(Hosts { nodes: 0..2, are_isolated: true });
+        let mut incidents = Incidents::default();
+        for port in (1..).take(ENTRIES_MAX).chain([1]) {
+            let address = format!("127.77.0.2:{port}");
+            incidents.note_miss(0, Protocol::Tcp, address.parse().unwrap());
+            addresses.bind(binding(Protocol::Tcp, &address), |_| true).unwrap();
+        }
+        assert_eq!(incidents.notes(&addresses), [""; 0]);
+
+        incidents.note_miss(0, Protocol::Udp, "127.77.0.2:1".parse().unwrap());
+        let [note] = &incidents.notes(&addresses)[..] else { panic!("expected one note") };
+        assert!(note.starts_with("the nodes tried more than 1,024 addresses"), "{note}");
     }
 
     #[test]
