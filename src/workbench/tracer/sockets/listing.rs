@@ -99,8 +99,7 @@ impl Listing {
     }
 
     fn has(self, socket: &Socket) -> bool {
-        let protocol = if matches!(socket.kind, Kind::Datagram(_)) { Protocol::Udp } else { Protocol::Tcp };
-        Self { protocol, is_v6: socket.is_v6 } == self
+        Self { protocol: socket.protocol(), is_v6: socket.is_v6 } == self
     }
 
     /// Returns the columns after the slot.

@@ -63,6 +63,10 @@ impl Socket {
         }
     }
 
+    pub(super) const fn protocol(&self) -> Protocol {
+        if matches!(self.kind, Kind::Datagram(_)) { Protocol::Udp } else { Protocol::Tcp }
+    }
+
     pub(crate) fn stream(&self) -> Option<Stream> {
         if let Kind::Stream(stream) = &self.kind { Some(Rc::clone(stream)) } else { None }
     }
@@ -161,8 +165,7 @@ impl Table {
         let Some(socket) = self.sockets.by_inode.get_mut(&inode) else { return };
         socket.options.insert((libc::SOL_SOCKET, name), is_on.into());
 
-        let protocol = if matches!(socket.kind, Kind::Datagram(_)) { Protocol::Udp } else { Protocol::Tcp };
-        match self.addresses.options_mut(inode, protocol, socket.local.port()) {
+        match self.addresses.options_mut(inode, socket.protocol(), socket.local.port()) {
             Some(options) if name == libc::SO_REUSEADDR => options.reuses_address = is_on,
             Some(options) => options.reuses_port = is_on,
             None => {}
