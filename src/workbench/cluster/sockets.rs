@@ -8,7 +8,7 @@ use super::failure::FailureKind;
 use crate::time::{Duration, Instant};
 use crate::workbench::environment::journal::{Address, Dropped};
 use crate::workbench::environment::nemesis::Window;
-use crate::workbench::relay::connection::Path;
+use crate::workbench::relay::connection::PathState;
 use crate::workbench::relay::streams::{Delay, Streams, Taken, Wire};
 use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
 
@@ -75,11 +75,11 @@ impl<E> Cluster<E> {
     }
 
     /// Describes the network for a timer of the socket that sends a flow.
-    pub(crate) fn path(&self, flow: Flow, has_peer_socket: bool) -> Path {
+    pub(crate) fn path(&self, flow: Flow, has_peer_socket: bool) -> PathState {
         let streams = &self.sockets.streams;
         let latency = |flow: Flow| self.network.probe(self.now, flow.from.node, flow.to.node);
         let latencies = latency(flow).zip(latency(flow.reversed())).filter(|_| self.has_power(flow.to.node));
-        Path {
+        PathState {
             unacknowledged_since: streams.unacknowledged_since(flow),
             stalled_since: streams.stalled_since(flow),
             round_trip: latencies.map(|(there, back)| there + back),

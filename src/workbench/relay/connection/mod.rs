@@ -1,7 +1,7 @@
 //! The state machine of one end of a TCP connection: its handshake, its timers and its error, as in tcp(7).
 //!
 //! The owner passes in the node's calls, the segments and the time. The bytes are in [`streams`](super::streams).
-//! Acknowledgements and keepalive probes are no messages: when a timer is due, a [`Path`] says what they would find.
+//! Acknowledgements and keepalive probes are no messages: when a timer is due, a [`PathState`] says what they would find.
 
 mod requests;
 #[cfg(test)]
@@ -27,7 +27,7 @@ const FIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The options that change the state machine.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Settings {
+pub(crate) struct TcpSettings {
     /// `TCP_SYNCNT`.
     pub(crate) syn_retries: u32,
     /// `TCP_USER_TIMEOUT`.
@@ -91,7 +91,7 @@ pub(crate) enum Connect {
 
 /// The network between a socket and its peer, at the time of a timer.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Path {
+pub(crate) struct PathState {
     /// When the oldest segment without an acknowledgement was sent.
     pub(crate) unacknowledged_since: Option<Instant>,
     /// Since when bytes wait for room in the peer's socket.
@@ -116,7 +116,7 @@ pub(crate) enum Expiry {
 }
 
 /// The state machine of a connection. The socket of a node and the tracer's end share it.
-pub(crate) type Stream = Rc<RefCell<Connection>>;
+pub(crate) type SharedConnection = Rc<RefCell<Connection>>;
 
 /// See the [module](self).
 #[derive(Debug)]
@@ -124,7 +124,7 @@ pub(crate) struct Connection {
     /// The flow from this end.
     pub(crate) flow: Flow,
     state: State,
-    settings: Settings,
+    settings: TcpSettings,
     /// The error that no call has returned yet.
     error: Option<Failure>,
     /// Whether `connect` or `accept` has reported the connection.
@@ -159,7 +159,7 @@ impl Silence {
 
 impl Connection {
     /// The end of a client that has sent its first SYN.
-    pub(crate) fn client(now: Instant, flow: Flow, settings: Settings) -> Self {
+    pub(crate) fn client(now: Instant, flow: Flow, settings: TcpSettings) -> Self {
         Self {
             state: State::Opening { retries: 0, retry_at: now + BACKOFF_MIN },
             is_reported: false,
@@ -169,7 +169,7 @@ impl Connection {
     }
 
     /// The end of a server after the handshake.
-    pub(crate) const fn server(now: Instant, flow: Flow, settings: Settings) -> Self {
+    pub(crate) const fn server(now: Instant, flow: Flow, settings: TcpSettings) -> Self {
         Self {
             flow,
             state: State::Established,
@@ -218,7 +218,7 @@ impl Connection {
         self.settings.aborts && !has_ended
     }
 
-    pub(crate) const fn configure(&mut self, now: Instant, settings: Settings) {
+    pub(crate) const fn configure(&mut self, now: Instant, settings: TcpSettings) {
         if self.settings.keepalive.is_none() {
             self.silence = Silence::new(now);
         }
@@ -316,7 +316,7 @@ impl Connection {
     }
 
     /// Handles the timers that are due.
-    pub(crate) fn handle_timeout(&mut self, now: Instant, path: Path) -> Option<Expiry> {
+    pub(crate) fn handle_timeout(&mut self, now: Instant, path: PathState) -> Option<Expiry> {
         self.poll_timeout().filter(|&deadline| deadline <= now)?;
         let expiry = match self.state {
             State::Opening { retries, .. } => Some(self.retry(now, retries)),
@@ -347,7 +347,7 @@ impl Connection {
         Expiry::Retransmit
     }
 
-    fn check_sending(&mut self, now: Instant, path: Path) -> Option<Expiry> {
+    fn check_sending(&mut self, now: Instant, path: PathState) -> Option<Expiry> {
         // Only `TCP_USER_TIMEOUT` limits the wait for a peer that responds, but reads nothing.
         let stalled_since =
             path.stalled_since.map(|since| if self.settings.user_timeout.is_some() { since } else { now });
@@ -355,7 +355,7 @@ impl Connection {
         self.send_deadline().filter(|&deadline| deadline <= now).map(|_| Expiry::TimeOut)
     }
 
-    fn keep_alive(&mut self, now: Instant, path: Path) -> Option<Expiry> {
+    fn keep_alive(&mut self, now: Instant, path: PathState) -> Option<Expiry> {
         let keepalive = self.settings.keepalive?;
         if self.sending_since.is_some() {
             // The retransmissions take the place of probes.

@@ -2,9 +2,9 @@ use super::requests::{REQUESTS_MAX, Replaced};
 use super::*;
 use crate::workbench::relay::Endpoint;
 
-const PLAIN: Settings = Settings { syn_retries: 6, user_timeout: None, keepalive: None, aborts: false };
+const PLAIN: TcpSettings = TcpSettings { syn_retries: 6, user_timeout: None, keepalive: None, aborts: false };
 
-const PROBING: Settings = Settings {
+const PROBING: TcpSettings = TcpSettings {
     keepalive: Some(Keepalive { idle: Duration::from_secs(10), interval: Duration::from_secs(2), probes: 3 }),
     ..PLAIN
 };
@@ -13,8 +13,8 @@ const fn at(seconds: u64) -> Instant {
     Instant::from_micros(seconds * 1_000_000)
 }
 
-const fn with_timeout(seconds: u64, settings: Settings) -> Settings {
-    Settings { user_timeout: Some(Duration::from_secs(seconds)), ..settings }
+const fn with_timeout(seconds: u64, settings: TcpSettings) -> TcpSettings {
+    TcpSettings { user_timeout: Some(Duration::from_secs(seconds)), ..settings }
 }
 
 fn flow(connection: u64) -> Flow {
@@ -22,20 +22,20 @@ fn flow(connection: u64) -> Flow {
     Flow { connection, from, to }
 }
 
-fn client(settings: Settings) -> Connection {
+fn client(settings: TcpSettings) -> Connection {
     Connection::client(at(0), flow(0), settings)
 }
 
-fn server(settings: Settings) -> Connection {
+fn server(settings: TcpSettings) -> Connection {
     Connection::server(at(0), flow(0), settings)
 }
 
-fn responding(seconds: u64) -> Path {
-    Path { round_trip: Some(Duration::from_secs(seconds)), ..Path::default() }
+fn responding(seconds: u64) -> PathState {
+    PathState { round_trip: Some(Duration::from_secs(seconds)), ..PathState::default() }
 }
 
 /// Runs the timers up to a time. Returns each expiry with its second.
-fn run(connection: &mut Connection, until: u64, path: Path) -> Vec<(u64, Expiry)> {
+fn run(connection: &mut Connection, until: u64, path: PathState) -> Vec<(u64, Expiry)> {
     let mut expiries = Vec::new();
     while let Some(now) = connection.poll_timeout().filter(|&now| now <= at(until)) {
         let second = now.as_micros() / 1_000_000;
@@ -49,14 +49,14 @@ fn run(connection: &mut Connection, until: u64, path: Path) -> Vec<(u64, Expiry)
 fn a_handshake_backs_off_and_times_out() {
     for (settings, retries, end) in [
         (PLAIN, &[1, 3, 7, 15, 31, 63][..], 127),
-        (Settings { syn_retries: 1, ..PLAIN }, &[1], 3),
-        (Settings { syn_retries: 8, ..PLAIN }, &[1, 3, 7, 15, 31, 63, 127, 247], 367),
+        (TcpSettings { syn_retries: 1, ..PLAIN }, &[1], 3),
+        (TcpSettings { syn_retries: 8, ..PLAIN }, &[1, 3, 7, 15, 31, 63, 127, 247], 367),
         (with_timeout(5, PLAIN), &[1, 3], 5),
         (with_timeout(500, PROBING), &[1, 3, 7, 15, 31, 63], 127),
     ] {
         let mut connection = client(settings);
         let expected = retries.iter().map(|&at| (at, Expiry::Retransmit)).chain([(end, Expiry::TimeOut)]);
-        assert_eq!(run(&mut connection, 1_000, Path::default()), expected.collect::<Vec<_>>());
+        assert_eq!(run(&mut connection, 1_000, PathState::default()), expected.collect::<Vec<_>>());
         assert_eq!((connection.connect(), connection.has_peer()), (Connect::Failed, false));
         assert_eq!([connection.take_error(), connection.take_error()], [Some(Failure::TimedOut), None]);
     }
@@ -69,7 +69,7 @@ fn connect_succeeds_once_and_late_responses_change_nothing() {
     assert!(connection.handle_acceptance(at(1)) && !connection.handle_acceptance(at(2)));
     connection.handle_refusal();
     assert_eq!([connection.connect(), connection.connect()], [Connect::Succeeded, Connect::Redundant]);
-    assert_eq!(run(&mut connection, 10_000, Path::default()), []);
+    assert_eq!(run(&mut connection, 10_000, PathState::default()), []);
     assert_eq!(connection.poll_timeout(), None);
 }
 
@@ -92,7 +92,7 @@ fn the_error_of_a_reset_depends_on_the_closed_directions() {
         (false, true, None, Some(Failure::BrokenPipe)),
         (true, true, None, None),
     ] {
-        let mut connection = server(Settings { aborts: true, ..PLAIN });
+        let mut connection = server(TcpSettings { aborts: true, ..PLAIN });
         if has_shut {
             connection.shut_down(Shutdown::Write);
         }
@@ -108,13 +108,13 @@ fn the_error_of_a_reset_depends_on_the_closed_directions() {
 #[test]
 fn keepalives_expire_without_a_timely_response() {
     for (settings, path, expected) in [
-        (PROBING, Path::default(), &[(16, Expiry::Abort)][..]),
-        (with_timeout(1, PROBING), Path::default(), &[(12, Expiry::Abort)]),
-        (with_timeout(29, PROBING), Path::default(), &[(30, Expiry::Abort)]),
+        (PROBING, PathState::default(), &[(16, Expiry::Abort)][..]),
+        (with_timeout(1, PROBING), PathState::default(), &[(12, Expiry::Abort)]),
+        (with_timeout(29, PROBING), PathState::default(), &[(30, Expiry::Abort)]),
         (PROBING, responding(7), &[(16, Expiry::Abort)]),
         (PROBING, responding(5), &[]),
         (PROBING, responding(0), &[]),
-        (with_timeout(1, PLAIN), Path::default(), &[]),
+        (with_timeout(1, PLAIN), PathState::default(), &[]),
     ] {
         let mut connection = server(settings);
         assert_eq!(run(&mut connection, 1_000, path), expected, "{settings:?} {path:?}");
@@ -126,14 +126,14 @@ fn keepalives_expire_without_a_timely_response() {
 fn the_idle_time_counts_from_the_last_segment_or_from_the_option() {
     let mut connection = server(PLAIN);
     connection.configure(at(100), PROBING);
-    assert_eq!(run(&mut connection, 115, Path::default()), []);
+    assert_eq!(run(&mut connection, 115, PathState::default()), []);
     connection.handle_data(at(115));
-    assert_eq!(run(&mut connection, 1_000, Path::default()), [(131, Expiry::Abort)]);
+    assert_eq!(run(&mut connection, 1_000, PathState::default()), [(131, Expiry::Abort)]);
 }
 
 #[test]
 fn a_probe_gets_a_reset_from_a_host_that_has_forgotten_the_connection() {
-    let path = Path { is_peer_gone: true, ..responding(0) };
+    let path = PathState { is_peer_gone: true, ..responding(0) };
     assert_eq!(run(&mut server(PROBING), 10, path), [(10, Expiry::ProvokeReset)]);
 
     let mut connection = server(PROBING);
@@ -143,8 +143,8 @@ fn a_probe_gets_a_reset_from_a_host_that_has_forgotten_the_connection() {
 
 #[test]
 fn bytes_time_out_without_an_acknowledgement_or_without_room() {
-    let unacknowledged = Path { unacknowledged_since: Some(at(3)), ..Path::default() };
-    let stalled = Path { stalled_since: Some(at(3)), ..responding(0) };
+    let unacknowledged = PathState { unacknowledged_since: Some(at(3)), ..PathState::default() };
+    let stalled = PathState { stalled_since: Some(at(3)), ..responding(0) };
     for (settings, path, expected) in [
         (with_timeout(5, PLAIN), unacknowledged, &[(8, Expiry::TimeOut)][..]),
         (PROBING, unacknowledged, &[(927, Expiry::TimeOut)]),

@@ -19,7 +19,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 use super::error::Error;
 use super::stand_in::{self, BACKLOG, BUFFER_BYTES, PLUG_BYTES};
 use crate::time::Instant;
-use crate::workbench::relay::connection::{Connection, Expiry, Path, Stream};
+use crate::workbench::relay::connection::{Connection, Expiry, PathState, SharedConnection};
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Flow, Segment};
 
@@ -53,7 +53,7 @@ impl NextTimer {
 
 struct End {
     socket: OwnedFd,
-    stream: Stream,
+    stream: SharedConnection,
     /// Whether the node writes no more.
     has_closed: bool,
 }
@@ -98,7 +98,7 @@ impl Ends {
     }
 
     /// Connects to the listener of a node.
-    pub(super) fn connect(&mut self, name: &str, connection: Connection) -> Result<Stream, Error> {
+    pub(super) fn connect(&mut self, name: &str, connection: Connection) -> Result<SharedConnection, Error> {
         let socket = new_socket().map_err(Error::of_tracer)?;
         SocketAddrUnix::new_abstract_name(name.as_bytes())
             .and_then(|address| net::connect(&socket, &address))
@@ -106,7 +106,11 @@ impl Ends {
         self.insert(socket, connection)
     }
 
-    pub(crate) fn insert(&mut self, socket: OwnedFd, connection: Connection) -> Result<Stream, Error> {
+    pub(crate) fn insert(
+        &mut self,
+        socket: OwnedFd,
+        connection: Connection,
+    ) -> Result<SharedConnection, Error> {
         set_socket_send_buffer_size(&socket, BUFFER_BYTES as usize).map_err(Error::of_tracer)?;
         self.next_timer.include(&connection);
         let (flow, stream) = (connection.flow, Rc::new(RefCell::new(connection)));
@@ -148,7 +152,7 @@ impl Ends {
     }
 
     /// Handles the timers that are due. `path` gets a flow, and whether its receiver has a socket.
-    pub(super) fn handle_timeout(&mut self, path: impl Fn(Flow, bool) -> Path) -> Vec<(Flow, Expiry)> {
+    pub(super) fn handle_timeout(&mut self, path: impl Fn(Flow, bool) -> PathState) -> Vec<(Flow, Expiry)> {
         let now = self.now;
         if self.next_timer.0.take_if(|due| *due <= now).is_none() {
             return Vec::new();

@@ -63,7 +63,7 @@ use self::table::{Kind, Socket, Table};
 use super::launch::spawns::SPAWNS;
 use crate::time::Instant;
 use crate::workbench::relay::addresses::{Protocol, Route};
-use crate::workbench::relay::connection::{Connection, Expiry, Path, Requests};
+use crate::workbench::relay::connection::{Connection, Expiry, PathState, Requests};
 use crate::workbench::relay::hosts::Hosts;
 use crate::workbench::relay::streams::Taken;
 use crate::workbench::relay::{Control, Datagram, Flow, Parcel, Segment};
@@ -197,7 +197,7 @@ impl Sockets {
     pub(crate) fn handle_timeout(
         &self,
         now: Instant,
-        path: impl Fn(Flow, bool) -> Path,
+        path: impl Fn(Flow, bool) -> PathState,
     ) -> Vec<(Flow, Expiry)> {
         let _guard = self.are_used().then(|| SPAWNS.exclude());
         let ends = &mut self.lock().ends;

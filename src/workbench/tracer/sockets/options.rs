@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use nix::libc::{self, IPPROTO_TCP, SOL_SOCKET};
 
 use crate::time::Duration;
-use crate::workbench::relay::connection::{Keepalive, Settings};
+use crate::workbench::relay::connection::{Keepalive, TcpSettings};
 
 /// The values by level and name. That of `SO_LINGER` is its time, or [`NO_LINGER`].
 pub(crate) type Options = BTreeMap<(i32, i32), i32>;
@@ -50,7 +50,7 @@ pub(crate) fn value(options: &Options, level: i32, name: i32) -> i32 {
     options.get(&(level, name)).copied().or_else(|| Some(timer(level, name)?.0)).unwrap_or(0)
 }
 
-pub(crate) fn settings(options: &Options) -> Settings {
+pub(crate) fn settings(options: &Options) -> TcpSettings {
     let tcp = |name| value(options, IPPROTO_TCP, name).cast_unsigned();
     let keepalive = Keepalive {
         idle: Duration::from_secs(tcp(libc::TCP_KEEPIDLE).into()),
@@ -58,7 +58,7 @@ pub(crate) fn settings(options: &Options) -> Settings {
         probes: tcp(libc::TCP_KEEPCNT),
     };
     let user_timeout = tcp(libc::TCP_USER_TIMEOUT);
-    Settings {
+    TcpSettings {
         syn_retries: tcp(libc::TCP_SYNCNT),
         user_timeout: (user_timeout > 0).then(|| Duration::from_millis(user_timeout.into())),
         keepalive: (value(options, SOL_SOCKET, libc::SO_KEEPALIVE) != 0).then_some(keepalive),

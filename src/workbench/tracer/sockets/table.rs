@@ -16,7 +16,7 @@ use super::sockaddr::DNS_PORT;
 use crate::workbench::relay::addresses::{
     Addresses, BINDINGS_MAX, BindError, Binding, CHOSEN_PORTS, Protocol, Route,
 };
-use crate::workbench::relay::connection::Stream;
+use crate::workbench::relay::connection::SharedConnection;
 use crate::workbench::relay::hosts::{Hosts, is_in_network};
 use crate::workbench::relay::incidents::{BindFailure, Incidents};
 use crate::workbench::relay::{Datagram, Endpoint, Flow};
@@ -45,7 +45,7 @@ pub(crate) enum Kind {
     Bound,
     /// It has the connections that the node has not accepted, in the kernel's order.
     Listener(VecDeque<Socket>),
-    Stream(Stream),
+    Stream(SharedConnection),
     Datagram(Mailbox),
 }
 
@@ -67,7 +67,7 @@ impl Socket {
         if matches!(self.kind, Kind::Datagram(_)) { Protocol::Udp } else { Protocol::Tcp }
     }
 
-    pub(crate) fn stream(&self) -> Option<Stream> {
+    pub(crate) fn stream(&self) -> Option<SharedConnection> {
         if let Kind::Stream(stream) = &self.kind { Some(Rc::clone(stream)) } else { None }
     }
 }
@@ -278,7 +278,7 @@ impl Table {
     }
 
     /// Notes that the client of a flow has connected to a listener.
-    pub(super) fn queue(&mut self, listener: u64, flow: Flow, stream: Stream) {
+    pub(super) fn queue(&mut self, listener: u64, flow: Flow, stream: SharedConnection) {
         if let Some(Socket { kind: Kind::Listener(queue), is_v6, options, .. }) = self.get(listener) {
             let accepted = Socket::new(flow.to, *is_v6, Kind::Stream(stream));
             queue.push_back(Socket { peer: Some(flow.from.address), options: options.clone(), ..accepted });

@@ -6,7 +6,7 @@ use nix::libc;
 
 use super::message::{Message, send_flags};
 use crate::workbench::relay::addresses::{Binding, Protocol, Route};
-use crate::workbench::relay::connection::{Connect, Connection, Failure, State, Stream};
+use crate::workbench::relay::connection::{Connect, Connection, Failure, SharedConnection, State};
 use crate::workbench::relay::{Endpoint, Flow};
 use crate::workbench::tracer::action::{Action, failure};
 use crate::workbench::tracer::arch::{Call, int};
@@ -93,7 +93,7 @@ impl Node {
         real: Real,
         to: Endpoint,
         listener: Option<u64>,
-    ) -> Result<Stream, Error> {
+    ) -> Result<SharedConnection, Error> {
         let sockets = self.sockets.clone();
         let bound = sockets.lock().table.get(real.inode).map(|socket| socket.local);
         let address = bound.unwrap_or(sockaddr::unspecified(real.is_v6));
@@ -116,7 +116,7 @@ impl Node {
     }
 
     /// Handles a `connect` for a socket that has begun a handshake, in the same call or in an earlier one.
-    pub(super) fn connect_again(&mut self, index: usize, call: &Call, stream: &Stream) -> Action {
+    pub(super) fn connect_again(&mut self, index: usize, call: &Call, stream: &SharedConnection) -> Action {
         let [fd, ..] = call.args();
         let thread = &self.threads[index];
         let result = stream.borrow_mut().connect();
@@ -156,7 +156,7 @@ impl Node {
     }
 
     /// Takes the error of a connection, as `SO_ERROR` does. After an error, the thread can only finish its call.
-    pub(super) fn take_error(&mut self, index: usize, fd: u64, stream: &Stream) -> Option<i32> {
+    pub(super) fn take_error(&mut self, index: usize, fd: u64, stream: &SharedConnection) -> Option<i32> {
         let error = stream.borrow_mut().take_error()?;
         if stream.borrow().state() == State::Failed {
             self.threads[index].clear_error(fd);
@@ -220,7 +220,12 @@ impl Node {
     }
 
     /// Handles the entry of a call that writes to a connection.
-    pub(super) fn send_on_stream(&mut self, index: usize, call: &Call, stream: &Stream) -> Option<Action> {
+    pub(super) fn send_on_stream(
+        &mut self,
+        index: usize,
+        call: &Call,
+        stream: &SharedConnection,
+    ) -> Option<Action> {
         let [fd, buffer, length, flags, addr, _] = call.args();
         let thread = &self.threads[index];
         if stream.borrow().is_opening() {
@@ -251,7 +256,13 @@ impl Node {
     }
 
     /// Returns the result of a call that has read from a connection, as TCP has it.
-    pub(super) fn finish_stream_read(&self, index: usize, call: &Call, stream: &Stream, result: i64) -> i64 {
+    pub(super) fn finish_stream_read(
+        &self,
+        index: usize,
+        call: &Call,
+        stream: &SharedConnection,
+        result: i64,
+    ) -> i64 {
         let tid = self.threads[index].tid;
         if let Some(name) = Message::read(tid, call, 0).name_length_at {
             memory::write(tid, name, &[0; size_of::<libc::socklen_t>()]);
