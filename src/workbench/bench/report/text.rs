@@ -1,20 +1,39 @@
 //! The lines of a report on the terminal.
 
-use std::array;
+use std::{array, io};
+
+use rustix::termios::tcgetwinsize;
 
 use super::table::{self, HEADINGS, Row};
 use crate::workbench::bench::error::Failure;
 use crate::workbench::bench::figures::ProgramFigures;
 
-pub(super) fn figures(title: &str, programs: &[ProgramFigures]) -> Vec<String> {
+const INDENT: &str = "  ";
+
+/// The [`HEADINGS`] in two lines.
+const NARROW_HEADINGS: [[&str; HEADINGS.len()]; 2] = [
+    ["", "", "CPU/", "latency", "", "", "", ""],
+    ["load", "messages/s", "message", "p50", "p90", "p99", "p99.9", "max"],
+];
+
+/// The width of a terminal that reports none.
+const COLUMNS: usize = 80;
+
+/// Returns the width of stdout. A pipe or a file has no limit.
+pub(super) fn stdout_columns() -> usize {
+    tcgetwinsize(io::stdout())
+        .map_or(usize::MAX, |size| if size.ws_col == 0 { COLUMNS } else { size.ws_col.into() })
+}
+
+/// `columns` is the width for the tables. Sentences can be wider.
+pub(super) fn figures(title: &str, programs: &[ProgramFigures], columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for program in programs {
-        let mut rows = vec![HEADINGS.map(str::to_owned)];
-        rows.extend(program.loads.iter().map(table::row));
+        let rows: Vec<_> = program.loads.iter().map(table::row).collect();
 
         lines.push(format!("{title}: {}", program.program));
         lines.extend(indented(table::capacity(program).as_slice()));
-        lines.extend(indented(&aligned(&rows)));
+        lines.extend(indented(&fitted(&rows, columns.saturating_sub(INDENT.len()))));
         lines.extend(indented(&table::notes(program)));
         lines.push(String::new());
     }
@@ -38,15 +57,79 @@ pub(super) fn failure(title: &str, failure: &Failure) -> Vec<String> {
 }
 
 fn indented(lines: &[String]) -> impl Iterator<Item = String> {
-    lines.iter().map(|line| format!("  {line}"))
+    lines.iter().map(|line| format!("{INDENT}{line}"))
+}
+
+/// Returns the widest layout of the headings and these rows that fits, or else the narrowest one.
+fn fitted(rows: &[Row], columns: usize) -> Vec<String> {
+    let wide = [&[HEADINGS.map(str::to_owned)], rows].concat();
+    let narrow = narrow(rows);
+    [aligned(&wide, "  "), aligned(&narrow, "  ")]
+        .into_iter()
+        .find(|lines| lines.iter().all(|line| line.chars().count() <= columns))
+        .unwrap_or_else(|| aligned(&narrow, " "))
+}
+
+/// Returns the narrow headings, and the rows without a space before a unit.
+fn narrow(rows: &[Row]) -> Vec<Row> {
+    let mut narrow = NARROW_HEADINGS.map(|line| line.map(str::to_owned)).to_vec();
+    for row in rows {
+        narrow.push(array::from_fn(
+            |column| if column == 0 { row[0].clone() } else { row[column].replace(' ', "") },
+        ));
+    }
+    narrow
 }
 
 /// Aligns the first column to the left, and the others to the right.
-fn aligned(rows: &[Row]) -> Vec<String> {
+fn aligned(rows: &[Row], gap: &str) -> Vec<String> {
     let pad = |column: usize, cell: &str| {
         let width = rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
         if column == 0 { format!("{cell:<width$}") } else { format!("{cell:>width$}") }
     };
     let pad_row = |row: &Row| -> Row { array::from_fn(|column| pad(column, &row[column])) };
-    rows.iter().map(|row| pad_row(row).join("  ")).collect()
+    rows.iter().map(|row| pad_row(row).join(gap).trim_end().to_owned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workbench::bench::settings::Load;
+
+    const ROOM: usize = COLUMNS - INDENT.len();
+
+    #[test]
+    fn the_table_is_narrow_only_if_it_does_not_fit() {
+        let rows = [
+            ["flood", "5,799,870", "0.166 µs", "735 µs", "888 µs", "2.09 ms", "2.62 ms", "2.92 ms"],
+            ["rate 2,900,000", "2,899,990", "11.1 µs", "12.4 µs", "17.5 µs", "22.5 µs", "35.1 µs", "3.01 s"],
+        ]
+        .map(|row| row.map(str::to_owned));
+        let wide = [
+            "load            messages/s  CPU/message  latency p50      p90      p99    p99.9      max",
+            "flood            5,799,870     0.166 µs       735 µs   888 µs  2.09 ms  2.62 ms  2.92 ms",
+            "rate 2,900,000   2,899,990      11.1 µs      12.4 µs  17.5 µs  22.5 µs  35.1 µs   3.01 s",
+        ];
+        let narrow = [
+            "                               CPU/  latency",
+            "load            messages/s  message      p50     p90     p99   p99.9     max",
+            "flood            5,799,870  0.166µs    735µs   888µs  2.09ms  2.62ms  2.92ms",
+            "rate 2,900,000   2,899,990   11.1µs   12.4µs  17.5µs  22.5µs  35.1µs   3.01s",
+        ];
+        assert_eq!(fitted(&rows, wide[0].len()), wide);
+        assert_eq!(fitted(&rows, wide[0].len() - 1), narrow);
+        assert_eq!(fitted(&rows, ROOM), narrow);
+    }
+
+    #[test]
+    fn the_longest_loads_and_times_fit_80_columns() {
+        for load in [Load::Closed { concurrency: 100_000 }, Load::Open { rate: 1e8 }] {
+            for micros in [0.5, 9.999, 999.9, 2_090.0, 999_999.0, 3.6e9] {
+                let mut row: Row = array::from_fn(|_| table::time(micros));
+                (row[0], row[1]) = (load.to_string(), "100,000,000".to_owned());
+                let lines = fitted(&[row], ROOM);
+                assert!(lines.iter().all(|line| line.chars().count() <= ROOM), "{lines:#?}");
+            }
+        }
+    }
 }
