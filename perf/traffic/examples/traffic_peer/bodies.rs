@@ -10,16 +10,8 @@ use serde::Deserialize;
 use traffic::messages::{Entry, MicroOperation, Offsets, Request};
 use traffic::store::{AnyRequest, FromClient, FromLeader, Query, Row};
 
-use crate::libraries::Library;
+use crate::libraries::{Envelope, Library, Result, Traffic};
 use crate::node::{Client, Node};
-use crate::{Envelope, Result};
-
-pub trait Traffic {
-    type Body<'a>: Deserialize<'a>;
-
-    /// Writes one message.
-    fn handle<L: Library>(message: Envelope<'_, Self::Body<'_>>, node: &mut Node<L>) -> Result<()>;
-}
 
 /// Defines structs with `type`, `msg_id` and the listed fields, and what the node does for each `type`.
 ///
@@ -39,11 +31,11 @@ macro_rules! bodies {
             $($(#[$field_attribute])* $field: $type,)*
         }
 
-        impl Traffic for $name<'_> {
+        impl<L: Library> Traffic<Node<L>> for $name<'_> {
             type Body<'a> = $name<'a>;
 
             #[inline(always)]
-            fn handle<L: Library>(message: Envelope<'_, Self::Body<'_>>, $node: &mut Node<L>) -> Result<()> {
+            fn handle(message: Envelope<'_, Self::Body<'_>>, $node: &mut Node<L>) -> Result<()> {
                 let Envelope { src, dest, body: $name { r#type, msg_id, $($field),* } } = message;
                 let $client = Client { id: src, node: dest, msg_id };
                 match r#type {

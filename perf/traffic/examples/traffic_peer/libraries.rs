@@ -1,22 +1,32 @@
 //! The fastest safe way that each JSON library has to read lines and to write a value.
 
+use std::error::Error;
+
 use serde::{Deserialize, Serialize};
 
-use crate::Result;
-use crate::bodies::Traffic;
-use crate::node::Node;
+pub type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Number of bytes that follow the lines in their buffer.
 pub const PADDING: usize = simd_json::INPUT_PADDING;
 
+#[derive(Deserialize)]
+pub struct Envelope<'a, B> {
+    pub src: &'a str,
+    pub dest: &'a str,
+    pub body: B,
+}
+
+/// A kind of messages, and their handler for a node of type `N`.
+pub trait Traffic<N> {
+    type Body<'a>: Deserialize<'a>;
+
+    /// Writes one message.
+    fn handle(message: Envelope<'_, Self::Body<'_>>, node: &mut N) -> Result<()>;
+}
+
 pub trait Library: Default {
     /// Handles the whole lines in `buffer[..end]`.
-    fn handle_lines<T: Traffic>(
-        &mut self,
-        buffer: &mut [u8],
-        end: usize,
-        node: &mut Node<Self>,
-    ) -> Result<()>;
+    fn handle_lines<N, T: Traffic<N>>(&mut self, buffer: &mut [u8], end: usize, node: &mut N) -> Result<()>;
 
     fn write(value: &(impl Serialize + ?Sized), out: &mut Vec<u8>) -> Result<()>;
 }
@@ -25,12 +35,7 @@ pub trait Library: Default {
 pub struct SerdeJson;
 
 impl Library for SerdeJson {
-    fn handle_lines<T: Traffic>(
-        &mut self,
-        buffer: &mut [u8],
-        end: usize,
-        node: &mut Node<Self>,
-    ) -> Result<()> {
+    fn handle_lines<N, T: Traffic<N>>(&mut self, buffer: &mut [u8], end: usize, node: &mut N) -> Result<()> {
         // `from_slice` checks the UTF-8 of each string separately, which is slower.
         let text = simdutf8::basic::from_utf8(&buffer[..end])?;
         for message in serde_json::Deserializer::from_str(text).into_iter() {
@@ -48,12 +53,7 @@ impl Library for SerdeJson {
 pub struct Sonic;
 
 impl Library for Sonic {
-    fn handle_lines<T: Traffic>(
-        &mut self,
-        buffer: &mut [u8],
-        end: usize,
-        node: &mut Node<Self>,
-    ) -> Result<()> {
+    fn handle_lines<N, T: Traffic<N>>(&mut self, buffer: &mut [u8], end: usize, node: &mut N) -> Result<()> {
         let text = simdutf8::basic::from_utf8(&buffer[..end])?;
         // Its stream of values ends with an error, so the lines are counted.
         let mut deserializer = sonic_rs::Deserializer::from_str(text);
@@ -76,12 +76,7 @@ pub struct SimdJson {
 }
 
 impl Library for SimdJson {
-    fn handle_lines<T: Traffic>(
-        &mut self,
-        buffer: &mut [u8],
-        end: usize,
-        node: &mut Node<Self>,
-    ) -> Result<()> {
+    fn handle_lines<N, T: Traffic<N>>(&mut self, buffer: &mut [u8], end: usize, node: &mut N) -> Result<()> {
         let mut start = 0;
         while let Some(length) = memchr::memchr(b'\n', &buffer[start..end]) {
             let mut tape = self.tape.take().unwrap_or_else(simd_json::Tape::null);

@@ -7,26 +7,12 @@ mod bodies;
 mod libraries;
 mod node;
 
-use std::error::Error;
 use std::io::{self, Read as _};
 
 use serde::Deserialize;
 
-use crate::bodies::Traffic;
-use crate::libraries::{Library, PADDING, SerdeJson, SimdJson, Sonic};
-use crate::node::{Client, Node};
-
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
-
-/// Size of a read, and of the output that is written at once.
-const BATCH: usize = 64 * 1024;
-
-#[derive(Deserialize)]
-struct Envelope<'a, B> {
-    src: &'a str,
-    dest: &'a str,
-    body: B,
-}
+use crate::libraries::{Envelope, Library, PADDING, Result, SerdeJson, SimdJson, Sonic, Traffic};
+use crate::node::{BATCH, Client, Node};
 
 fn main() -> Result<()> {
     let kind = std::env::args().nth(2).unwrap_or_default();
@@ -59,7 +45,7 @@ fn start<L: Library>(kind: &str) -> Result<()> {
     }
 }
 
-fn run<L: Library, T: Traffic>() -> Result<()> {
+fn run<L: Library, T: Traffic<Node<L>>>() -> Result<()> {
     let mut node = init::<L>()?;
     let mut library = L::default();
     let mut buffer = vec![0; BATCH + PADDING];
@@ -78,7 +64,7 @@ fn run<L: Library, T: Traffic>() -> Result<()> {
         let newline = memchr::memrchr(b'\n', &buffer[filled..filled + count]).map(|at| filled + at);
         filled += count;
         if let Some(newline) = newline {
-            library.handle_lines::<T>(&mut buffer, newline + 1, &mut node)?;
+            library.handle_lines::<_, T>(&mut buffer, newline + 1, &mut node)?;
             buffer.copy_within(newline + 1..filled, 0);
             filled -= newline + 1;
         }

@@ -10,8 +10,10 @@ use serde::Serialize;
 use traffic::messages::{Request, Response};
 use traffic::state::State;
 
-use crate::libraries::Library;
-use crate::{BATCH, Result};
+use crate::libraries::{Library, Result};
+
+/// Size of a read, and of the output that is written at once.
+pub const BATCH: usize = 64 * 1024;
 
 /// The addresses and the `msg_id` of a request.
 #[derive(Clone, Copy)]
