@@ -10,6 +10,7 @@ use messenger::nodes::own;
 use messenger::workbench::report::{Report, runs};
 use messenger::workbench::settings::Settings;
 use messenger::workbench::verdict::Results;
+use messenger::workbench::workload::Workload;
 use messenger::workbench::workload::broadcast::Broadcast;
 use messenger::workbench::workload::echo::Echo;
 use messenger::workbench::workload::lin_kv::LinKv;
@@ -75,9 +76,14 @@ impl Page {
 
     /// Runs checks with the functions of `support.js` in the page. Returns the HTML after them.
     fn check(&self, checks: &str) -> String {
+        self.check_after("", checks)
+    }
+
+    /// Like [`check`](Self::check). `setup` runs before the page scrolls its pictures.
+    fn check_after(&self, setup: &str, checks: &str) -> String {
         let support = include_str!("browser/support.js");
         let html = self.open_with(&format!(
-            "{support}\naddEventListener('load', async () => {{\n{checks}\ndocument.title = 'checked'; }});"
+            "{support}\n{setup}\naddEventListener('load', async () => {{\n{checks}\ndocument.title = 'checked'; }});"
         ));
         assert!(html.contains("<title>checked</title>"), "the checks did not end");
         html
@@ -332,6 +338,76 @@ fn the_first_screen_has_the_headline_the_cause_and_the_picture() {
             await checkFirstScreen(390, 844);
             const visible = [...document.querySelectorAll('header > ul li')].map((item) => item.textContent);
             check(!visible.some((text) => /^error 2[02] /.test(text)), visible);",
+        );
+    }
+}
+
+/// A window of Chromium is at least 500 pixels wide, so the body gets the width of a phone.
+const PHONE: &str = "document.body.style.width = '390px';";
+
+#[test]
+#[ignore = "slow"]
+fn a_phone_shows_the_wrong_read_of_a_set_and_of_a_register() {
+    for (workload, text) in [(&Broadcast as &dyn Workload, "missing"), (&LinKv, "read ")] {
+        let mut world = World::new(workload, settings()).unwrap();
+        own::simulate_planted(&mut world);
+        let Some(page) = Page::of("phone", &world) else { return };
+        let wrong = Results::of(&world).offending(world.history())[0];
+        page.check_after(
+            PHONE,
+            &format!("check(shownText('{text}').some((text) => text.closest('a[href$=\"#op={wrong}\"]')), 'op {wrong} is hidden');"),
+        );
+    }
+}
+
+/// Each history has a picture that is wider than a phone, or a line that would be. The texts are its wrong cells and their labels.
+#[test]
+#[ignore = "slow"]
+fn a_phone_shows_the_wrong_cells_of_logs_and_transactions() {
+    let operation = |process: usize, f: &str, request: &str, response: &str| {
+        format!(
+            "{{:process {process} :type :invoke :f :{f} :value [{request}]}}\n\
+             {{:process {process} :type :ok :f :{f} :value [{response}]}}\n"
+        )
+    };
+    let send = |process, offset: usize, message: usize| {
+        operation(
+            process,
+            "send",
+            &format!("[:send \"k\" {message}]"),
+            &format!("[:send \"k\" [{offset} {message}]]"),
+        )
+    };
+    let txn = |process, ops: &str| operation(process, "txn", ops, ops);
+    let appends = |key, values: &[usize]| {
+        values.iter().map(|value| format!("[:append {key} {value}]")).collect::<Vec<_>>().concat()
+    };
+
+    let log =
+        (0..32).map(|offset| send(0, offset, 100 + offset)).chain([send(1, 30, 777)]).collect::<String>();
+    let others = appends(9, &[1, 2, 3, 4, 5, 6]);
+    let cycle = txn(0, &format!("{others} [:append 1 11] [:r 2 [22]]"))
+        + &txn(1, &format!("{} [:append 2 22] [:r 1 [11]]", appends(8, &[1, 2, 3, 4, 5, 6])));
+    let wide = [1, 2, 3, 4, 5].map(|value| 1_000_000_000 + value);
+    let read =
+        |process, order: [usize; 5]| txn(process, &format!("[:r 1 {:?}]", order.map(|index| wide[index])));
+    let orders = wide.map(|value| txn(0, &appends(1, &[value]))).concat()
+        + &read(1, [0, 1, 2, 3, 4])
+        + &read(2, [0, 1, 2, 4, 3]);
+    let garbage = txn(0, &format!("{others} [:r 1 [777]]"));
+
+    for (workload, history, texts) in [
+        ("kafka", log, &["w 777", "c1: send"][..]),
+        ("txn-list-append", cycle, &["append 1 11"]),
+        ("txn-list-append", orders, &["1000000004", "1000000005", "c2 at"]),
+        ("txn-list-append", garbage, &["r 1 [777]", "garbage-read: "]),
+    ] {
+        let (Some(browser), folder) = (browser(), folder("phone-recorded")) else { return };
+        fs::write(folder.join("history.edn"), history).unwrap();
+        run_in(&folder, &format!("check -w {workload} history.edn --report ."), 1);
+        Page { browser, folder }.check_after(
+            PHONE,
+            &format!("for (const text of {texts:?}) check(shownText(text).length > 0, text + ' is hidden'); checkPictures();"),
         );
     }
 }

@@ -1,6 +1,7 @@
 //! Writes SVG pictures. The background is white. A dark page inverts the colours. Lengths are in pixels.
 
 use std::fmt::{self, Display, Write as _};
+use std::ops::Range;
 
 use super::format::Escaped;
 
@@ -15,7 +16,7 @@ pub(crate) const WRONG: &str = "#dc2626";
 /// Colour of the background, and of text on a dark shape.
 pub(crate) const WHITE: &str = "#ffffff";
 
-/// Class of the element that a page scrolls into view if the picture does not fit.
+/// Class of the element that a page scrolls into view if the picture does not fit. Of several, the last has priority.
 pub(crate) const FOCUS: &str = "focus";
 
 /// Returns a width that suffices for a text in the usual fonts.
@@ -83,6 +84,30 @@ impl Svg {
 
     pub(crate) fn text(&mut self, x: usize, y: impl Display, colour: &str, anchor: Anchor, text: &str) {
         self.element("text").at(x, y).with("fill", colour).with("text-anchor", anchor.name()).text(text);
+    }
+
+    /// Draws labels that end at `right`, each with the y of its text. A page keeps them in view while the rows scroll.
+    ///
+    /// They hide what is behind them between the two y of `span`, so they have to be drawn after the rows.
+    pub(crate) fn row_labels(&mut self, right: usize, span: Range<usize>, labels: &[(usize, String)]) {
+        const PADDING: usize = 8;
+
+        let width = labels.iter().map(|(_, label)| text_width(label) + PADDING).max().unwrap_or(0).min(right);
+        self.element("g").class("labels").children(|svg| {
+            svg.rectangle(right - width, span.start, width, span.len(), WHITE);
+            for (y, label) in labels {
+                svg.text(right - PADDING, y, INK, Anchor::End, label);
+            }
+        });
+    }
+
+    /// Draws shapes that are the [`FOCUS`] if `is_focus` holds.
+    pub(crate) fn focus_if(&mut self, is_focus: bool, draw: impl FnOnce(&mut Self)) {
+        if is_focus {
+            self.element("g").class(FOCUS).children(draw);
+        } else {
+            draw(self);
+        }
     }
 
     /// Adds a tooltip with these lines to the enclosing element.

@@ -41,6 +41,17 @@ const checkPictures = () => {
   }
 };
 
+// Returns the texts of the leading picture that contain a string, and that are neither scrolled out of view nor behind labels.
+const shownText = (part) => {
+  const picture = document.querySelector("header .picture"), labels = picture.querySelector(".labels");
+  const view = picture.getBoundingClientRect();
+  return [...picture.querySelectorAll("text")].filter((text) => {
+    const { left, right, top, bottom } = text.getBoundingClientRect();
+    const start = labels && !labels.contains(text) ? Math.max(view.left, labels.getBoundingClientRect().right) : view.left;
+    return text.textContent.includes(part) && left >= start && right <= view.right && top >= view.top && bottom <= view.bottom;
+  });
+};
+
 // Checks that a window of this size shows the headline, the cause and the top of the picture without scrolling.
 const checkFirstScreen = async (width, height) => {
   const frame = Object.assign(document.createElement("iframe"), { width, height });

@@ -196,10 +196,15 @@ impl<'a> Drawing<'a> {
         svg.rectangle(x, y, width, BOX_HEIGHT, fill);
         svg.text(x + CELL_PADDING, y + 15, ink, Anchor::Start, title);
 
+        // No part of a cycle is more wrong than another, so a page shows the micro-operation at which its proof begins.
+        let focus =
+            self.cycle.steps.iter().enumerate().find_map(|(member, step)| Some((member, step.from_op?)));
         for cell in cells {
             let ink = if is_in_cycle(self.cycle, index, cell.op) { INK } else { FAINT };
-            svg.rectangle(cell.x + 1, y + 20, cell.width - 2, 25, WHITE);
-            svg.text(cell.x + cell.width / 2, y + 37, ink, Anchor::Middle, &member.ops[cell.op]);
+            svg.focus_if(focus == Some((index, cell.op)), |svg| {
+                svg.rectangle(cell.x + 1, y + 20, cell.width - 2, 25, WHITE);
+                svg.text(cell.x + cell.width / 2, y + 37, ink, Anchor::Middle, &member.ops[cell.op]);
+            });
         }
     }
 

@@ -14,6 +14,7 @@ const AFTER: usize = 14;
 // All lengths are in pixels.
 const CELL_WIDTH_MIN: usize = 44;
 const ROW_HEIGHT: usize = 24;
+const TITLE_BOTTOM: usize = 22;
 const TOP: usize = 44;
 
 const COLOURS: [&str; 8] =
@@ -76,19 +77,24 @@ impl<'a> Grid<'a> {
             );
         }
 
+        let mut labels = Vec::new();
         for (row, (client, list)) in reads.iter().enumerate() {
-            self.draw_read(&mut svg, TOP + ROW_HEIGHT * row, client, list);
+            let y = TOP + ROW_HEIGHT * row;
+            self.draw_read(&mut svg, y, list);
+            labels.push((y + 16, client.clone()));
         }
+        svg.row_labels(self.labels_width, TITLE_BOTTOM..TOP + ROW_HEIGHT * reads.len(), &labels);
         svg.finish()
     }
 
-    fn draw_read(&self, svg: &mut Svg, y: usize, client: &str, list: &[i64]) {
-        svg.text(self.labels_width - 8, y + 16, INK, Anchor::End, client);
+    fn draw_read(&self, svg: &mut Svg, y: usize, list: &[i64]) {
         for position in self.positions.clone() {
             let Some(&element) = list.get(position) else { break };
             let x = self.x(position);
-            svg.rectangle(x + 1, y + 1, self.cell_width - 2, ROW_HEIGHT - 2, self.colour(element));
-            svg.text(x + self.cell_width / 2, y + 16, INK, Anchor::Middle, &self.names.value(element));
+            svg.focus_if(position == self.orders.agree, |svg| {
+                svg.rectangle(x + 1, y + 1, self.cell_width - 2, ROW_HEIGHT - 2, self.colour(element));
+                svg.text(x + self.cell_width / 2, y + 16, INK, Anchor::Middle, &self.names.value(element));
+            });
         }
     }
 

@@ -205,7 +205,7 @@ impl<'a> Drawing<'a> {
         }
 
         svg.element("g").class(FOCUS).children(|svg| {
-            self.draw_bar(svg, wrong, WRONG, WHITE);
+            svg.element("g").class(FOCUS).children(|svg| self.draw_bar(svg, wrong, WRONG, WHITE));
             for (line, reason) in reasons.iter().enumerate() {
                 svg.text(width - 8, self.bottom() + 48 + 16 * line, WRONG, Anchor::End, reason);
             }

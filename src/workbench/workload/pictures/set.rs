@@ -20,6 +20,7 @@ const AROUND: usize = 2;
 // All lengths are in pixels.
 const CELL_WIDTH: usize = 56;
 const ROW_HEIGHT: usize = 22;
+const TITLE_BOTTOM: usize = 21;
 const TOP: usize = 52;
 
 /// Colour of an element that a read contains.
@@ -43,25 +44,26 @@ pub(crate) fn draw(results: &SetFullResults, history: &[Invocation], names: &Nam
     let label = |missing: &&Missing| {
         format!("{}, from {} on", names.value(missing.element), names.time(missing.known))
     };
-    let labels: Vec<_> = rows.iter().map(label).collect();
-    let labels_width = labels.iter().map(|label| text_width(label)).max().unwrap_or(0) + 8;
+    let labels: Vec<_> = (0..).map(|row| row_top(row) + 15).zip(rows.iter().map(label)).collect();
+    let labels_width = labels.iter().map(|(_, label)| text_width(label)).max().unwrap_or(0) + 8;
 
     let width = (labels_width + CELL_WIDTH * columns.len()).max(text_width(TITLE)) + 16;
     let mut svg = Svg::new(width, row_top(rows.len()) + 12);
     svg.text(8, 16, INK, Anchor::Start, TITLE);
-    for (row, label) in labels.iter().enumerate() {
-        svg.text(labels_width - 8, row_top(row) + 15, INK, Anchor::End, label);
-    }
 
+    let wrong = wrong_read(&rows, &reads).map(|index| reads[index].history_index);
     for (column, read) in columns.into_iter().enumerate() {
         let x = labels_width + CELL_WIDTH * column;
         svg.link(read.history_index, |svg| {
             draw_heading(svg, x, read, names);
             for (row, missing) in rows.iter().enumerate() {
-                draw_cell(svg, x, row_top(row), read, missing);
+                svg.focus_if(row == 0 && Some(read.history_index) == wrong, |svg| {
+                    draw_cell(svg, x, row_top(row), read, missing);
+                });
             }
         });
     }
+    svg.row_labels(labels_width, TITLE_BOTTOM..row_top(rows.len()), &labels);
     Some(Picture { file: "missing.svg".to_owned(), caption: CAPTION.to_owned(), svg: svg.finish() })
 }
 
@@ -72,6 +74,14 @@ struct Read {
     invoked: Instant,
     /// The elements of the picture's rows that the read has.
     elements: Vec<i64>,
+}
+
+/// Returns the index of the read that the finding about the first element names.
+fn wrong_read(rows: &[&Missing], reads: &[Read]) -> Option<usize> {
+    let Missing { element, from, .. } = rows.first()?;
+    reads.iter().position(|read| {
+        (read.node, read.invoked) == (from.node, from.at) && !read.elements.contains(element)
+    })
 }
 
 /// Returns the reads in the order of their invocations.
@@ -103,9 +113,9 @@ fn contains(result: &Data, element: i64, names: &Names) -> bool {
     }
 }
 
-/// Returns the reads to draw for these elements, in order. See [`AROUND`].
+/// Returns the reads to draw for these elements, in order: the [`wrong_read`], and those of [`AROUND`].
 fn select_reads<'a>(rows: &[&Missing], reads: &'a [Read]) -> Vec<&'a Read> {
-    let mut selected: BTreeSet<usize> = BTreeSet::new();
+    let mut selected = BTreeSet::from_iter(wrong_read(rows, reads));
     for missing in rows {
         let first = reads.partition_point(|read| read.invoked <= missing.known);
         let (with, without): (Vec<usize>, Vec<usize>) =

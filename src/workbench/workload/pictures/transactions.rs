@@ -11,8 +11,10 @@ use crate::workbench::workload::contract::Picture;
 
 // All lengths are in pixels.
 const MARGIN: usize = 8;
-const TOP: usize = 32;
-const ROW_HEIGHT: usize = 50;
+const LINE_HEIGHT: usize = 18;
+
+/// Maximum characters of a line, so that the picture fits a window of 390 pixels. A longer word has its own line.
+const LINE_MAX: usize = 45;
 
 /// Maximum characters of the micro-operations of a transaction.
 const OPS_MAX: usize = 300;
@@ -23,19 +25,29 @@ pub(crate) fn draw(anomaly: Anomaly, members: &[Member], names: &Names) -> Pictu
     members.dedup();
 
     let title = format!("{anomaly}: {}", meaning(anomaly));
-    let ops = |member: &Member| beginning(&member.ops.join(",  "), OPS_MAX).into_owned();
-    let rows: Vec<_> = members.iter().map(|member| (heading(member, names), ops(member))).collect();
-    let texts = rows.iter().flat_map(|(heading, ops)| [heading, ops]).chain([&title]);
+    let title = wrap(&title, " ");
+    let row = |member: &Member| {
+        let ops = beginning(&member.ops.join(",  "), OPS_MAX).into_owned();
+        [vec![heading(member, names)], wrap(&ops, ",  ")].concat()
+    };
+    let rows: Vec<_> = members.iter().map(|member| row(member)).collect();
+    let texts = rows.iter().flatten().chain(&title);
     let width = texts.map(|text| text_width(text)).max().unwrap_or(0) + 2 * MARGIN;
+    let height = |lines: &[String]| LINE_HEIGHT * lines.len() + 2 * MARGIN;
 
-    let mut svg = Svg::new(width + 2 * MARGIN, TOP + ROW_HEIGHT * rows.len());
-    svg.text(MARGIN, 20, INK, Anchor::Start, &title);
-    for (row, ((heading, ops), member)) in rows.iter().zip(members).enumerate() {
-        let y = TOP + ROW_HEIGHT * row;
+    let mut y = height(&title);
+    let mut svg = Svg::new(width + 2 * MARGIN, y + rows.iter().map(|row| height(row)).sum::<usize>());
+    for (line, text) in (1..).zip(&title) {
+        svg.text(MARGIN, 2 + LINE_HEIGHT * line, INK, Anchor::Start, text);
+    }
+    for (row, member) in rows.iter().zip(members) {
         let fill = if member.completion == Completion::Ok { "#f1f5f9" } else { "#fef3c7" };
-        svg.rectangle(MARGIN, y, width, ROW_HEIGHT - MARGIN, fill);
-        svg.text(2 * MARGIN, y + 16, FAINT, Anchor::Start, heading);
-        svg.text(2 * MARGIN, y + 34, INK, Anchor::Start, ops);
+        svg.rectangle(MARGIN, y, width, height(row) - MARGIN, fill);
+        for (line, text) in (1..).zip(row) {
+            let ink = if line == 1 { FAINT } else { INK };
+            svg.text(2 * MARGIN, y + LINE_HEIGHT * line - 1, ink, Anchor::Start, text);
+        }
+        y += height(row);
     }
 
     Picture {
@@ -45,6 +57,20 @@ pub(crate) fn draw(anomaly: Anomaly, members: &[Member], names: &Names) -> Pictu
     }
 }
 
+/// Breaks a text after separators, into lines of at most [`LINE_MAX`] characters.
+fn wrap(text: &str, separator: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_inclusive(separator) {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.trim_end().chars().count() <= LINE_MAX => {
+                line.push_str(word);
+            }
+            _ => lines.push(word.to_owned()),
+        }
+    }
+    lines.iter().map(|line| line.trim_end().to_owned()).collect()
+}
+
 fn heading(member: &Member, names: &Names) -> String {
     let result = match member.completion {
         Completion::Ok => "ok",
@@ -52,4 +78,16 @@ fn heading(member: &Member, names: &Names) -> String {
         Completion::Info => "info",
     };
     format!("{} at {}: {result}", lane_name(member, names), names.time(member.interval.invoked))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_broken_beyond_the_limit() {
+        let word = "x".repeat(LINE_MAX - 2);
+        assert_eq!(wrap(&format!("{word} a b"), " "), [&format!("{word} a"), "b"]);
+        assert_eq!(wrap(&format!("{word} ab"), " "), [&word, "ab"]);
+    }
 }

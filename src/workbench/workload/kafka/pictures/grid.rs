@@ -20,6 +20,7 @@ const ROWS_MAX: usize = 48;
 const CELL_WIDTH: usize = 44;
 const ROW_HEIGHT: usize = 20;
 const LABELS_WIDTH: usize = 236;
+const TITLE_BOTTOM: usize = 22;
 const TOP: usize = 44;
 
 const SEND_COLOUR: &str = "#dbeafe";
@@ -101,26 +102,42 @@ impl<'a> Grid<'a> {
         for (index, column) in self.columns.iter().enumerate() {
             let x = column_x(index);
             if self.broken_column == Some(index) {
-                svg.element("g")
-                    .class(FOCUS)
-                    .children(|svg| svg.rectangle(x, 22, CELL_WIDTH, height - 26, BROKEN_OFFSET_COLOUR));
+                svg.element("g").class(FOCUS).children(|svg| {
+                    svg.rectangle(x, TITLE_BOTTOM, CELL_WIDTH, height - 26, BROKEN_OFFSET_COLOUR);
+                });
             }
             svg.text(x + CELL_WIDTH / 2, 36, FAINT, Anchor::Middle, &shortened(&column.offset.to_string()));
         }
 
+        let wrong = self.wrong_cell();
+        let mut labels = Vec::new();
         for (index, row) in self.rows.iter().enumerate() {
             let y = row_top(index);
-            svg.text(LABELS_WIDTH - 8, y + 14, INK, Anchor::End, &row.label(names));
             for cell in &row.cells {
-                self.draw_cell(&mut svg, y, cell, row.is_send());
+                svg.focus_if(wrong == Some((index, cell.column)), |svg| {
+                    self.draw_cell(svg, y, cell, row.is_send());
+                });
             }
+            labels.push((y + 14, row.label(names)));
         }
+        svg.row_labels(LABELS_WIDTH, TITLE_BOTTOM..row_top(self.rows.len()), &labels);
 
         if self.omitted_rows > 0 {
             let note = format!("{} more operations are not shown", self.omitted_rows);
             svg.text(8, row_top(self.rows.len()) + 14, FAINT, Anchor::Start, &note);
         }
         svg.finish()
+    }
+
+    /// Returns the row and the column of the first cell with a second message at the broken offset, or else of its first cell.
+    fn wrong_cell(&self) -> Option<(usize, usize)> {
+        let column = self.broken_column?;
+        let mut cells = self.rows.iter().enumerate().filter_map(|(index, row)| {
+            Some((index, row.cells.iter().find(|cell| cell.column == column)?.message))
+        });
+        let first = cells.next()?;
+        let (row, _) = cells.find(|&(_, message)| message != first.1).unwrap_or(first);
+        Some((row, column))
     }
 
     fn draw_cell(&self, svg: &mut Svg, y: usize, cell: &Cell, is_send: bool) {
