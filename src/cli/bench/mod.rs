@@ -14,6 +14,7 @@ use super::interrupt::{catch_signals, check_signal};
 use super::store::Store;
 use crate::cli::job::options;
 use crate::cli::job::own_node::OwnNode;
+use crate::cli::print::screen::Screen;
 use crate::cli::print::shell::{program_name, quoted_command};
 use crate::cli::print::terminal::{print, print_note, print_styled, verdict_status};
 use crate::cli::print::text::Text;
@@ -97,7 +98,8 @@ fn candidates(
 fn print_report(report: &Report<'_>, folder: &Path, as_json: bool) -> io::Result<()> {
     let page = folder.join("index.html");
     if !as_json {
-        let mut text: Text = report.text().lines().collect();
+        let columns = Screen::of_stdout(false).unwrap_or_else(Screen::unlimited).columns();
+        let mut text: Text = report.text(columns).lines().collect();
         for file in report.flamegraphs() {
             text.push(format_args!("flamegraph: {}", folder.join(file).display()));
         }

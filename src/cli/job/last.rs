@@ -31,7 +31,7 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
         }
     };
 
-    let origin = Origin::new(Outcome::read(&report)?);
+    let origin = Origin::new(Outcome::read(&report)?, &report);
     let (_, recorded) = line.parse::<TestArgs>(&origin.outcome.flags).map_err(with_path(&report))?;
     let recorded = recorded.filter(describes_test);
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.

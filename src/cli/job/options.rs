@@ -107,7 +107,7 @@ pub(in crate::cli) struct LogArgs {
 
 /// A value of `-w`.
 #[derive(Clone, Copy)]
-pub(in crate::cli) struct Named(pub(in crate::cli) &'static dyn Workload);
+pub(in crate::cli) struct Named(pub &'static dyn Workload);
 
 impl PartialEq for Named {
     fn eq(&self, other: &Self) -> bool {

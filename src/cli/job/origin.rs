@@ -11,7 +11,6 @@ use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::report::outcome::{Outcome, Status, Subject};
 use crate::workbench::verdict::lead::CUT_PLAN;
-use crate::workbench::world::plan::Plan;
 
 /// Refuses to test messenger's own node in place of the program of the plan's report. Notes other differences.
 ///
@@ -60,30 +59,35 @@ pub(super) fn check(
 pub(in crate::cli) struct Origin {
     pub(super) outcome: Outcome,
     pub(super) subject: Subject,
+    has_operations: bool,
 }
 
 impl Origin {
-    pub(super) fn new(outcome: Outcome) -> Self {
+    /// `outcome` is that of the report in `folder`.
+    pub(super) fn new(outcome: Outcome, folder: &Path) -> Self {
         let subject = outcome.subject.clone().unwrap_or_else(|| released_subject(&outcome.program));
-        Self { outcome, subject }
+        let has_operations = folder.join("history.jsonl").metadata().is_ok_and(|history| history.len() > 0);
+        Self { outcome, subject, has_operations }
     }
 
     /// Returns `None` if the plan is not part of a complete report.
     pub(super) fn read(plan: &Path) -> Option<Self> {
         let plan = plan_file(plan);
         let folder = plan.parent().filter(|_| plan.ends_with("plan.json"))?;
-        Outcome::read(folder).ok().filter(|outcome| !outcome.program.is_empty()).map(Self::new)
+        Outcome::read(folder)
+            .ok()
+            .filter(|outcome| !outcome.program.is_empty())
+            .map(|outcome| Self::new(outcome, folder))
     }
 
     pub(in crate::cli) fn is_unknown(&self) -> bool {
         self.outcome.verdict == Status::Unknown
     }
 
-    /// Whether the plan lacks the rest of its test. A reduced test is meant to end at its failure, unless nothing is left of it.
-    pub(in crate::cli) fn is_cut(&self, plan: &Plan) -> bool {
+    /// Whether the plan lacks the rest of its test. A reduced test is meant to end at its failure, if it got a request before.
+    pub(in crate::cli) fn is_cut(&self) -> bool {
         let Outcome { failure, reduced, finding, .. } = &self.outcome;
-        let is_meant = *reduced && plan.operations.as_ref().is_some_and(|operations| !operations.is_empty());
-        (failure.is_some() && !is_meant) || finding.as_deref() == Some(CUT_PLAN)
+        (failure.is_some() && !(*reduced && self.has_operations)) || finding.as_deref() == Some(CUT_PLAN)
     }
 
     /// Returns the command that runs a test with the program. Each word of the file is quoted again, so a shell runs no

@@ -125,6 +125,10 @@ impl Screen {
         Self::new(usize::MAX, usize::MAX)
     }
 
+    pub(in crate::cli) const fn columns(&self) -> usize {
+        self.columns
+    }
+
     pub(in crate::cli) const fn rows(&self) -> usize {
         self.rows
     }

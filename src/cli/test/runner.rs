@@ -264,7 +264,7 @@ fn run_nodes(subject: &Subject<'_>, world: &mut World, folder: &Path, command: &
 
 fn judge(job: &Job<'_>, world: &World) -> Results {
     let origin = job.origin.as_ref();
-    if origin.is_some_and(|origin| origin.is_cut(&job.plan)) {
+    if origin.is_some_and(|origin| origin.is_cut()) {
         let mut results = Results::of(world);
         results.add_cut_plan();
         return results;

@@ -79,15 +79,14 @@ fn the_command_of_a_report_resolves_to_the_same_job() {
             let (status, output) = shell(&root, folder, line);
             let read = |name| fs::read_to_string(root.join("store/latest").join(name)).expect(&output);
             let results: Value = serde_json::from_str(&read("results.json")).unwrap();
-            let fields = ["command", "subject", "task", "verdict"].map(|name| results[name].clone());
-            (fields, read("plan.json"), status, fs::remove_file(root.join("built")).is_ok())
+            let command = results["command"].as_str().unwrap().to_owned();
+            // A command without the project file names no folder and no build.
+            let test = command.rsplit(" && ").next().unwrap().replace("--no-project ", "");
+            let fields = ["subject", "task", "verdict"].map(|name| results[name].clone());
+            (command, (test, fields, read("plan.json"), status, fs::remove_file(root.join("built")).is_ok()))
         };
-        let first = job(&format!("messenger test {flags}"));
-        assert_eq!(
-            job(first.0[0].as_str().unwrap()),
-            first,
-            "seed {seed}: {flags} in `{folder}` with\n{keys}"
-        );
+        let (command, first) = job(&format!("messenger test {flags}"));
+        assert_eq!(job(&command).1, first, "seed {seed}: {flags} in `{folder}` with\n{keys}");
     }
 }
 

@@ -28,10 +28,10 @@ impl Report<'_> {
         if self.outcome.is_ok() { Verdict::Valid } else { Verdict::Invalid }
     }
 
-    /// Returns the report for stdout.
-    pub(crate) fn text(&self) -> String {
+    /// Returns the report for a terminal with this number of columns.
+    pub(crate) fn text(&self, columns: usize) -> String {
         let lines = match &self.outcome {
-            Ok(programs) => text::figures(&self.title(), programs, text::stdout_columns()),
+            Ok(programs) => text::figures(&self.title(), programs, columns),
             Err(failure) => text::failure(&self.title(), failure),
         };
         lines.iter().map(|line| printable(line) + "\n").collect()

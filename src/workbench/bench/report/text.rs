@@ -1,8 +1,6 @@
 //! The lines of a report on the terminal.
 
-use std::{array, io};
-
-use rustix::termios::tcgetwinsize;
+use std::array;
 
 use super::table::{self, HEADINGS, Row};
 use crate::workbench::bench::error::Failure;
@@ -15,15 +13,6 @@ const NARROW_HEADINGS: [[&str; HEADINGS.len()]; 2] = [
     ["", "", "CPU/", "latency", "", "", "", ""],
     ["load", "messages/s", "message", "p50", "p90", "p99", "p99.9", "max"],
 ];
-
-/// The width of a terminal that reports none.
-const COLUMNS: usize = 80;
-
-/// Returns the width of stdout. A pipe or a file has no limit.
-pub(super) fn stdout_columns() -> usize {
-    tcgetwinsize(io::stdout())
-        .map_or(usize::MAX, |size| if size.ws_col == 0 { COLUMNS } else { size.ws_col.into() })
-}
 
 /// `columns` is the width for the tables. Sentences can be wider.
 pub(super) fn figures(title: &str, programs: &[ProgramFigures], columns: usize) -> Vec<String> {
