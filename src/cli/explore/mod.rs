@@ -39,6 +39,9 @@ use crate::workbench::explore::search::{
 use crate::workbench::interrupt;
 use crate::workbench::report::junit::{Case, CaseOutcome};
 
+const CUT_PLAN: &str =
+    "no seed failed, but that shows nothing: --plan has only the first part of a test that ended early";
+
 /// The sources of differences between two runs of a program.
 const UNCONTROLLED: &str = "virtual time does not control: random numbers of the processor (RDRAND, RDSEED), the \
      path of the data folder, files outside that folder, threads that compute for long without a system call, and \
@@ -54,6 +57,10 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
 
     let store = Store::new(&args.output.store.path);
     let plan = args.job.plan.as_deref().map(without_links);
+    let has_cut_plan = search.has_cut_plan();
+    if args.summary.as_ref().is_some_and(|file| file.starts_with(&store.path)) {
+        store.create()?;
+    }
     let summary = SummaryFile::new(args, line);
     let mut findings = Findings::default();
     summary.write(&findings, Stage::Running)?;
@@ -63,7 +70,15 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
     let (mut workload, mut is_virtual) = (args.job.load.workload.0, false);
     let conclusion = search.seeds(line, |note| print_line(args, note)).and_then(|(program, seeds)| {
         (workload, is_virtual) = (seeds.swarm.workload, program.is_virtual);
-        explore(&Output::new(args, line, &program, &store, &summary, &seeds)?, seeds, &mut findings)
+        let output = Output::new(args, line, &program, &store, &summary, &seeds)?;
+        let mut conclusion = explore(&output, seeds, &mut findings)?;
+        if has_cut_plan && conclusion.verdict == Verdict::Valid {
+            return Err(io::Error::other(CUT_PLAN));
+        }
+        if let Some(help) = output.help().filter(|_| conclusion.verdict == Verdict::Invalid) {
+            conclusion.reason = format!("{}\n{help}", conclusion.reason);
+        }
+        Ok(conclusion)
     });
     // A failure is certain, also if a signal has ended the search.
     let failure =
@@ -73,7 +88,8 @@ pub(super) fn run(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<ExitC
         summary.write(&findings, conclusion.as_ref().map_or_else(Stage::Failed, |_| Stage::Complete));
     clean::finish(&store, args.output.store_limit, plan.as_deref());
     if let Some(path) = &args.output.junit {
-        let name = format!("explore {}", workload.name());
+        let changes = (!search.changes.is_empty()).then(|| format!(" (changed by {})", search.changes));
+        let name = format!("explore {}{}", workload.name(), changes.unwrap_or_default());
         let outcome = failure.unwrap_or_else(|| junit_outcome(&conclusion));
         junit::write(path, workload.name(), &[Case { name, took: started.elapsed(), outcome }])?;
     }

@@ -23,8 +23,9 @@ use crate::cli::store::Store;
 use crate::workbench::driver::subject::Subject;
 use crate::workbench::environment::settings::Settings;
 use crate::workbench::explore::search::{EndedSeed, Findings, Observer, References, Run, Seeds};
-use crate::workbench::report::outcome::Outcome;
+use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::{Report, write_recordings};
+use crate::workbench::verdict::line::{Kind, Line};
 
 /// Time after which the next seed updates the file of `--summary`.
 ///
@@ -55,6 +56,8 @@ pub(super) struct Output<'a> {
     pub(super) started: Instant,
     /// When the file of `--summary` was last written.
     summarized: Mutex<Instant>,
+    /// The next step of the last invalid report.
+    help: Mutex<Option<String>>,
 }
 
 impl<'a> Output<'a> {
@@ -80,7 +83,12 @@ impl<'a> Output<'a> {
             progress,
             started,
             summarized: started.into(),
+            help: Mutex::default(),
         })
+    }
+
+    pub(super) fn help(&self) -> Option<String> {
+        self.help.lock().expect("no thread panicked").clone()
     }
 
     /// Returns the command that runs a plan with the nodes of the search.
@@ -116,6 +124,10 @@ impl<'a> Output<'a> {
         }
         write_recordings(&run.world, &folder).and(report.write_in_store(&folder, &outcome))?;
         self.store.publish(&folder);
+        if outcome.verdict == Status::Invalid {
+            *self.help.lock().expect("no thread panicked") =
+                outcome.lines.of_kind(Kind::Help).next().map(Line::full);
+        }
 
         let program = self.program.own.command();
         let summary =

@@ -224,7 +224,8 @@ fn print_result(args: &GradeArgs, table: &Table<'_>, tasks: &[Checked<'_>]) -> i
         print(format!("{:#}\n", output::json(args, table)).as_bytes())
     } else if args.submissions.is_some() {
         print_styled(&Text::from_line(format_args!(
-            "table with reasons and reports: {}",
+            "table with reasons and reports{}: {}",
+            remark.as_deref().unwrap_or_default(),
             args.page().display()
         )))
     } else {

@@ -63,7 +63,7 @@ pub(super) fn select<'a>(
         }
         if args.isolate && !args.list && !task.conversations.is_empty() {
             return Err(in_task(invalid(
-                "--isolate, or its key, needs virtual time, but a conversation runs in real time",
+                "--isolate (or `isolate` in messenger.toml) needs virtual time, but a conversation runs in real time",
             )));
         }
         selected.push(Checked { task, test });

@@ -186,7 +186,8 @@ impl Attempt<'_> {
         }
         let flags = flags.chain(&self.grader.line.flags.only(&[NODE_ARGS]));
         graded.seeds.push(seed);
-        graded.command = Some(self.shell_command(&graded.task.name, seed, &flags));
+        let command = graded.command.insert(self.shell_command(&graded.task.name, seed, &flags));
+        let flags = flags.with("--graded", &*command);
         graded.test = None;
 
         self.submission.store.note_change();
@@ -224,9 +225,7 @@ impl Attempt<'_> {
         let Submission { folder, store, .. } = self.submission;
         let store = if folder.is_some() { path::absolute(&store.path)? } else { store.path.clone() };
         let mut command = self.command(&std::env::current_exe()?);
-        command
-            .args(["test", "--no-project", "--json", "--no-list"])
-            .args(flags.with("--store", store).words());
+        command.args(["test", "--no-project", "--json"]).args(flags.with("--store", store).words());
 
         let output = self.grader.stop.run(&mut command, timeout)?;
         serde_json::from_slice(&output.stdout)

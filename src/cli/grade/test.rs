@@ -75,7 +75,7 @@ impl Test {
             flags,
             workload: world.workload(),
             seeds: (0..count.unwrap_or(default)).map(|index| first.wrapping_add(index)).collect(),
-            is_shortened: count.zip(task.seeds).is_some_and(|(count, _)| count < default),
+            is_shortened: count.is_some_and(|count| count < default),
             timeout: args.test_timeout.map_or(default_timeout, Duration::from),
         })
     }

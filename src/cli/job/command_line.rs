@@ -9,11 +9,12 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{Args, Command, FromArgMatches};
 
-use super::flags::{Flags, one_line};
+use super::flags::{Flags, one_line, values_of};
 use super::options::{self, NO_PROJECT};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
 use super::short_help::shorten;
+use crate::cli::print::junit::forget_success;
 use crate::cli::print::shell::{program_name, program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error};
 use crate::workbench::workload;
@@ -44,6 +45,11 @@ impl<'a> CommandLine<'a> {
             return Err(INVALID_ARGUMENTS.into());
         }
 
+        let is_help = given.iter().any(|word| matches!(word.as_str(), "-h" | "--help"));
+        if let Some(junit) = values_of("--junit", &typed).last().filter(|_| !is_help) {
+            forget_success(Path::new(junit)).map_err(|error| exit_code(Err(error)))?;
+        }
+
         let (words, project) = match own.only {
             None => project::apply(program, &typed).map_err(|error| exit_code(Err(error)))?,
             Some(_) => (typed.clone(), Project::default()),
@@ -64,7 +70,6 @@ impl<'a> CommandLine<'a> {
         });
 
         let (args, flags) = parsed.map_err(|error| print_clap_error(&error, program, &given))?;
-        project::build::forget_success(&flags).map_err(|error| exit_code(Err(error)))?;
         Ok((args, Self { own, flags, typed, project }))
     }
 

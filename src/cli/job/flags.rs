@@ -43,6 +43,16 @@ pub(super) fn one_line(error: &clap::Error) -> String {
     lines.collect::<Vec<_>>().join(" ").trim_start_matches("error: ").replace(" tip: ", "; ")
 }
 
+/// Returns the word after each use of an option, or the text after its `=`. clap keeps only the last one.
+pub(super) fn values_of(option: &str, typed: &[OsString]) -> Vec<OsString> {
+    let words: Vec<_> = typed.iter().take_while(|word| *word != "--").cloned().collect();
+    let value = |(index, word): (usize, &OsString)| match word.to_string_lossy().strip_prefix(option)? {
+        "" => Some(words.get(index + 1).cloned().unwrap_or_default()),
+        rest => rest.strip_prefix('=').map(OsString::from),
+    };
+    words.iter().enumerate().filter_map(value).collect()
+}
+
 impl Flags {
     /// Returns the flags that are on a command line. A flag that a later one has replaced is left out.
     pub(super) fn of(command: &Command, matches: &ArgMatches) -> Self {

@@ -4,8 +4,8 @@ use std::io;
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags};
-use super::options::describes_test;
 use super::origin::{self, Origin};
+use super::task::{self, TASK_FLAGS};
 use super::test::Job;
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::{invalid, print_note};
@@ -16,7 +16,7 @@ use crate::workbench::text::format::with_path;
 /// Returns a line that names the last failure, and the job that repeats it with the program of the command line.
 pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result<(String, Job<'a>)> {
     let store = &args.output.store.path;
-    let (report, task) = match Failure::newest(store)? {
+    let (report, task) = match Failure::newest(store, |error| Err(invalid(error.to_string())))? {
         None => return Err(invalid(format!("--last: {} has no failed test", store.display()))),
         Some(Failure::Test(report)) => (report, Flags::default()),
         Some(Failure::Task(FailedTask { name, repetition: Repetition::Report(report), .. })) => {
@@ -32,15 +32,14 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     };
 
     let origin = Origin::new(Outcome::read(&report)?, &report);
-    let (_, recorded) = line.parse::<TestArgs>(&origin.outcome.flags).map_err(with_path(&report))?;
-    let recorded = recorded.filter(describes_test);
+    let recorded = origin.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
     let needs_flags = origin.outcome.failure.is_some() || !report.join("plan.json").exists();
     let is_whole = needs_flags && !recorded.is_empty();
     let test = if is_whole {
-        recorded
+        recorded.clone()
     } else {
-        Flags::default().with("--plan", &report).chain(&recorded.only(&["--task", "--rules"])).chain(&task)
+        Flags::default().with("--plan", &report).chain(&recorded.only(&TASK_FLAGS)).chain(&task)
     };
 
     // With the other kind of time, the test can pass although the node has the bug.
@@ -50,11 +49,15 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     }
     let given = line.flags.without(&["--last"]);
     let test = test.filter(|flag| !given.has(&flag.name) || flag.name == "--node");
-    let job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
+    let mut job = Job::new(test.chain(&given).with_switch("--sim", was_virtual && !args.no_sim), line)?;
+    // The plan is no change of the task, but the flags of its test can be.
+    if let Some(exercise) = &mut job.task {
+        exercise.changes = task::changes(&exercise.task, &recorded, line)?;
+    }
     origin::check(None, Some(&origin), &job.program, line)?;
     job.check()?;
 
-    let whole = if is_whole { " as a whole" } else { "" };
+    let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
 }

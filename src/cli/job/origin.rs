@@ -5,8 +5,11 @@ use std::io;
 use std::path::Path;
 
 use super::command_line::CommandLine;
+use super::flags::Flags;
+use super::options::{NO_PROJECT, describes_test};
 use super::plans::plan_file;
 use super::program::Program;
+use super::test_args::TestArgs;
 use crate::cli::print::shell::quoted;
 use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::report::outcome::{Outcome, Status, Subject};
@@ -34,10 +37,13 @@ pub(super) fn check(
 
     let Subject { name: nodes, is_built_in, is_virtual: was_virtual } = &origin.subject;
     if is_default && !is_built_in {
-        let test = plan.map_or("--last".to_owned(), |plan| format!("--plan {}", quoted(plan.as_os_str())));
+        let test = match plan {
+            Some(plan) => Flags::default().with("--plan", plan),
+            None => line.flags.only(&["--last", "--store", NO_PROJECT]),
+        };
         return Err(invalid(format!(
             "--bin is missing: the report of this plan is a test of {nodes}. To test that program again, run: {}",
-            origin.command(&test, line)
+            origin.command(&test.to_string(), line)
         )));
     }
 
@@ -86,8 +92,14 @@ impl Origin {
 
     /// Whether the plan lacks the rest of its test. A reduced test is meant to end at its failure, if it got a request before.
     pub(in crate::cli) fn is_cut(&self) -> bool {
-        let Outcome { failure, reduced, finding, .. } = &self.outcome;
-        (failure.is_some() && !(*reduced && self.has_operations)) || finding.as_deref() == Some(CUT_PLAN)
+        let Outcome { failure, reduced, finding, verdict, .. } = &self.outcome;
+        let has_ended_early = failure.is_some() || *verdict == Status::Incomplete;
+        (has_ended_early && !(*reduced && self.has_operations)) || finding.as_deref() == Some(CUT_PLAN)
+    }
+
+    /// Returns the recorded flags that describe the test. They never select a program.
+    pub(super) fn flags(&self, line: &CommandLine<'_>) -> io::Result<Flags> {
+        Ok(line.parse::<TestArgs>(&self.outcome.flags)?.1.filter(describes_test))
     }
 
     /// Returns the command that runs a test with the program. Each word of the file is quoted again, so a shell runs no

@@ -23,7 +23,9 @@ pub(super) fn has_plans(path: &Path) -> bool {
 
 /// Returns the path of the same file without links, relative to the current folder if it is inside.
 pub(in crate::cli) fn without_links(path: &Path) -> PathBuf {
-    let has_link = path.ancestors().any(|part| part.is_symlink() && part.is_dir());
+    // A slash at the end would follow the link.
+    let has_link =
+        path.components().collect::<PathBuf>().ancestors().any(|part| part.is_symlink() && part.is_dir());
     let Some(real) = path.canonicalize().ok().filter(|_| has_link) else { return path.to_owned() };
     let current = env::current_dir().unwrap_or_default();
     real.strip_prefix(&current).ok().filter(|_| real != current).unwrap_or(&real).to_owned()

@@ -57,7 +57,9 @@ impl<'a> Program<'a> {
             self.own.check(self.workload.name())?;
         }
         match self.driver() {
-            Driver::RealTime if self.own.choice == Choice::Planted => Err(invalid("--planted needs --sim")),
+            Driver::RealTime if self.own.choice == Choice::Planted => {
+                Err(invalid("--planted needs virtual time, but this test is in real time: add --sim"))
+            }
             Driver::RealTime if self.bin.is_none() && program_name() == "maelstrom" => {
                 Err(invalid("--bin is missing: expected the node to test, such as ./node.py"))
             }

@@ -9,6 +9,7 @@ use super::faults::check_driver;
 use super::flags::{Flags, NODE_ARGS, POSITIONAL};
 use super::nodes::{check_fault_nodes, is_own_node};
 use super::options::{Concurrency, NO_PROJECT};
+use super::origin::Origin;
 use super::program::Program;
 use super::search_args::ExploreArgs;
 use super::{slips, task};
@@ -79,9 +80,14 @@ impl Search {
 
         let rules = task::flags(&task, line)?.only(&OF_TASK);
         let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
-        let changes = task::replacing(&rules, flags);
+        let changes = task::changes(&task, flags, line)?;
         let (args, _) = line.parse(task::under(&rules, flags).words())?;
         Ok(Self { args, task: Some(task), changes })
+    }
+
+    /// Whether `--plan` names the plan of a test that ended early.
+    pub(in crate::cli) fn has_cut_plan(&self) -> bool {
+        self.args.job.plan.as_deref().and_then(Origin::read).is_some_and(|origin| origin.is_cut())
     }
 
     /// Returns the flags that decide the tests. Of a program it has only the name, because its folder depends on the machine.

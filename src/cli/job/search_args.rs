@@ -22,12 +22,11 @@ const DEFAULT_SEEDS: u64 = 1_000;
     mut_arg("sim", |arg| arg.help("Fail if virtual time is not available for --bin [default: run its tests in real time]")),
     mut_arg("planted", |arg| arg.help("Run a node that has a bug on purpose: broadcast and lin-kv have one")),
     mut_arg("plan", |arg| arg.value_name("FILE").conflicts_with("check_determinism").help(PLAN_HELP)),
+    mut_arg("bin", |arg| arg.display_order(0)),
     mut_arg("args", |arg| arg.requires("bin")),
     mut_arg("junit", |arg| arg.help("Write the result of the search to this file as JUnit XML")),
     mut_arg("junit_stable_names", |arg| arg.help("No effect: the name of a search in that file has no seed")))]
 pub(in crate::cli) struct ExploreArgs {
-    #[command(flatten)]
-    pub(in crate::cli) job: JobArgs,
     /// Run the tests of --bin in real time
     #[arg(long, visible_alias = "no-sim", requires = "bin", conflicts_with_all = ["sim", "check_determinism"])]
     pub(in crate::cli) real_time: bool,
@@ -70,6 +69,8 @@ pub(in crate::cli) struct ExploreArgs {
     /// Start the program of --bin anew for each test [default: most tests copy a program that starts slowly]
     #[arg(long, requires = "bin")]
     pub(super) new_starts: bool,
+    #[command(flatten)]
+    pub(in crate::cli) job: JobArgs,
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
 }

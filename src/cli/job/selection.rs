@@ -8,7 +8,9 @@ use super::flags::Flags;
 use super::test::Job;
 use super::test_args::TestArgs;
 use super::{last, origin, plans, slips, task};
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
+use crate::time::Duration;
+use crate::workbench::environment::network::Distribution;
 use crate::workbench::text::format::with_path;
 
 /// The jobs of `messenger test`.
@@ -28,10 +30,16 @@ impl<'a> Jobs<'a> {
         if args.last {
             return last::resolve(args, line).map(|(heading, job)| Self::Last(heading, Box::new(job)));
         }
+        let spread = args.job.load.latency_dist.unwrap_or_default();
         let job = |flags: Flags| {
             let job = Job::new(flags, line)?;
             if let Some(plan) = job.flags.value("--plan") {
                 origin::check(Some(Path::new(plan)), job.origin.as_ref(), &job.program, line)?;
+            }
+            let has_latency =
+                args.job.load.latency.is_some() || job.plan.settings.latency.mean >= Duration::from_millis(1);
+            if spread != Distribution::Constant && !has_latency {
+                print_note(&"--latency-dist has no effect without --latency");
             }
             job.check().map(|()| job)
         };

@@ -1,14 +1,14 @@
 //! Options of `test` and `explore` that clap accepts, but that are probably not what the user means.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::io;
 
 use super::command_line::CommandLine;
+use super::flags::values_of;
 use super::options::JobArgs;
 use super::task;
 use crate::cli::print::shell::{program_name, quoted};
 use crate::cli::print::terminal::{invalid, print_note};
-use crate::workbench::environment::network::Distribution;
 use crate::workbench::workload;
 
 const SSH_OPTIONS: [&str; 7] = [
@@ -42,11 +42,6 @@ pub(super) fn check(args: &JobArgs, line: &CommandLine<'_>) -> io::Result<()> {
         ));
     }
 
-    let has_spread = args.load.latency_dist.is_some_and(|spread| spread != Distribution::Constant);
-    if has_spread && args.load.latency.is_none() && line.typed[0] == "test" && !line.flags.has("--task") {
-        print_note(&"--latency-dist has no effect without --latency");
-    }
-
     if let Some((last, earlier)) = values_of("--plan").split_last() {
         for ignored in earlier.iter().filter(|plan| *plan != last) {
             let [ignored, last] = [ignored, last].map(|plan| quoted(plan));
@@ -61,9 +56,9 @@ fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io:
     let text = word.to_string_lossy().into_owned();
     let is_typed = |options: &[&str]| options.iter().any(|option| !values_of(option, &line.typed).is_empty());
     let has_test = is_typed(&["-w", "--workload", "--task", "--plan", "--last"]);
-    let is_for_program = is_typed(&["--bin"]) && (has_test || text.parse::<u64>().is_ok());
+    let is_for_program = has_test || (is_typed(&["--bin"]) && text.parse::<u64>().is_ok());
 
-    let option = if !is_for_program && task::select(std::slice::from_ref(&text)).is_ok() {
+    let option = if !is_for_program && task::select(&[text.to_lowercase()]).is_ok() {
         "--task"
     } else if !is_typed(&["--bin"]) && (args.bin.is_none() || !has_test) && workload::by_name(&text).is_some()
     {
@@ -89,14 +84,4 @@ fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io:
         program_name(),
         words.join(" ")
     )))
-}
-
-/// Returns the word after each use of an option, or the text after its `=`. clap keeps only the last one.
-fn values_of(option: &str, typed: &[OsString]) -> Vec<OsString> {
-    let words: Vec<_> = typed.iter().take_while(|word| *word != "--").cloned().collect();
-    let value = |(index, word): (usize, &OsString)| match word.to_string_lossy().strip_prefix(option)? {
-        "" => Some(words.get(index + 1).cloned().unwrap_or_default()),
-        rest => rest.strip_prefix('=').map(OsString::from),
-    };
-    words.iter().enumerate().filter_map(value).collect()
 }

@@ -15,6 +15,9 @@ use crate::workbench::world::plan::Plan;
 /// The suite of `test --task` and `explore --task`.
 pub(in crate::cli) const SUITE: &str = "gossip-glomers";
 
+/// The flags that name a task.
+pub(super) const TASK_FLAGS: [&str; 2] = ["--task", "--rules"];
+
 /// The first seed of a task, unless an option sets it.
 pub(in crate::cli) const FIRST_SEED: u64 = 1;
 
@@ -51,18 +54,9 @@ impl Exercise {
             plan.settings.search.requirements = task.requirements;
         }
 
-        let (mut changes, mut omissions) = (Flags::default(), Flags::default());
-        if flags.has("--task") {
-            // `--isolate` keeps the test from other programs, and makes it no easier.
-            let settings = flags.filter(|flag| is_setting(flag) && flag.name != "--isolate");
-            changes = replacing_or_new(&self::flags(&task, line)?, &settings);
-            if flags.has("--plan")
-                || plan.settings.seed != FIRST_SEED
-                || count < test_count(&task, flags.has("--sim"))
-            {
-                omissions = flags.only(&["--plan", "--seed", "--test-count"]);
-            }
-        }
+        let is_complete = plan.settings.seed == FIRST_SEED && count >= test_count(&task, flags.has("--sim"));
+        let omissions = if is_complete { Flags::default() } else { flags.only(&["--seed", "--test-count"]) };
+        let changes = changes(&task, flags, line)?;
         Ok(Self { task, changes, omissions })
     }
 
@@ -127,13 +121,19 @@ pub(super) fn under(rules: &Flags, given: &Flags) -> Flags {
     kept.chain(&given.without(&["--task"]))
 }
 
-/// Returns the given flags that replace one of a task with another value.
-pub(super) fn replacing(rules: &Flags, given: &Flags) -> Flags {
-    replacing_or_new(rules, given).filter(|flag| rules.iter().any(|rule| replaces(flag, rule)))
-}
-
-fn replacing_or_new(rules: &Flags, given: &Flags) -> Flags {
-    given.filter(|flag| rules.iter().all(|rule| rule != flag))
+/// Returns the given flags that make a test another one than that of `--task`.
+pub(super) fn changes(task: &Task, given: &Flags, line: &CommandLine<'_>) -> io::Result<Flags> {
+    if !given.has("--task") {
+        return Ok(Flags::default());
+    }
+    let rules = flags(task, line)?;
+    let test =
+        |flags: &Flags| line.parse::<TestArgs>(under(&rules, flags).words()).ok().map(|(args, _)| args.job);
+    let unchanged = test(&Flags::default());
+    // `--isolate` keeps a test from other programs, and makes it no easier.
+    let settings =
+        given.filter(|flag| (is_setting(flag) && flag.name != "--isolate") || flag.name == "--plan");
+    Ok(settings.filter(|flag| test(&Flags::from_iter([flag.clone()])) != unchanged))
 }
 
 fn replaces(flag: &Flag, rule: &Flag) -> bool {

@@ -10,7 +10,7 @@ use super::options::describes_test;
 use super::origin::Origin;
 use super::plans;
 use super::program::Program;
-use super::task::{self, Exercise, FIRST_SEED};
+use super::task::{self, Exercise, FIRST_SEED, TASK_FLAGS};
 use super::test_args::TestArgs;
 use crate::cli::print::terminal::invalid;
 use crate::workbench::world::plan::Plan;
@@ -24,7 +24,7 @@ const OF_ONE_RUN: [&str; 8] = [
     "--junit-stable-names",
     "--open",
     "--store-limit",
-    "--no-list",
+    "--graded",
 ];
 
 /// Tests that differ only in their seeds.
@@ -53,6 +53,14 @@ impl<'a> Job<'a> {
             }
         }
 
+        let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
+        // Without its task, the plan would pass although nothing has changed.
+        if let Some(origin) = origin.as_ref().filter(|origin| origin.outcome.task_failure.is_some())
+            && flags.only(&TASK_FLAGS).is_empty()
+        {
+            flags = flags.chain(&origin.flags(line)?.only(&TASK_FLAGS));
+        }
+
         let task = task::of(&flags)?;
         let expanded =
             task.as_ref().map_or_else(|| Ok(flags.clone()), |task| task::expand(task, &flags, line))?;
@@ -73,7 +81,6 @@ impl<'a> Job<'a> {
         };
         let task = task.map(|task| Exercise::new(task, &flags, &mut plan, count, line)).transpose()?;
         let program = Program::new(&args.job, args.job.sim, &plan, line)?;
-        let origin = args.job.plan.as_deref().and_then(Origin::read);
         Ok(Self { program, plan, count, task, origin, flags })
     }
 

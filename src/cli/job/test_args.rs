@@ -51,9 +51,9 @@ pub(in crate::cli) struct TestArgs {
     /// No effect
     #[arg(long = "json-diagnostic", hide = true, requires = "json")]
     _json_diagnostic: bool,
-    /// Leave the list of tests to the grade that runs this test
+    /// The command that repeats this test of a grade. The grade also writes the list of tests
     #[arg(long, hide = true)]
-    pub(in crate::cli) no_list: bool,
+    pub(in crate::cli) graded: Option<String>,
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
 }
@@ -102,7 +102,7 @@ Faults for --fault:
 Exit status: 0 valid, 1 invalid, 2 unknown, 254 invalid arguments, 255 the test could not finish or a node crashed.";
 
 impl TestArgs {
-    /// Returns the plan of `--plan`, or a plan from the other options. It has not the seed of `--seed` yet.
+    /// Returns the plan of `--plan`, or a plan from the other options. The caller sets its seed.
     pub(super) fn plan(&self, line: &CommandLine<'_>) -> io::Result<Plan> {
         let JobArgs { bin, sim, nodes, load, .. } = &self.job;
         if let Some(plan) = self.job.read_plan(line.own.workloads)? {

@@ -13,6 +13,16 @@ pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Res
     fs::write(path, junit::junit(suite, cases)?).map_err(with_path(path))
 }
 
+/// Replaces earlier results with an error, which stays if this command ends before its own.
+pub(in crate::cli) fn forget_success(path: &Path) -> io::Result<()> {
+    // `/dev/stdout` can lead to a regular file.
+    let is_regular = path.is_file() && !path.starts_with("/dev") && !path.starts_with("/proc");
+    if !is_regular || !fs::read_to_string(path).is_ok_and(|text| text.contains("<testsuite")) {
+        return Ok(());
+    }
+    write(path, "messenger", &[error("messenger", &"the command is still running, or ended without results")])
+}
+
 /// Returns the case of something that could not run.
 pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
     Case { name: name.to_owned(), took: Duration::ZERO, outcome: CaseOutcome::Error(error.to_string()) }

@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::contents::{DATA, disk_usage, entries, has_only_own_files, is_folder, link_targets};
 use super::failure::{Failure, has_begun_since};
-use super::folder::{SUBMISSIONS, Store, StoreArgs, write_list};
+use super::folder::{SUBMISSIONS, Store, StoreArgs, after_time, write_list};
 use super::size::{self, megabytes};
 use crate::cli::print::terminal::{print_error, print_styled};
 use crate::cli::print::text::Text;
@@ -107,8 +107,9 @@ impl Selection {
         let mut needed = link_targets(root);
         needed.extend(used.and_then(|used| used.canonicalize().ok()));
         for store in &stores {
-            let failure = Failure::newest(store)?.and_then(|failure| failure.report(store));
-            needed.extend(failure.and_then(|folder| folder.canonicalize().ok()));
+            let paths =
+                Failure::newest(store, |_| Ok(()))?.into_iter().flat_map(|failure| failure.needed(store));
+            needed.extend(paths.flat_map(|path| path.canonicalize()));
         }
         reports.sort_by(|one, other| one.folder.file_name().cmp(&other.folder.file_name()));
 
@@ -149,9 +150,7 @@ impl Selection {
 
 /// Whether a folder has a name such as `20261122T142536.123` or `20261122T142536.123-2`, and not one that a user gave it.
 fn has_own_name(folder: &Path) -> bool {
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
-    let shape = name.replace(|c: char| c.is_ascii_digit(), "0");
-    matches!(shape.strip_prefix("00000000T000000.000"), Some("" | "-0" | "-00" | "-000"))
+    matches!(after_time(folder).as_deref(), Some("" | "-0" | "-00" | "-000"))
 }
 
 /// Whether a report is in the folder of its workload, and not in one to which a user has copied it.

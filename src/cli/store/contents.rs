@@ -76,7 +76,7 @@ fn has_only_logs(folder: &DirEntry) -> bool {
         if is_folder(&entry) {
             name == "against-" && has_only_logs(&entry)
         } else {
-            name == "n.log" || name == "perf.log"
+            ["n.log", "perf.log", "perf-script.log"].contains(&&*name)
         }
     };
     is_folder(folder) && entries(&folder.path()).all(is_log)

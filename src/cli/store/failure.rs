@@ -8,10 +8,11 @@ use std::sync::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::folder::{Store, replace_file, report_time};
-use crate::cli::print::terminal::{invalid, print_error};
+use crate::cli::print::terminal::print_error;
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::report::store::finished_reports;
 use crate::workbench::text::format::with_path;
+use crate::workbench::verdict::lead::CUT_PLAN;
 
 /// The file of a [`FailedTask`]. It has no extension, because `test --plan FOLDER` runs each `*.json`.
 const FAILED_TASK: &str = "failed-task";
@@ -69,8 +70,11 @@ fn read_task(store: &Path) -> Option<FailedTask> {
 impl Failure {
     /// Returns `None` if the store has no failure, or does not exist.
     ///
-    /// The error has the kind `InvalidInput` if a report of a newer format can be the newest failure.
-    pub(in crate::cli) fn newest(store: &Path) -> io::Result<Option<Self>> {
+    /// `on_newer` gets the error for each report of a newer format that can be the newest failure.
+    pub(in crate::cli) fn newest(
+        store: &Path,
+        on_newer: fn(io::Error) -> io::Result<()>,
+    ) -> io::Result<Option<Self>> {
         let reports = match finished_reports(store) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             reports => reports.map_err(with_path(store))?,
@@ -84,7 +88,7 @@ impl Failure {
             match Outcome::read(&report) {
                 Ok(outcome) if is_new_failure(&report, &outcome) => return Ok(Some(Self::Test(report))),
                 Err(error) if error.kind() == ErrorKind::Unsupported => {
-                    return Err(invalid(error.to_string()));
+                    on_newer(error)?;
                 }
                 _ => {}
             }
@@ -92,12 +96,16 @@ impl Failure {
         Ok(task.map(Self::Task))
     }
 
-    /// Returns the folder of the failure's report.
-    pub(super) fn report(self, store: &Path) -> Option<PathBuf> {
+    /// Returns the paths that `--last` needs: the failure's report, and the plan that its test has run.
+    pub(super) fn needed(self, store: &Path) -> Vec<PathBuf> {
         match self {
-            Self::Test(report) => Some(report),
-            Self::Task(FailedTask { repetition: Repetition::Report(report), .. }) => Some(store.join(report)),
-            Self::Task(_) => None,
+            Self::Test(report) => {
+                let flags = Outcome::read(&report).unwrap_or_default().flags;
+                let plan = flags.into_iter().skip_while(|word| word != "--plan").nth(1);
+                plan.map(PathBuf::from).into_iter().chain([report]).collect()
+            }
+            Self::Task(FailedTask { repetition: Repetition::Report(report), .. }) => vec![store.join(report)],
+            Self::Task(_) => Vec::new(),
         }
     }
 }
@@ -110,7 +118,9 @@ pub(super) fn has_begun_since(report: &Path, time: &str) -> bool {
 /// Whether a test did not pass, and can run again. An interrupted test is no failure, and a benchmark has no plan.
 ///
 /// A test of `--last` does not count, so that a typo in the node does not replace the failure that the user works on.
+/// Nor does a test that is unknown only because its plan is cut.
 fn is_new_failure(report: &Path, outcome: &Outcome) -> bool {
+    let is_repetition = outcome.is_repetition || outcome.finding.as_deref() == Some(CUT_PLAN);
     let can_repeat = !outcome.flags.is_empty() || report.join("plan.json").is_file();
-    !outcome.is_passed() && outcome.verdict != Status::Incomplete && !outcome.is_repetition && can_repeat
+    !outcome.is_passed() && outcome.verdict != Status::Incomplete && !is_repetition && can_repeat
 }

@@ -10,9 +10,7 @@ use std::{fs, process};
 use clap::Args;
 
 use crate::cli::print::terminal::{print_error, print_note};
-use crate::workbench::report::outcome::RESULTS;
 use crate::workbench::report::runs::write_index;
-use crate::workbench::report::store::is_named_by_time;
 use crate::workbench::text::format::with_path;
 use crate::workbench::workload::Workload;
 
@@ -110,7 +108,10 @@ impl Store {
         let link = parent.join(name);
         if !make_room(&link) {
             if !self.has_noted_link.swap(true, Ordering::Relaxed) {
-                print_note(&format_args!("{} is no link to a report, so it stays as it is", link.display()));
+                print_note(&format_args!(
+                    "{} is not a link to a report, so it stays as it is",
+                    link.display()
+                ));
             }
             return;
         }
@@ -124,11 +125,11 @@ impl Store {
 /// Removes a link to a report. Returns `false` if something else has its name.
 fn make_room(link: &Path) -> bool {
     match fs::read_link(link) {
-        Ok(target) if is_named_by_time(&target) => drop(fs::remove_file(link)),
+        Ok(target) if after_time(&target).is_some() => drop(fs::remove_file(link)),
         Ok(_) => return false,
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         // A copied store can have the report here instead of a link. It may be the only copy, so it is renamed.
-        Err(_) if link.join(RESULTS).is_file() || link.join("node-logs").is_dir() => {
+        Err(_) if link.join("history.edn").is_file() || link.join("node-logs").is_dir() => {
             let numbered = |number| PathBuf::from(format!("{}-{number}", link.display()));
             let unused = (1..=u32::MAX).map(numbered).find(|path| !path.exists());
             return unused.is_some_and(|unused| fs::rename(link, unused).is_ok());
@@ -146,6 +147,12 @@ pub(super) fn write_list(store: &Path) {
         Err(error) => print_error(&format_args!("cannot write the list of tests: {error}")),
         Ok(()) => {}
     }
+}
+
+/// Returns what follows the time in the name of a report of Messenger or Maelstrom, with 0 for each digit.
+pub(super) fn after_time(report: &Path) -> Option<String> {
+    let shape = report.file_name()?.to_string_lossy().replace(|c: char| c.is_ascii_digit(), "0");
+    shape.strip_prefix("00000000T000000.000").map(str::to_owned)
 }
 
 /// Returns the present time as the name of a report has it. These texts sort by their times.

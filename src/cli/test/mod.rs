@@ -35,12 +35,12 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
         Jobs::Plans(jobs) => run_plans(&mut runner, &jobs),
         Jobs::Last(heading, job) => {
             is_virtual = job.program.is_virtual;
-            run_last(&mut runner, &heading, &job)
+            runner.announce(&heading).and_then(|()| run_one(&mut runner, &job))
         }
     });
 
     // The files are also written after an error.
-    if !args.no_list {
+    if args.graded.is_none() {
         clean::finish(&runner.store, args.output.store_limit, plan.as_deref());
     }
     if let Some(path) = &args.output.junit {
@@ -63,7 +63,7 @@ pub(super) fn run(args: &TestArgs, line: &CommandLine<'_>) -> io::Result<ExitCod
 fn run_tests(runner: &mut Runner<'_>, jobs: &[Job<'_>]) -> io::Result<u8> {
     for job in jobs {
         let Some(exercise) = job.task.as_ref().filter(|_| !runner.args.task.is_empty()) else {
-            return runner.run(job);
+            return run_one(runner, job);
         };
         let task = &exercise.task;
         runner.show(&Text::from_line(format_args!("task {}: {}", task.name, task.about)))?;
@@ -94,8 +94,8 @@ fn conclusion(job: &Job<'_>, exercise: &Exercise) -> Text {
     Text::from_verdict(&label, Verdict::Unknown, "not verified", &after)
 }
 
-fn run_last(runner: &mut Runner<'_>, heading: &str, job: &Job<'_>) -> io::Result<u8> {
-    runner.announce(heading)?;
+/// Runs a job that can have the rules of a task, but is not all of it.
+fn run_one(runner: &mut Runner<'_>, job: &Job<'_>) -> io::Result<u8> {
     let status = runner.run(job)?;
     if let Some(exercise) = job.task.as_ref().filter(|_| status == 0) {
         runner.announce(&format!("this test meets the rules of task {}", exercise.label()))?;

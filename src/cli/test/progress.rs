@@ -14,6 +14,9 @@ use crate::workbench::world::World;
 /// Minimum time between two updates of the bar in one phase, because each update costs time.
 const UPDATE_INTERVAL_MS: u64 = 100;
 
+/// Real time before the bar appears. The bar of a shorter test would only flicker.
+const DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+
 /// A progress bar, which is drawn only if stderr is a terminal. It is cleared on drop.
 pub(super) struct Progress {
     bar: ProgressBar,
@@ -41,7 +44,7 @@ impl Progress {
     pub(super) fn update(&mut self, world: &World, now: Instant) {
         let elapsed_ms = (now - world.started()).as_millis();
         let is_due = elapsed_ms >= self.bar.position() + UPDATE_INTERVAL_MS;
-        if !is_due && self.is_recovering == world.is_recovering() {
+        if (!is_due && self.is_recovering == world.is_recovering()) || self.bar.elapsed() < DELAY {
             return;
         }
         self.is_recovering = world.is_recovering();

@@ -96,7 +96,8 @@ impl<'a> Runner<'a> {
         let mut world = World::of_plan(plan).map_err(|error| invalid(error.to_string()))?;
         let folder = self.store.create_report(world.workload())?;
         self.store.announce(&folder);
-        let command = self.line.typed_command("test", &job.flags(seed));
+        let command =
+            self.args.graded.clone().unwrap_or_else(|| self.line.typed_command("test", &job.flags(seed)));
         let mut ending = run_nodes(subject, &mut world, &folder, &command)?;
 
         // The recordings are written first, so that they exist if a signal interrupts a long check.

@@ -90,8 +90,12 @@ impl Report<'_> {
     }
 
     fn write_files(&self, folder: &Path, outcome: &Outcome, place: Place) -> io::Result<()> {
-        let results = outcome.json();
+        let mut results = outcome.json();
         let json = format!("{results:#}\n");
+        // Jepsen's format has no field for a task.
+        if outcome.task_failure.is_some() {
+            results["valid"] = false.into();
+        }
         let edn = edn::results(&results);
         let log = jepsen_log(outcome, &edn);
 

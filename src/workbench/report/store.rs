@@ -25,14 +25,10 @@ fn folders(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(folders.map(|folder| folder.path()).collect())
 }
 
-/// Whether a path ends with a name such as `20261122T142536.123`, as the reports of Messenger and of Maelstrom do.
-pub(crate) fn is_named_by_time(folder: &Path) -> bool {
-    let name = folder.file_name().unwrap_or_default().as_encoded_bytes();
-    name.get(8) == Some(&b'T') && name.iter().take(8).all(u8::is_ascii_digit)
-}
-
 fn is_finished_report(folder: &Path) -> bool {
-    is_named_by_time(folder) && ["index.html", RESULTS].iter().all(|file| folder.join(file).is_file())
+    let name = folder.file_name().unwrap_or_default().as_encoded_bytes();
+    let is_time = name.len() > 8 && name.iter().take(8).all(u8::is_ascii_digit);
+    is_time && ["index.html", RESULTS].iter().all(|file| folder.join(file).is_file())
 }
 
 /// Returns the sort key of a test's folder: its time, its number and its path. The number distinguishes folders of the same

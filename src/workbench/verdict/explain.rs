@@ -13,8 +13,7 @@ use crate::workbench::world::{Failure, UnexpectedReplies};
 const ISOLATED: &str =
     "no node sent a message to another node, so each node has only the values that its own clients wrote";
 
-const CUT_PLAN: &str =
-    "no result is wrong, but the plan has only the part of its test before a node ended it";
+const CUT_PLAN: &str = "no result is wrong, but the plan has only the first part of a test that ended early";
 
 const DEBUGGER: &str = "this line is from Python's debugger, which needs the node's stdin and stdout: replace breakpoint() \
                         with prints to stderr, and repeat the test with --sim and the same --seed";

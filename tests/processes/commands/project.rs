@@ -208,6 +208,7 @@ fn the_file_of_another_user_is_not_used_from_a_subfolder() {
         fs::create_dir(root.join("inner")).unwrap();
         let output = run_in(&root.join("inner"), "test -w echo --sim", 0);
         assert!(output.contains("belongs to another user") && builds(&root) == 0, "{output}");
+        run_in(&root.join("inner"), "test --task 1 --sim", 254);
     }
 }
 
@@ -244,8 +245,11 @@ fn a_build_stops_at_its_first_failed_line() {
 
 #[test]
 fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
-    // The build signals its parent, and then waits for a child that holds the pipe of stderr.
-    let folder = project("bin = './node'\nbuild = 'sh -c \"kill -TERM $PPID; sleep 600\"; touch late'\n");
+    // With a terminal, the signal reaches only the first shell.
+    let inner = if fs::File::open("/dev/tty").is_ok() { "true" } else { "sleep 600" };
+    let folder = project(format!(
+        "bin = './node'\nbuild = 'sh -c \"kill -TERM $PPID; sleep 1; {inner}\"; touch late'\n"
+    ));
     fs::write(folder.join("junit.xml"), "an earlier success").unwrap();
     let mut command = messenger(&["test", "--junit", "junit.xml"]);
     command.current_dir(&folder);
@@ -258,8 +262,8 @@ fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
 #[test]
 fn a_mistake_in_the_options_leaves_no_earlier_success() {
     let folder = numbered_folder();
-    for command in ["test --task 9", "explore --task 9", "grade missing.toml"] {
-        fs::write(folder.join("junit.xml"), "an earlier success").unwrap();
+    for command in ["test --task 9", "explore --task 9", "grade missing.toml", "test --rate fast"] {
+        fs::write(folder.join("junit.xml"), "<testsuites/>").unwrap();
         run_in(&folder, &format!("{command} --junit junit.xml"), 254);
         assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
     }
@@ -301,14 +305,19 @@ fn the_last_line_names_the_flags_that_change_a_task() {
         let line = last_line(&format!("test --sim --task 3c {flags}"));
         assert!(line.starts_with("task 3c-broadcast: not verified: ") && line.ends_with(flags), "{line}");
     }
-    for flags in ["--nemesis partition", "--test-count 9", "--verbose"] {
+    for flags in ["--nemesis partition --time-limit 20s", "--test-count 9", "--verbose"] {
         assert!(
             last_line(&format!("test --sim --task 3c {flags}")).starts_with("task 3c-broadcast: passed ")
         );
     }
-    assert!(last_line("explore --task 3c --seeds 1 --nemesis none").ends_with("changed by --nemesis none"));
+    for flags in ["--nemesis none", "--time-limit 1"] {
+        assert!(
+            last_line(&format!("explore --task 3c --seeds 1 {flags}"))
+                .ends_with(&format!("changed by {flags}"))
+        );
+    }
     assert_eq!(
-        last_line("grade gossip-glomers --sim --task 3c --seeds 1"),
+        last_line("grade gossip-glomers --sim --task 3b --seeds 1"),
         "1 of 1 passed, but only with --seeds 1"
     );
 }

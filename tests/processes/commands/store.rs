@@ -10,19 +10,26 @@ const TEST: &str = "test -w echo --sim --time-limit 1";
 #[test]
 fn the_files_of_the_user_stay_in_the_folder_of_a_store() {
     let root = numbered_folder();
-    let files = ["index.html", "grades.html", "failed-task", "latest", "current/notes", "class/ada/notes"];
+    let files = [
+        "index.html",
+        "grades.html",
+        "failed-task",
+        "latest",
+        "current/results.json",
+        "class/20260101T000000Z/notes",
+    ];
     for file in files {
         fs::create_dir_all(root.join(file).parent().unwrap()).unwrap();
         fs::write(root.join(file), "mine").unwrap();
     }
     fs::create_dir(root.join("echo")).unwrap();
-    symlink("../class", root.join("echo/latest")).unwrap();
+    symlink("../class/20260101T000000Z", root.join("echo/latest")).unwrap();
     let talk = "about = ''\n[[task]]\nname = 'talk'\nabout = ''\nconversation = [{script = '== hello'}]";
     fs::write(root.join("talk.toml"), talk).unwrap();
 
     let output = run_in(&root, &format!("{TEST} --test-count 2 --store ."), 0);
     assert!(output.contains("note: no list of tests: ./index.html: messenger did not write"), "{output}");
-    assert_eq!(output.matches("is no link to a report").count(), 1, "{output}");
+    assert_eq!(output.matches("is not a link to a report").count(), 1, "{output}");
     run_in(&root, "grade talk.toml --bin true --store .", 1);
     assert!(
         run_in(&root, "grade talk.toml --bin true --submissions class --store .", 254)
@@ -31,7 +38,7 @@ fn the_files_of_the_user_stay_in_the_folder_of_a_store() {
     assert!(run_in(&root, "clean --store .", 0).starts_with("removed 2 reports"));
 
     assert!(files.iter().all(|file| fs::read_to_string(root.join(file)).unwrap() == "mine"));
-    assert!(root.join("echo/latest/ada").is_dir() && !root.join(".gitignore").exists());
+    assert!(root.join("echo/latest/notes").exists() && !root.join(".gitignore").exists());
 }
 
 #[test]
@@ -70,11 +77,15 @@ fn clean_removes_cut_reports_and_benchmarks() {
 
 #[test]
 fn the_report_of_a_plan_stays_although_its_link_moves() {
-    for words in ["test --sim", "explore --seeds 1"] {
+    for words in [
+        "test --sim --plan store/latest",
+        "test --sim --plan store/latest/",
+        "explore --seeds 1 --plan store/latest",
+    ] {
         let root = numbered_folder();
         run_in(&root, TEST, 0);
         let first = root.join("store/latest").canonicalize().unwrap();
-        run_in(&root, &format!("{words} --plan store/latest --store-limit 0"), 0);
+        run_in(&root, &format!("{words} --store-limit 0"), 0);
         assert!(first.join("plan.json").exists());
     }
 }

@@ -77,9 +77,14 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
     for plan in [report.to_str().unwrap(), "store/latest"] {
         assert_has(
             &run_in(&root, &format!("test --sim --bin ./node.py --plan {plan}"), 2),
-            "only the part of its test",
+            "only the first part of a test",
         );
     }
+
+    let search = format!("explore --seeds 1 --bin ./node.py --plan {}", report.display());
+    assert_has(&run_in(&root, &search, 255), "only the first part of a test");
+    run_in(&root, "clean", 0);
+    assert_has(&run_in(&root, LAST, 0), "as a whole");
 
     run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
     run_in(&root, LAST, 2);
@@ -96,6 +101,8 @@ fn last_repeats_an_unknown_test_and_refuses_a_newer_format() {
 
     fs::write(report.join("results.json"), r#"{"version": 2, "verdict": {"later": 1}}"#).unwrap();
     assert_has(&run_in(&root, "test --last", 254), "version 2 needs a newer messenger");
+    run_in(&root, "clean", 0);
+    assert!(report.exists());
 }
 
 #[test]
@@ -179,6 +186,11 @@ fn last_checks_the_limit_of_an_exercise_again() {
     let output = run_in(&root, "test --last", 1);
     assert_has(&output, "with the rules of task 3d-broadcast");
     assert_has(&output, "task 3d-broadcast: FAILED");
+    assert_has(
+        read(&root.join("store/latest/results.json"))["task"].as_str().unwrap(),
+        "changed by --node-count 3",
+    );
+    run_in(&root, "test --sim --plan store/latest", 1);
 }
 
 #[test]

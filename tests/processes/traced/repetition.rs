@@ -23,9 +23,9 @@ fn root() -> PathBuf {
 /// Runs a command in a subfolder of the root, as a user's shell does. Returns its status, and stdout followed by stderr.
 fn shell(root: &Path, folder: &str, line: &str) -> (i32, String) {
     let path = format!("{}:{}", root.join("tools").display(), env::var("PATH").unwrap());
-    let mut bash = Command::new("bash");
-    bash.args(["-c", line]).current_dir(root.join(folder)).env("PATH", path);
-    let (status, stdout, stderr) = run_text(bash, b"");
+    let mut sh = Command::new("sh");
+    sh.args(["-c", line]).current_dir(root.join(folder)).env("PATH", path);
+    let (status, stdout, stderr) = run_text(sh, b"");
     (status.unwrap(), stdout + &stderr)
 }
 

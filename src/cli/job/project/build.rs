@@ -1,13 +1,14 @@
 //! The key `build`, and the results of earlier commands that its failure must not leave behind.
 
 use std::ffi::OsStr;
+use std::fs::File;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, fs, io, thread};
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group, test_kill_process_group};
 
 use crate::cli::interrupt::{catch_signals, check_signal, end_by_signal};
 use crate::cli::job::flags::Flags;
@@ -54,7 +55,6 @@ impl Build {
 
     /// Runs the build. If it fails, replaces the results in the files of `flags`.
     pub(super) fn run(&self, flags: &Flags) -> io::Result<()> {
-        forget_success(flags)?;
         let problem = match self.wait() {
             _ if check_signal().is_err() => "was interrupted".to_owned(),
             Ok(status) if status.success() => return Ok(()),
@@ -63,7 +63,12 @@ impl Build {
         };
         let error = io::Error::other(format!("the build failed, so no test ran: `{}` {problem}", self.text));
 
-        for path in ["--summary", "--csv"].into_iter().filter_map(|name| earlier_file(flags, name)) {
+        for path in ["--summary", "--csv"]
+            .into_iter()
+            .filter_map(|name| flags.value(name))
+            .map(Path::new)
+            .filter(|path| path.is_file())
+        {
             fs::write(path, "").map_err(with_path(path))?;
         }
         if let Some(path) = flags.value("--junit") {
@@ -73,25 +78,22 @@ impl Build {
         Err(error)
     }
 
-    /// Runs the shell in a process group of its own, so that a signal can reach all its commands.
     fn wait(&self) -> io::Result<ExitStatus> {
         catch_signals()?;
         let mut shell = Command::new(SHELL);
-        shell.args([self.option, &self.script]).stdin(Stdio::null()).stdout(io::stderr()).process_group(0);
+        shell.args([self.option, &self.script]).stdin(Stdio::null()).stdout(io::stderr());
+        // A signal can reach all commands of a group. But only this process's group can use its terminal, as `ssh` does.
+        if File::open("/dev/tty").is_err() {
+            shell.process_group(0);
+        }
         let mut shell = shell.spawn()?;
-        let group = Pid::from_child(&shell);
 
-        let mut interrupted = None;
         loop {
-            if let Some(signal) = interrupt::signal().filter(|_| interrupted.is_none()) {
-                let _ = kill_process_group(group, Signal::from_named_raw(signal).unwrap_or(Signal::TERM));
-                interrupted = Some(Instant::now());
+            if let Some(signal) = interrupt::signal() {
+                end(&mut shell, Signal::from_named_raw(signal).unwrap_or(Signal::TERM));
+                return shell.wait();
             }
-            let status = shell.try_wait()?;
-            if interrupted.is_some_and(|at| status.is_some() || at.elapsed() > GRACE) {
-                let _ = kill_process_group(group, Signal::KILL);
-            }
-            if let Some(status) = status {
+            if let Some(status) = shell.try_wait()? {
                 return Ok(status);
             }
             thread::sleep(INTERVAL);
@@ -99,14 +101,35 @@ impl Build {
     }
 }
 
+/// Sends a signal to a shell and to its group, if it has its own. Kills what is left after [`GRACE`].
+fn end(shell: &mut Child, signal: Signal) {
+    let (id, started) = (Pid::from_child(shell), Instant::now());
+    let _ = kill_process_group(id, signal).or_else(|_| kill_process(id, signal));
+    while started.elapsed() < GRACE {
+        if !matches!(shell.try_wait(), Ok(None)) && test_kill_process_group(id).is_err() {
+            return;
+        }
+        thread::sleep(INTERVAL);
+    }
+    let _ = (kill_process_group(id, Signal::KILL), shell.kill());
+}
+
 /// The build as one command for a shell.
 impl fmt::Display for Build {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_simple = self.script.split(' ').all(|word| quoted(OsStr::new(word)) == word);
-        if is_simple {
-            f.write_str(&self.script)
+        let Self { script, option, .. } = self;
+        let quote = |text: &str| quoted(OsStr::new(text));
+        // These commands would act on the user's shell.
+        let is_plain = |word: &str| !["cd", "exec", "exit", "."].contains(&word);
+        if script.contains('\n') {
+            let lines = script.lines().map(quote).collect::<Vec<_>>().join(" ");
+            write!(f, r#"sh {option} "$(printf '%s\n' {lines})""#)
+        } else if script.split(' ').next().is_some_and(is_plain)
+            && script.split(' ').all(|word| quote(word) == word)
+        {
+            f.write_str(script)
         } else {
-            write!(f, "sh {} {}", self.option, quoted(OsStr::new(&self.script)))
+            write!(f, "sh {option} {}", quote(script))
         }
     }
 }
@@ -116,22 +139,4 @@ fn is_complete(lines: &str) -> bool {
     let mut parser = Command::new(SHELL);
     parser.args(["-nc", &format!("{{\n{lines}}}")]).stderr(Stdio::null());
     lines.ends_with('\n') && parser.status().is_ok_and(|status| status.success())
-}
-
-/// Replaces an earlier file of `--junit` with an error, which stays if this command ends before its results.
-pub(in crate::cli) fn forget_success(flags: &Flags) -> io::Result<()> {
-    let Some(path) = earlier_file(flags, "--junit") else { return Ok(()) };
-    junit::write(
-        path,
-        "messenger",
-        &[junit::error("messenger", &"the command is still running, or ended without results")],
-    )
-}
-
-/// Returns the value of a flag if it is a regular file. `/dev/stdout` can lead to one, but has no earlier results.
-fn earlier_file<'a>(flags: &'a Flags, name: &str) -> Option<&'a Path> {
-    flags
-        .value(name)
-        .map(Path::new)
-        .filter(|path| path.is_file() && !path.starts_with("/dev") && !path.starts_with("/proc"))
 }

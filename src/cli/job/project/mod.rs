@@ -2,7 +2,7 @@
 //!
 //! Each key that applies becomes words of the command line, so the subcommands do not depend on the file.
 
-pub(super) mod build;
+mod build;
 mod file;
 mod keys;
 mod place;
@@ -19,6 +19,7 @@ use self::file::{Entry, Value};
 use self::keys::{Given, selects_program};
 pub(in crate::cli) use self::place::PROJECT_FILE;
 use super::flags::{Flags, one_line};
+use crate::cli::print::junit::forget_success;
 use crate::cli::print::terminal::{print_note, print_styled};
 use crate::cli::print::text::Text;
 use crate::workbench::traced;
@@ -52,7 +53,9 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
     // The caller reports an error in the typed words.
     let Some(mut given) = Given::parse(&command, typed).filter(Given::needs_file) else { return unchanged() };
     if let Some(folder) = &folder {
-        if selects_program(&given.flags) || !place::is_trusted(folder) {
+        if selects_program(&given.flags)
+            || !place::is_trusted(folder, &given.flags, given.flag("bin").is_some())?
+        {
             return unchanged();
         }
         place::enter(folder, &command, &mut given.flags)?;
@@ -66,6 +69,7 @@ pub(super) fn apply(program: &Command, typed: &[OsString]) -> io::Result<(Vec<Os
         let flags = Flags::of(&command, &matches);
         announce(&file, &entries, &flags, given.flag("bin").is_some())?;
         if !flags.has("--list") {
+            flags.value("--junit").map(Path::new).map_or(Ok(()), forget_success)?;
             check_virtual_time(&entries)?;
             build.iter().try_for_each(|build| build.run(&flags))?;
         }
@@ -178,7 +182,11 @@ fn flag_words(entry: &Entry, flag: &Arg) -> io::Result<Vec<String>> {
 /// Names the file and the keys that apply. The line is on stderr if stdout has data, such as JSON or events.
 fn announce(file: &Path, entries: &[Entry], flags: &Flags, runs_nodes: bool) -> io::Result<()> {
     let keys: Vec<&str> = entries.iter().map(|entry| &*entry.key).collect();
-    let listed = if keys.is_empty() { "no key applies".to_owned() } else { keys.join(", ") };
+    let listed = match (keys.is_empty(), runs_nodes) {
+        (false, _) => keys.join(", "),
+        (true, true) => "no key applies".to_owned(),
+        (true, false) => "the store of this project".to_owned(),
+    };
     let line = format!("using {}: {listed}", file.display());
     if runs_nodes && !flags.has("--json") {
         return print_styled(&Text::from_line(line));

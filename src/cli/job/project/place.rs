@@ -1,5 +1,6 @@
 //! Finds the project that encloses the current folder, and enters it.
 
+use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Path, PathBuf};
 use std::{env, io};
@@ -8,7 +9,7 @@ use clap::{Command, ValueHint};
 use rustix::process::geteuid;
 
 use crate::cli::job::flags::{Flags, NODE_ARGS, POSITIONAL, name_of};
-use crate::cli::print::terminal::print_note;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::workbench::text::format::with_path;
 
 pub(in crate::cli) const PROJECT_FILE: &str = "messenger.toml";
@@ -24,18 +25,23 @@ pub(super) fn above(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Whether the file of a folder belongs to the user. In a folder such as `/tmp`, another user could choose the build.
-pub(super) fn is_trusted(folder: &Path) -> bool {
+///
+/// A command that `tests_nodes` without `-w` relies on the project. It gets an error, because it would pass with messenger's own node.
+pub(super) fn is_trusted(folder: &Path, flags: &Flags, tests_nodes: bool) -> io::Result<bool> {
     let file = folder.join(PROJECT_FILE);
-    let is_own = [file.symlink_metadata(), file.metadata()]
-        .into_iter()
-        .all(|metadata| metadata.is_ok_and(|metadata| metadata.uid() == geteuid().as_raw()));
-    if !is_own {
-        print_note(&format_args!(
-            "{} belongs to another user, so it is not used: for the node of that project, run the command in its folder",
-            file.display()
-        ));
+    let is_own =
+        |metadata: io::Result<Metadata>| metadata.is_ok_and(|metadata| metadata.uid() == geteuid().as_raw());
+    if is_own(file.symlink_metadata()) && is_own(file.metadata()) {
+        return Ok(true);
     }
-    is_own
+
+    let problem =
+        format!("{} belongs to another user: to use it, run the command in its folder", file.display());
+    if tests_nodes && !flags.has("-w") {
+        return Err(invalid(format!("{problem}; to test messenger's own node, pass --no-project")));
+    }
+    print_note(&problem);
+    Ok(false)
 }
 
 /// Makes a folder the current one. The paths in `flags` keep their meaning.

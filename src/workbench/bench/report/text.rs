@@ -85,7 +85,7 @@ mod tests {
     use super::*;
     use crate::workbench::bench::settings::Load;
 
-    const ROOM: usize = COLUMNS - INDENT.len();
+    const ROOM: usize = 80 - INDENT.len();
 
     #[test]
     fn the_table_is_narrow_only_if_it_does_not_fit() {
