@@ -71,7 +71,9 @@ pub(super) fn run(args: &GradeArgs, line: &CommandLine<'_>) -> io::Result<ExitCo
     let mut table = Table { about: &suite.about, tasks: columns, rows: Vec::new() };
     let grader = Grader { args, line, stop: &stop, progress: Progress::new() };
     grader.progress.show_during(|| fill(&mut table, &grader, &submissions, &tasks));
-    submissions.iter().for_each(|submission| submission.store.update_list());
+    for submission in &submissions {
+        submission.store.update_list();
+    }
     if let Err(error) = check_signal() {
         print_error(&format_args!("{error} before the grade was complete"));
         return Ok(ExitCode::from(NO_VERDICT));

@@ -6,7 +6,7 @@ pub(super) mod flags;
 mod last;
 mod nodes;
 pub(super) mod options;
-mod origin;
+pub(super) mod origin;
 pub(super) mod own_node;
 pub(super) mod plans;
 pub(super) mod program;

@@ -29,14 +29,15 @@ pub(in crate::cli) fn error(name: &str, error: &impl ToString) -> Case {
 }
 
 /// Returns the result of a test, with its first reason and its next step. `footer` follows them.
-pub(in crate::cli) fn outcome(test: &Outcome, footer: Option<String>) -> CaseOutcome {
+pub(in crate::cli) fn outcome(ended: &Outcome, footer: Option<String>) -> CaseOutcome {
     // An error on stderr stands before the reason of the verdict.
-    let reasons = test.explanations.iter().take(1 + usize::from(test.stderr_cause.is_some()));
-    let reasons = test.task_failure.clone().map_or_else(|| reasons.cloned().collect(), |reason| vec![reason]);
-    let lines = reasons.into_iter().chain(test.lines.of_kind(Kind::Help).map(Line::full)).chain(footer);
+    let reasons = ended.explanations.iter().take(1 + usize::from(ended.stderr_cause.is_some()));
+    let reasons =
+        ended.task_failure.clone().map_or_else(|| reasons.cloned().collect(), |reason| vec![reason]);
+    let lines = reasons.into_iter().chain(ended.lines.of_kind(Kind::Help).map(Line::full)).chain(footer);
     let text = lines.collect::<Vec<_>>().join("\n");
-    match test.verdict {
-        _ if test.is_passed() => CaseOutcome::Passed,
+    match ended.verdict {
+        _ if ended.is_passed() => CaseOutcome::Passed,
         Status::Valid | Status::Invalid => CaseOutcome::Failed(text),
         verdict => CaseOutcome::Error(format!("{}: {text}", verdict.name())),
     }

@@ -126,15 +126,14 @@ impl Store {
 fn make_room(link: &Path) -> bool {
     match fs::read_link(link) {
         Ok(target) if after_time(&target).is_some() => drop(fs::remove_file(link)),
-        Ok(_) => return false,
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         // A copied store can have the report here instead of a link. It may be the only copy, so it is renamed.
-        Err(_) if link.join("history.edn").is_file() || link.join("node-logs").is_dir() => {
+        Err(_) if link.join("results.json").is_file() || link.join("node-logs").is_dir() => {
             let numbered = |number| PathBuf::from(format!("{}-{number}", link.display()));
             let unused = (1..=u32::MAX).map(numbered).find(|path| !path.exists());
             return unused.is_some_and(|unused| fs::rename(link, unused).is_ok());
         }
-        Err(_) => return false,
+        _ => return false,
     }
     true
 }
@@ -142,7 +141,7 @@ fn make_room(link: &Path) -> bool {
 pub(super) fn write_list(store: &Path) {
     match write_index(store) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-            print_note(&format_args!("no list of tests: {error}"))
+            print_note(&format_args!("no list of tests: {error}"));
         }
         Err(error) => print_error(&format_args!("cannot write the list of tests: {error}")),
         Ok(()) => {}

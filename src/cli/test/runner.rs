@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::progress::Progress;
 use crate::cli::interrupt::{HANDLER_TIME_MAX, catch_signals, check_signal, with_deadline};
 use crate::cli::job::command_line::CommandLine;
+use crate::cli::job::origin::Origin;
 use crate::cli::job::task::Exercise;
 use crate::cli::job::test::Job;
 use crate::cli::job::test_args::TestArgs;
@@ -265,13 +266,13 @@ fn run_nodes(subject: &Subject<'_>, world: &mut World, folder: &Path, command: &
 
 fn judge(job: &Job<'_>, world: &World) -> Results {
     let origin = job.origin.as_ref();
-    if origin.is_some_and(|origin| origin.is_cut()) {
+    if origin.is_some_and(Origin::is_cut) {
         let mut results = Results::of(world);
         results.add_cut_plan();
         return results;
     }
 
     // The repetition of an unknown test is no regression test, so it keeps its verdict.
-    let is_regression_test = !origin.is_some_and(|origin| origin.is_unknown());
+    let is_regression_test = !origin.is_some_and(Origin::is_unknown);
     Results::of_command(world, job.plan.operations.as_ref().map(Vec::len).filter(|_| is_regression_test))
 }

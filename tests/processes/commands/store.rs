@@ -15,7 +15,7 @@ fn the_files_of_the_user_stay_in_the_folder_of_a_store() {
         "grades.html",
         "failed-task",
         "latest",
-        "current/results.json",
+        "current/notes",
         "class/20260101T000000Z/notes",
     ];
     for file in files {

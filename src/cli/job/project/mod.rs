@@ -95,8 +95,7 @@ fn add_keys(
     entries.retain(|entry| given.leaves(&entry.key) && !(is_sim(entry, false) && given.excludes_real_time()));
 
     let mut words = vec![given.command.get_name().into()];
-    let is_moved = |entry: &&Entry| entry.key == "store" && folder.is_some();
-    add_entries(given, entries.iter().filter(|entry| !is_moved(entry)), &mut words)?;
+    add_entries(given, &entries, folder.is_some(), &mut words)?;
     if given.leaves(REGRESSIONS) && find(&entries, REGRESSIONS).is_none() {
         let regressions = folder.unwrap_or(Path::new("")).join(REGRESSIONS);
         words.extend(["--regressions".into(), regressions.into()]);
@@ -136,16 +135,18 @@ fn check_program(entries: &[Entry]) -> io::Result<()> {
     }
 }
 
-fn add_entries<'a>(
+/// Adds the flags of the entries. The caller adds that of the key `store` if it `is_moved`.
+fn add_entries(
     given: &Given<'_>,
-    entries: impl Iterator<Item = &'a Entry> + Clone,
+    entries: &[Entry],
+    is_moved: bool,
     words: &mut Vec<OsString>,
 ) -> io::Result<()> {
-    for entry in entries.clone() {
+    for entry in entries.iter().filter(|entry| !(is_moved && entry.key == "store")) {
         let Some(flag) = given.flag(&entry.key) else { continue };
         words.extend(flag_words(entry, flag)?.into_iter().map(OsString::from));
         // `explore` prefers virtual time without a flag.
-        if is_sim(entry, false) && entries.clone().any(|other| other.key == "bin") {
+        if is_sim(entry, false) && find(entries, "bin").is_some() {
             words.push("--no-sim".into());
         }
 
