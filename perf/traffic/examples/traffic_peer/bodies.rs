@@ -11,7 +11,8 @@ use traffic::messages::{Entry, MicroOperation, Offsets, Request};
 use traffic::store::{AnyRequest, FromClient, FromLeader, Query, Row};
 
 use crate::libraries::{Envelope, Library, Result, Traffic};
-use crate::node::{Client, Node};
+use crate::node::Node;
+use crate::output::Client;
 
 /// Defines structs with `type`, `msg_id` and the listed fields, and what the node does for each `type`.
 ///

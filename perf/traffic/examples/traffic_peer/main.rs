@@ -4,15 +4,16 @@
 //! writes are batched. It has no timeouts and no metrics, and it ends at the first invalid line.
 
 mod bodies;
+mod input;
 mod libraries;
 mod node;
+mod output;
 
 use std::io::{self, Read as _};
 
-use serde::Deserialize;
-
-use crate::libraries::{Envelope, Library, PADDING, Result, SerdeJson, SimdJson, Sonic, Traffic};
-use crate::node::{BATCH, Client, Node};
+use crate::input::Input;
+use crate::libraries::{Library, Result, SerdeJson, SimdJson, Sonic, Traffic};
+use crate::node::Node;
 
 fn main() -> Result<()> {
     let kind = std::env::args().nth(2).unwrap_or_default();
@@ -46,43 +47,14 @@ fn start<L: Library>(kind: &str) -> Result<()> {
 }
 
 fn run<L: Library, T: Traffic<Node<L>>>() -> Result<()> {
-    let mut node = init::<L>()?;
-    let mut library = L::default();
-    let mut buffer = vec![0; BATCH + PADDING];
-    let mut filled = 0;
+    let mut node = Node::default();
+    let mut input = Input::init(&mut node.out)?;
     loop {
-        node.flush()?;
-        if filled + PADDING == buffer.len() {
-            buffer.resize(2 * filled + PADDING, 0);
-        }
-        let room = filled..buffer.len() - PADDING;
-        let count = io::stdin().read(&mut buffer[room])?;
+        let count = io::stdin().read(input.room())?;
         if count == 0 {
             return Ok(());
         }
-
-        let newline = memchr::memrchr(b'\n', &buffer[filled..filled + count]).map(|at| filled + at);
-        filled += count;
-        if let Some(newline) = newline {
-            library.handle_lines::<_, T>(&mut buffer, newline + 1, &mut node)?;
-            buffer.copy_within(newline + 1..filled, 0);
-            filled -= newline + 1;
-        }
+        input.handle::<_, T>(count, &mut node)?;
+        node.out.flush()?;
     }
-}
-
-/// Responds to the first line. So the structs of the other lines can require their fields.
-fn init<L: Library>() -> Result<Node<L>> {
-    #[derive(Deserialize)]
-    struct Init {
-        msg_id: u64,
-    }
-
-    let mut line = String::new();
-    io::stdin().read_line(&mut line)?;
-    let Envelope { src, dest, body: Init { msg_id } } = serde_json::from_str(&line)?;
-
-    let mut node = Node::default();
-    node.respond(Client { id: src, node: dest, msg_id }, traffic::messages::Request::Init)?;
-    Ok(node)
 }
