@@ -26,10 +26,10 @@ macro_rules! bodies {
         #[derive(Deserialize)]
         $(#[$attribute])*
         pub struct $name<'a> {
-            r#type: &'a str,
+            pub r#type: &'a str,
             #[serde(default)]
-            msg_id: u64,
-            $($(#[$field_attribute])* $field: $type,)*
+            pub msg_id: u64,
+            $($(#[$field_attribute])* pub $field: $type,)*
         }
 
         impl<L: Library> Traffic<Node<L>> for $name<'_> {

@@ -1,19 +1,26 @@
 //! `traffic_peer LIBRARY KIND` runs the handler for a kind of traffic behind `serde_json`, `sonic-rs` or `simd-json`.
 //!
 //! It is written for speed: each kind has a flat struct with only its fields, messages are written from fixed pieces, and
-//! writes are batched. It has no timeouts and no metrics, and it ends at the first invalid line.
+//! writes are batched. It has no metrics, and it ends at the first invalid line.
+//!
+//! With `-fair` after the kind, it also sorts, reads an untagged enum or keeps timeouts, as this crate's node does.
 
 mod bodies;
 mod input;
 mod libraries;
 mod node;
 mod output;
+mod sorted;
+mod timeouts;
+mod untagged;
 
 use std::io::{self, Read as _};
 
 use crate::input::Input;
 use crate::libraries::{Library, Result, SerdeJson, SimdJson, Sonic, Traffic};
 use crate::node::Node;
+use crate::sorted::Sorted;
+use crate::untagged::Untagged;
 
 fn main() -> Result<()> {
     let kind = std::env::args().nth(2).unwrap_or_default();
@@ -26,7 +33,12 @@ fn main() -> Result<()> {
 }
 
 fn start<L: Library>(kind: &str) -> Result<()> {
+    let is_fair = kind.ends_with("-fair");
     match kind.split_once('-').map_or(kind, |(first_word, _)| first_word) {
+        "poll" if is_fair => run::<L, Sorted<bodies::Kafka<'_>>>(),
+        "read" if is_fair => run::<L, Sorted<bodies::Read<'_>>>(),
+        "untagged" if is_fair => run::<L, Untagged>(),
+        "calls" if is_fair => timeouts::run::<L>(),
         "echo" => run::<L, bodies::Echo<'_>>(),
         "cas" => run::<L, bodies::Cas<'_>>(),
         "txn" => run::<L, bodies::Txn<'_>>(),
