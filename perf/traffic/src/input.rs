@@ -39,6 +39,12 @@ impl Kind {
             requests,
             lines: Box::new(move |count| lines(generate, count)),
         };
+        let calling = |name, requests, kind, burst| Self {
+            name,
+            handler: Handler::Exercises,
+            requests,
+            lines: Box::new(move |count| calls(kind, burst, count)),
+        };
 
         let mut kinds: Vec<_> = EXERCISES
             .iter()
@@ -51,18 +57,15 @@ impl Kind {
                 body("rows", [("rows", array(20_000, || row(rng)))])
             }),
             drawn("untagged", Handler::Untagged, 2000, client_or_leader),
-            Self {
-                name: "calls-100000",
-                handler: Handler::Exercises,
-                requests: BURST,
-                lines: Box::new(calls),
-            },
+            calling("calls-100000", BURST, "fetch", BURST),
             Self {
                 name: "timers-100000",
                 handler: Handler::Store,
                 requests: 2 * BURST,
                 lines: Box::new(timers),
             },
+            calling("calls-100", 2000, "fetch", PENDING),
+            calling("calls-100-async", 2000, "fetch_async", PENDING),
         ]);
         kinds
     }
@@ -86,6 +89,9 @@ impl Kind {
 
 /// Number of calls or timers that are pending at once.
 const BURST: usize = 100_000;
+
+/// Number of pending calls at a usual load. `perf/traffic/run` passes this many lines at a time.
+const PENDING: usize = 100;
 
 /// Returns the members of a body, without `msg_id`.
 type Generate = fn(&mut Rng) -> Vec<String>;
@@ -147,10 +153,11 @@ fn lines(generate: Generate, count: usize) -> String {
 }
 
 /// Returns bursts of requests that cause a call. The replies follow each burst, in random order.
-fn calls(count: usize) -> String {
+fn calls(kind: &str, burst: usize, count: usize) -> String {
     bursts(
         count,
-        |line| ("c10", format!(r#""type":"fetch","key":{},"msg_id":{line}"#, line % 100)),
+        burst,
+        |line| ("c10", format!(r#""type":"{kind}","key":{},"msg_id":{line}"#, line % 100)),
         |first| ("lin-kv", format!(r#""type":"read_ok","value":7,"in_reply_to":{first}"#)),
     )
 }
@@ -159,21 +166,24 @@ fn calls(count: usize) -> String {
 fn timers(count: usize) -> String {
     bursts(
         count / 2,
+        BURST,
         |line| ("c10", format!(r#""type":"lease","key":{line},"msg_id":{line}"#)),
         |first| ("c11", format!(r#""type":"release","key":{first},"msg_id":{first}"#)),
     )
 }
 
-/// Returns the sender and the fields of a message. The argument is the number of the first line of a pair.
-type Half = fn(u64) -> (&'static str, String);
+/// The sender and the fields of a message.
+type Half = (&'static str, String);
 
-/// Returns `count` pairs of lines. The second lines follow after [`BURST`] first lines.
-fn bursts(count: usize, first: Half, second: Half) -> String {
+/// Returns `count` pairs of lines. The second lines follow after `size` first lines.
+///
+/// `first` and `second` get the number of the first line of their pair.
+fn bursts(count: usize, size: usize, first: impl Fn(u64) -> Half, second: impl Fn(u64) -> Half) -> String {
     let mut rng = Rng::with_seed(1);
     let mut lines = String::new();
     let mut line_numbers = 1..;
-    for start in (0..count).step_by(BURST) {
-        let mut burst: Vec<u64> = line_numbers.by_ref().take(BURST.min(count - start)).collect();
+    for start in (0..count).step_by(size) {
+        let mut burst: Vec<u64> = line_numbers.by_ref().take(size.min(count - start)).collect();
         for &line_number in &burst {
             let (src, members) = first(line_number);
             push_line(&mut lines, line_number, src, &members);

@@ -24,7 +24,7 @@ pub trait Traffic<N> {
     fn handle(message: Envelope<'_, Self::Body<'_>>, node: &mut N) -> Result<()>;
 }
 
-pub trait Library: Default {
+pub trait Library: Default + 'static {
     /// Handles the whole lines in `buffer[..end]`.
     fn handle_lines<N, T: Traffic<N>>(&mut self, buffer: &mut [u8], end: usize, node: &mut N) -> Result<()>;
 

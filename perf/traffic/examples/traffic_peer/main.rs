@@ -3,7 +3,8 @@
 //! It is written for speed: each kind has a flat struct with only its fields, messages are written from fixed pieces, and
 //! writes are batched. It has no metrics, and it ends at the first invalid line.
 //!
-//! With `-fair` after the kind, it also sorts, reads an untagged enum or keeps timeouts, as this crate's node does.
+//! With `-fair` after the kind, it also sorts, reads an untagged enum or keeps timeouts, as this crate's node does. It
+//! always has timeouts in `calls-100` and `calls-100-async`.
 
 mod bodies;
 mod input;
@@ -11,6 +12,7 @@ mod libraries;
 mod node;
 mod output;
 mod sorted;
+mod tasks;
 mod timeouts;
 mod untagged;
 
@@ -38,7 +40,8 @@ fn start<L: Library>(kind: &str) -> Result<()> {
         "poll" if is_fair => run::<L, Sorted<bodies::Kafka<'_>>>(),
         "read" if is_fair => run::<L, Sorted<bodies::Read<'_>>>(),
         "untagged" if is_fair => run::<L, Untagged>(),
-        "calls" if is_fair => timeouts::run::<L>(),
+        "calls" if is_fair || kind == "calls-100" => timeouts::run::<L>(),
+        "calls" if kind == "calls-100-async" => tasks::run::<L>(),
         "echo" => run::<L, bodies::Echo<'_>>(),
         "cas" => run::<L, bodies::Cas<'_>>(),
         "txn" => run::<L, bodies::Txn<'_>>(),

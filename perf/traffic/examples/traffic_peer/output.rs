@@ -111,6 +111,10 @@ impl<L: Library> Output<L> {
         Ok(())
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
     pub fn flush(&mut self) -> io::Result<()> {
         io::stdout().write_all(&self.bytes)?;
         self.bytes.clear();
