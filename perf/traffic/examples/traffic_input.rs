@@ -9,7 +9,7 @@ use traffic::input::{INIT, Kind};
 
 fn main() -> Result<(), Box<dyn Error>> {
     match std::env::args().skip(1).collect::<Vec<_>>().as_slice() {
-        [] => Kind::all().iter().for_each(|kind| println!("{}", kind.name)),
+        [] => Kind::with_extras().iter().for_each(|kind| println!("{}", kind.name)),
         [kind] => println!("{}", Kind::named(kind)?.requests),
         [kind, count] => write!(io::stdout(), "{INIT}\n{}", Kind::named(kind)?.lines(count.parse()?))?,
         _ => return Err("invalid arguments: expected a kind and a count".into()),

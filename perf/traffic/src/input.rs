@@ -16,6 +16,8 @@ pub struct Kind {
     pub handler: Handler,
     /// Number of requests in a short run.
     pub requests: usize,
+    /// What the node does in addition to its defaults.
+    pub extra: Option<Extra>,
     lines: Box<dyn Fn(usize) -> String>,
 }
 
@@ -30,19 +32,34 @@ pub enum Handler {
     Untagged,
 }
 
+/// Work that a node does not do by default.
+#[derive(Clone, Copy)]
+pub enum Extra {
+    /// It caches its responses, as with `--dedup`.
+    Dedup,
+    /// It draws faults for its messages, as with `--chaos`.
+    Chaos,
+    /// It writes a trace, as with `--trace`.
+    Trace,
+    /// It has a pending timer.
+    Timer,
+}
+
 impl Kind {
-    /// Returns all kinds.
+    /// Returns all kinds without an [`Extra`].
     pub fn all() -> Vec<Self> {
         let drawn = |name, handler, requests, generate: Generate| Self {
             name,
             handler,
             requests,
+            extra: None,
             lines: Box::new(move |count| lines(generate, count)),
         };
         let calling = |name, requests, kind, burst| Self {
             name,
             handler: Handler::Exercises,
             requests,
+            extra: None,
             lines: Box::new(move |count| calls(kind, burst, count)),
         };
 
@@ -62,10 +79,32 @@ impl Kind {
                 name: "timers-100000",
                 handler: Handler::Store,
                 requests: 2 * BURST,
+                extra: None,
                 lines: Box::new(timers),
             },
             calling("calls-100", 2000, "fetch", PENDING),
             calling("calls-100-async", 2000, "fetch_async", PENDING),
+        ]);
+        kinds
+    }
+
+    /// Returns all kinds, and an echo with each [`Extra`].
+    pub fn with_extras() -> Vec<Self> {
+        let echo = |name, requests, extra| Self {
+            name,
+            handler: Handler::Exercises,
+            requests,
+            extra: Some(extra),
+            lines: Box::new(|count| lines(echo, count)),
+        };
+
+        let mut kinds = Self::all();
+        kinds.extend([
+            // A short run fills the cache, so each further request removes an entry.
+            echo("echo-dedup", 20_000, Extra::Dedup),
+            echo("echo-chaos", 2000, Extra::Chaos),
+            echo("echo-trace", 2000, Extra::Trace),
+            echo("echo-timer", 2000, Extra::Timer),
         ]);
         kinds
     }
@@ -75,8 +114,8 @@ impl Kind {
     /// # Errors
     /// If there is none.
     pub fn named(name: &str) -> Result<Self, String> {
-        Self::all().into_iter().find(|kind| kind.name == name).ok_or_else(|| {
-            let names: Vec<_> = Self::all().iter().map(|kind| kind.name).collect();
+        Self::with_extras().into_iter().find(|kind| kind.name == name).ok_or_else(|| {
+            let names: Vec<_> = Self::with_extras().iter().map(|kind| kind.name).collect();
             format!("unknown kind: found {name}, expected one of {}", names.join(" "))
         })
     }
@@ -98,7 +137,7 @@ type Generate = fn(&mut Rng) -> Vec<String>;
 
 /// The kinds that solutions of the exercises receive. The last one draws from all others.
 const EXERCISES: &[(&str, Generate)] = &[
-    ("echo", |rng| body("echo", [("echo", format!(r#""Please echo {}""#, number(rng, 128)))])),
+    ("echo", echo),
     ("echo-escapes", |_| body("echo", [("echo", r#""a \"quote\",\na caf\u00e9 and a tab\t""#.to_owned())])),
     ("cas", |rng| body("cas", [("key", number(rng, 100)), ("from", number(rng, 5)), ("to", number(rng, 5))])),
     ("txn", |rng| body("txn", [("txn", array(rng.usize(1..5), || micro_operation(rng)))])),
@@ -221,6 +260,10 @@ fn array(length: usize, element: impl FnMut() -> String) -> String {
 fn object(members: impl Iterator<Item = (String, String)>) -> String {
     let members: Vec<_> = members.map(|(key, value)| format!(r#""{key}":{value}"#)).collect();
     format!("{{{}}}", members.join(","))
+}
+
+fn echo(rng: &mut Rng) -> Vec<String> {
+    body("echo", [("echo", format!(r#""Please echo {}""#, number(rng, 128)))])
 }
 
 fn micro_operation(rng: &mut Rng) -> String {

@@ -13,6 +13,8 @@ pub const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The data in the responses.
 pub struct State {
+    /// Whether `init` starts a periodic timer, which is never due in a run.
+    pub has_timer: bool,
     log: Vec<(u64, i64)>,
     list: Vec<i64>,
     set: HashSet<i64, Unseeded>,
@@ -26,6 +28,7 @@ impl Default for State {
     fn default() -> Self {
         let mut rng = fastrand::Rng::with_seed(1);
         Self {
+            has_timer: false,
             log: (200..205).map(|offset| (offset, rng.i64(0..1000))).collect(),
             list: (0..500).collect(),
             set: (0..500).collect(),
@@ -83,6 +86,12 @@ impl State {
 }
 
 impl Handler for State {
+    fn on_init(&mut self, cx: &mut Context<'_, Self>) {
+        if self.has_timer {
+            cx.every(TIMEOUT, |_, _| {});
+        }
+    }
+
     fn on_request(
         &mut self,
         request: &messenger::Request<'_>,
