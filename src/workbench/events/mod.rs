@@ -4,9 +4,9 @@
 pub(crate) mod causes;
 #[cfg(all(unix, feature = "cli"))]
 pub(crate) mod excerpt;
-#[cfg(all(unix, feature = "cli"))]
+#[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands read messages"))]
 pub(crate) mod files;
-#[cfg(all(unix, feature = "cli"))]
+#[cfg_attr(not(all(unix, feature = "cli")), expect(dead_code, reason = "only commands read messages"))]
 pub(crate) mod log;
 pub(crate) mod moment;
 pub(crate) mod record;

@@ -3,7 +3,6 @@
 pub(crate) mod chart;
 pub(crate) mod file_error;
 pub(crate) mod format;
-#[cfg(all(unix, feature = "cli"))]
 pub(crate) mod lines;
 pub(crate) mod log_line;
 pub(crate) mod number;
