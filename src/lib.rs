@@ -137,6 +137,7 @@
 pub mod args;
 pub mod assertions;
 pub mod boundary;
+mod burst;
 #[cfg(all(feature = "cli", unix))]
 pub mod cli;
 #[cfg(all(feature = "cli", unix))]

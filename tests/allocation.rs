@@ -1,4 +1,4 @@
-//! Allocations per message after a warm-up: none for an echo, at most one for a call, and all are freed.
+//! Allocations per message after a warm-up: none for an echo or a call, and all are freed.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -228,14 +228,14 @@ fn a_hash_table_allocates_nothing_for_each_element() {
 }
 
 #[test]
-fn a_read_in_async_code_has_seven_allocations() {
+fn a_read_in_async_code_has_five_allocations() {
     let handler = messenger::handler_fn(|request, cx| {
         cx.wait(request, async |node| {
             let value: i64 = Kv::<Lin, _>::new(&node).read("x").await?;
             Ok(messenger::Answer::new("read_ok").field("value", value))
         })
     });
-    assert_eq!(allocations_per_request(handler, true), 7);
+    assert_eq!(allocations_per_request(handler, true), 5);
 }
 
 /// Calls n2 `times` times, in the way that the request's type names.
@@ -258,6 +258,11 @@ impl Handler for Caller {
                 "retry" => call
                     .policy(Policy::repeat(3, Duration::from_secs(1)))
                     .then(move |this, outcome, _| this.answered += usize::from(outcome.is_ok() && n >= 0))?,
+                "defer" => {
+                    drop(call);
+                    let deferred = cx.defer(request);
+                    cx.call("n2", "read").then(|_, _, cx| cx.answer(deferred, "defer_ok").send().unwrap())?;
+                }
                 kind => return Err(RpcError::not_supported(kind)),
             }
         }
@@ -320,6 +325,26 @@ fn a_call_reuses_the_memory_of_earlier_calls() {
         let answered = if kind == "forget" { 0 } else { 3 * COUNT };
         assert_eq!(calls.node.handler().answered, answered);
     }
+}
+
+#[test]
+fn a_burst_of_calls_allocates_only_tables_and_frees_them() {
+    const COUNT: u64 = 50_000;
+    let mut calls = Calls::new();
+    let requests = [r#""call""#, r#""defer","msg_id":1"#]
+        .map(|kind| format!(r#"{{"src":"c1","dest":"n1","body":{{"type":{kind},"times":1}}}}"#));
+    let replies: Vec<String> = (0..COUNT)
+        .map(|id| format!(r#"{{"src":"n2","dest":"n1","body":{{"type":"read_ok","in_reply_to":{id}}}}}"#))
+        .collect();
+
+    let before = (ALLOCATIONS.get(), LIVE.get());
+    requests.iter().cycle().take(replies.len()).for_each(|request| calls.receive(request));
+    assert!(LIVE.get() - before.1 > 5 << 20, "pending calls take memory");
+    replies.iter().for_each(|reply| calls.receive(reply));
+
+    assert_eq!((calls.node.pending_calls(), calls.node.counters().sent), (0, COUNT + COUNT / 2));
+    assert!(ALLOCATIONS.get() - before.0 < COUNT / 100, "{} allocations", ALLOCATIONS.get() - before.0);
+    assert!(LIVE.get() - before.1 < 1 << 20, "{} bytes were not freed", LIVE.get() - before.1);
 }
 
 #[test]

@@ -227,11 +227,11 @@ impl Chaos {
         }
     }
 
-    /// Sends a message, unless a fault drops or delays it.
+    /// Sends a message, unless a fault drops or delays it. Faults have to be on.
     pub(crate) fn pass(&mut self, now: Instant, message: &Sent, line: &[u8], out: &mut OutBuffer) {
         let Sent { dest, kind, in_reply_to, .. } = message;
-        let is_exempt = !in_reply_to.is_empty() && EXEMPT.iter().any(|exempt| kind.is(exempt));
-        if !self.is_on || is_exempt {
+        let is_exempt = !in_reply_to.is("") && EXEMPT.iter().any(|exempt| kind.is(exempt));
+        if is_exempt {
             return send(line, out);
         }
 

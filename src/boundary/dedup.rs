@@ -3,7 +3,9 @@
 //! A duplicate has the same sender, `msg_id` and content as an earlier request. By default, the cache has the newest 10,000
 //! responses, each for five seconds.
 
+use foldhash::fast::RandomState;
 use lru::LruCache;
+use twox_hash::XxHash3_128;
 
 use crate::time::{Duration, Instant};
 
@@ -25,7 +27,7 @@ impl Default for DedupConfig {
     }
 }
 
-/// Approximate bytes of an entry without its key and response.
+/// Approximate bytes of an entry without its response.
 const ENTRY_BYTES: usize = 160;
 
 /// Maximum bytes of `src` and `msg_id` together. Requests above this limit are not cached.
@@ -39,15 +41,18 @@ const NAME_MAX: usize = 1024;
 #[derive(Debug)]
 pub(crate) struct Dedup<R> {
     config: DedupConfig,
-    seen: LruCache<Box<[u8]>, Entry<R>>,
+    seen: LruCache<Key, Entry<R>, RandomState>,
     /// The number of the last restart of each restarted sender. Restarts are numbered across all senders.
-    restarts: LruCache<Box<str>, u64>,
+    restarts: LruCache<Box<str>, u64, RandomState>,
     restarts_total: u64,
     /// Size of all entries.
     bytes: usize,
-    /// The key of the current request. The buffer is reused.
-    key: Vec<u8>,
+    /// A reused buffer for the text of a key.
+    name: Vec<u8>,
 }
+
+/// A [`fingerprint`] of the `msg_id` and the sender of a request.
+type Key = u128;
 
 #[derive(Debug)]
 struct Entry<R> {
@@ -73,6 +78,10 @@ impl<R> Entry<R> {
     const fn is_pending(&self) -> bool {
         matches!(self.response, Response::Pending)
     }
+
+    const fn size(&self) -> usize {
+        ENTRY_BYTES + if let Response::Cached(_, bytes) = self.response { bytes } else { 0 }
+    }
 }
 
 /// The result of a look-up.
@@ -90,11 +99,11 @@ impl<R> Dedup<R> {
     pub(crate) fn new(config: DedupConfig) -> Self {
         Self {
             config,
-            seen: LruCache::unbounded(),
-            restarts: LruCache::unbounded(),
+            seen: LruCache::unbounded_with_hasher(RandomState::default()),
+            restarts: LruCache::unbounded_with_hasher(RandomState::default()),
             restarts_total: 0,
             bytes: 0,
-            key: Vec::new(),
+            name: Vec::new(),
         }
     }
 
@@ -103,24 +112,27 @@ impl<R> Dedup<R> {
     }
 
     /// Looks up a request, and adds it if it is new. A new request is in progress until a call of
-    /// [`answered`](Self::answered), [`closed`](Self::closed) or [`forget`](Self::forget).
+    /// [`answered`](Self::answered), [`mark_handled`](Self::mark_handled) or [`forget`](Self::forget).
     pub(crate) fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_, R> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
         }
-        self.set_key(src, msg_id);
+        let key = self.key(src, msg_id);
         let mut restart = self.restarts.get(src).copied().unwrap_or(0);
 
-        let is_duplicate = self.seen.peek(&*self.key).is_some_and(|entry| {
+        let earlier = self.seen.peek(&key);
+        let is_duplicate = earlier.is_some_and(|entry| {
             let is_recent = entry.is_pending() || now - entry.seen <= self.config.within;
             is_recent && entry.content == content && entry.restart == restart
         });
         if is_duplicate {
-            return self.see_again(now);
+            return self.see_again(key, now);
         }
 
         let mut response = Response::Pending;
-        if let Some(earlier) = self.remove() {
+        if earlier.is_some()
+            && let Some(earlier) = self.remove(key)
+        {
             if earlier.content != content {
                 restart = self.record_restart(src);
             }
@@ -130,15 +142,15 @@ impl<R> Dedup<R> {
             }
         }
 
-        self.bytes += self.key.len() + ENTRY_BYTES;
-        self.seen.push(self.key.as_slice().into(), Entry { content, restart, seen: now, response });
+        self.bytes += ENTRY_BYTES;
+        self.seen.push(key, Entry { content, restart, seen: now, response });
         self.shrink();
         Seen::Never
     }
 
-    /// Marks the entry with the current key as recently seen, and returns its response.
-    fn see_again(&mut self, now: Instant) -> Seen<'_, R> {
-        let Some(entry) = self.seen.get_mut(&*self.key) else { return Seen::Never };
+    /// Marks an entry as recently seen, and returns its response.
+    fn see_again(&mut self, key: Key, now: Instant) -> Seen<'_, R> {
+        let Some(entry) = self.seen.get_mut(&key) else { return Seen::Never };
         entry.seen = now;
         match &entry.response {
             Response::Cached(response, _) => Seen::Cached(response),
@@ -147,9 +159,15 @@ impl<R> Dedup<R> {
     }
 
     /// Caches the response to a request. `bytes` is the size of the response. Later responses to the request are ignored.
-    pub(crate) fn answered(&mut self, src: &str, msg_id: &str, bytes: usize, response: impl FnOnce() -> R) {
-        self.set_key(src, msg_id);
-        let Some(entry) = self.seen.get_mut(&*self.key) else { return };
+    pub(crate) fn answered(
+        &mut self,
+        src: impl AsRef<[u8]>,
+        msg_id: impl AsRef<[u8]>,
+        bytes: usize,
+        response: impl FnOnce() -> R,
+    ) {
+        let key = self.key(src, msg_id);
+        let Some(entry) = self.seen.get_mut(&key) else { return };
         if !entry.is_pending() {
             return;
         }
@@ -165,8 +183,8 @@ impl<R> Dedup<R> {
 
     /// Marks a request as handled, even if it has no response.
     pub(crate) fn mark_handled(&mut self, src: &str, msg_id: &str) {
-        self.set_key(src, msg_id);
-        if let Some(entry) = self.seen.peek_mut(&*self.key)
+        let key = self.key(src, msg_id);
+        if let Some(entry) = self.seen.peek_mut(&key)
             && entry.is_pending()
         {
             entry.response = Response::Uncached;
@@ -174,15 +192,14 @@ impl<R> Dedup<R> {
     }
 
     /// Removes a request that took no effect. A retry of the request is then handled.
-    pub(crate) fn forget(&mut self, src: &str, msg_id: &str) {
-        self.set_key(src, msg_id);
-        self.remove();
+    pub(crate) fn forget(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) {
+        let key = self.key(src, msg_id);
+        self.remove(key);
     }
 
-    /// Removes the entry with the current key.
-    fn remove(&mut self) -> Option<Entry<R>> {
-        let (key, entry) = self.seen.pop_entry(&*self.key)?;
-        self.bytes -= size(&key, &entry);
+    fn remove(&mut self, key: Key) -> Option<Entry<R>> {
+        let entry = self.seen.pop(&key)?;
+        self.bytes -= entry.size();
         Some(entry)
     }
 
@@ -196,12 +213,13 @@ impl<R> Dedup<R> {
         self.restarts_total
     }
 
-    fn set_key(&mut self, src: &str, msg_id: &str) {
-        self.key.clear();
-        self.key.extend_from_slice(msg_id.as_bytes());
-        // A `msg_id` has no space, so the key is unique.
-        self.key.push(b' ');
-        self.key.extend_from_slice(src.as_bytes());
+    fn key(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
+        self.name.clear();
+        self.name.extend_from_slice(msg_id.as_ref());
+        // A `msg_id` has no space, so the text is unique.
+        self.name.push(b' ');
+        self.name.extend_from_slice(src.as_ref());
+        fingerprint(&self.name)
     }
 
     /// Removes entries until the cache is within its limits. Requests in progress stay, because other limits apply to them.
@@ -215,15 +233,15 @@ impl<R> Dedup<R> {
             if entry.is_pending() {
                 self.seen.push(key, entry);
             } else {
-                self.bytes -= size(&key, &entry);
+                self.bytes -= entry.size();
             }
         }
     }
 }
 
-fn size<R>(key: &[u8], entry: &Entry<R>) -> usize {
-    let response = if let Response::Cached(_, bytes) = entry.response { bytes } else { 0 };
-    key.len() + ENTRY_BYTES + response
+/// Returns a hash of 128 bits. Texts with the same hash count as equal: no such pair occurs by accident.
+pub(crate) fn fingerprint(text: &[u8]) -> u128 {
+    XxHash3_128::oneshot(text)
 }
 
 #[cfg(test)]

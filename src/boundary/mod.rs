@@ -5,11 +5,10 @@
 pub mod chaos;
 pub mod dedup;
 
-use std::hash::{DefaultHasher, Hasher as _};
-
 use self::chaos::{Chaos, ChaosConfig};
-use self::dedup::{Dedup, DedupConfig, Seen};
+use self::dedup::{Dedup, DedupConfig, Seen, fingerprint};
 use crate::json::parser::Parser;
+use crate::telemetry::label::Label;
 use crate::telemetry::trace::{Line as SentLine, Sent};
 use crate::time::Instant;
 use crate::wire::envelope::{Envelope, UncheckedEnvelope};
@@ -31,14 +30,14 @@ pub(crate) struct Boundary {
 /// A reply in the cache.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct CachedReply {
-    pub(crate) kind: Box<str>,
+    pub(crate) kind: Label,
     pub(crate) line: Box<[u8]>,
 }
 
 /// What to do with a request.
 #[derive(Debug)]
 pub(crate) enum Admission<'a> {
-    /// Handle the request, and then call [`Boundary::closed`] unless the response is deferred.
+    /// Handle the request, and then call [`Boundary::mark_handled`] if it gets no response.
     Handle,
     /// Ignore this duplicate: its reply is pending, or was not cached.
     Drop,
@@ -68,7 +67,7 @@ impl Boundary {
             return Admission::Handle;
         };
 
-        let content = fingerprint(request.body.value().raw());
+        let content = fingerprint(request.body.value().raw().as_bytes());
         match dedup.see(now, &request.src, msg_id.as_str(), content) {
             Seen::Never => Admission::Handle,
             Seen::Uncached => Admission::Drop,
@@ -76,7 +75,7 @@ impl Boundary {
         }
     }
 
-    /// Records that a request was handled and is not deferred.
+    /// Records that a request was handled, and gets no response.
     pub(crate) fn mark_handled(&mut self, request: &Envelope<'_>) {
         if let (Some(dedup), Some(msg_id)) = (&mut self.dedup, request.body.msg_id) {
             dedup.mark_handled(&request.src, msg_id.as_str());
@@ -88,48 +87,55 @@ impl Boundary {
     pub(crate) fn pass(
         &mut self,
         now: Instant,
-        sent: Vec<Sent>,
+        sent: &[Sent],
         are_replies: bool,
         start: usize,
         out: &mut OutBuffer,
     ) {
-        let mut passing = std::mem::take(&mut self.passing);
-        out.take_from(start, &mut passing);
+        if are_replies && self.dedup.is_some() {
+            let lines = lines_of(sent, out.lines_from(start));
+            lines
+                .filter(|(message, _)| !message.in_reply_to.is(""))
+                .for_each(|(reply, line)| self.cache_reply(reply, line));
+        }
 
-        let mut rest = &passing[..];
-        for message in sent {
-            let line = match &message.line {
-                SentLine::Withheld(line) => line,
-                SentLine::Out(length) => &rest[..*length],
-            };
-            if are_replies && !message.in_reply_to.is_empty() {
-                self.cache_reply(&message, line);
-            }
-            if let SentLine::Out(length) = message.line {
-                self.chaos.pass(now, &message, line, out);
-                rest = &rest[length + 1..];
+        if self.chaos.is_on() {
+            self.passing.clear();
+            out.take_from(start, &mut self.passing);
+            for (message, line) in lines_of(sent, &self.passing) {
+                if matches!(message.line, SentLine::Out(_)) {
+                    self.chaos.pass(now, message, line, out);
+                }
             }
         }
-        debug_assert!(rest.is_empty(), "each line has its entry in `sent`");
-
-        passing.clear();
-        self.passing = passing;
         self.chaos.release(now, out);
     }
 
     /// Caches a reply. After an error that allows a retry, the request is forgotten instead.
     fn cache_reply(&mut self, message: &Sent, line: &[u8]) {
         let Some(dedup) = &mut self.dedup else { return };
-        let Ok(msg_id) = std::str::from_utf8(&message.in_reply_to) else { return };
-        let dest = message.dest.text();
-        let kind = message.kind.text();
-
-        if kind == "error" && is_refusal(&mut self.parser, line) {
-            return dedup.forget(&dest, msg_id);
+        let Sent { dest, kind, in_reply_to, .. } = message;
+        if kind.is("error") && is_refusal(&mut self.parser, line) {
+            return dedup.forget(dest.bytes(), in_reply_to.bytes());
         }
-        let bytes = kind.len() + line.len();
-        dedup.answered(&dest, msg_id, bytes, || CachedReply { kind: (*kind).into(), line: line.into() });
+        let bytes = kind.bytes().len() + line.len();
+        dedup.answered(dest.bytes(), in_reply_to.bytes(), bytes, || CachedReply {
+            kind: kind.clone(),
+            line: line.into(),
+        });
     }
+}
+
+/// Returns each message with its line. `output` has the lines of those that were not withheld.
+fn lines_of<'a>(sent: &'a [Sent], mut output: &'a [u8]) -> impl Iterator<Item = (&'a Sent, &'a [u8])> {
+    sent.iter().map(move |message| match message.line {
+        SentLine::Withheld(ref line) => (message, &**line),
+        SentLine::Out(length) => {
+            let line = &output[..length];
+            output = &output[length + 1..];
+            (message, line)
+        }
+    })
 }
 
 /// Whether an error reply allows a retry, because the request took no effect.
@@ -137,15 +143,4 @@ fn is_refusal(parser: &mut Parser, line: &[u8]) -> bool {
     let unchecked = UncheckedEnvelope::parse(parser, Line::new(line)).unwrap_or_default();
     let Ok(reply) = unchecked.check() else { return false };
     reply.body.integer("code").is_ok_and(|code| code == ErrorCode::TEMPORARILY_UNAVAILABLE.0)
-}
-
-/// Returns a hash of 128 bits. Texts with the same hash are treated as equal.
-fn fingerprint(text: &str) -> u128 {
-    let half = |salt: u8| {
-        let mut hasher = DefaultHasher::new();
-        hasher.write_u8(salt);
-        hasher.write(text.as_bytes());
-        u128::from(hasher.finish())
-    };
-    half(0) << 64 | half(1)
 }

@@ -60,12 +60,12 @@ impl Core {
         &mut self,
         admitted: Admitted,
         envelope: &Envelope<'_>,
-        is_deferred: bool,
+        is_answered: bool,
         out: &mut OutBuffer,
     ) {
         let (Admitted::NewRequest(start) | Admitted::Duplicate(start) | Admitted::Other(start)) = admitted;
         self.pass_output(Some(start), out);
-        if matches!(admitted, Admitted::NewRequest(_)) && !is_deferred {
+        if matches!(admitted, Admitted::NewRequest(_)) && !is_answered {
             self.boundary.mark_handled(envelope);
         }
     }

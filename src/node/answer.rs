@@ -12,7 +12,7 @@ impl Answer {
     /// A response of this type, without fields.
     #[inline]
     pub fn new(kind: &str) -> Self {
-        Self(NewBody::new(kind, Vec::new()))
+        Self(NewBody::new(kind))
     }
 
     /// A response with the type and fields of another node's reply, byte for byte.

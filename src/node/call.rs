@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use super::context::{Callback, Context, no_such_peer};
+use super::callbacks::CallbackKey;
+use super::context::{Context, no_such_peer};
 use super::fields::{builder, write_members};
 use super::outcome::{CallError, CallOutcome};
 use crate::json::value::Value;
@@ -75,8 +76,9 @@ impl<H> Call<'_, H> {
     ///
     /// # Errors
     /// As [`then`](Self::then).
+    #[inline]
     pub fn start(
-        self,
+        mut self,
         callback: impl FnOnce(&mut H, CallOutcome<'_>, &mut Context<'_, H>) + 'static,
     ) -> Result<CallId, CallError> {
         let callback = self.cx.continuations.store(callback);
@@ -92,19 +94,21 @@ impl<H> Call<'_, H> {
     }
 
     /// Sends the request. If `is_foreground` is `true`, the node waits for the call before it exits.
+    #[inline(never)]
     pub(super) fn send(
-        mut self,
-        callback: Option<Callback<H>>,
+        &mut self,
+        callback: Option<CallbackKey>,
         is_foreground: bool,
     ) -> Result<CallId, CallError> {
-        let sent = match self.peer {
-            Ok(peer) => self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground),
-            Err(error) => Err(error),
+        let sent = match &self.peer {
+            &Ok(peer) => self.cx.start_call(peer, &self.policy, self.members, callback, is_foreground),
+            Err(error) => Err(error.clone()),
         };
         match sent {
             Ok(key) => Ok(CallId(key)),
             Err(error) => {
                 self.cx.core.writer.counters.calls_refused += 1;
+                self.cx.discard(callback);
                 Err(CallError::Unsent(error))
             }
         }
@@ -134,7 +138,8 @@ impl<H> Context<'_, H> {
     pub fn cancel_call(&mut self, id: CallId) -> bool {
         let is_pending = self.continuations.calls.get_mut(id.0).is_some();
         if is_pending {
-            self.end_call(id.0);
+            let callback = self.end_call(id.0);
+            self.discard(callback);
         }
         is_pending
     }
@@ -151,8 +156,14 @@ impl<H> Context<'_, H> {
     /// # });
     /// ```
     pub fn call<'m>(&'m mut self, peer: &str, kind: &str) -> Call<'m, H> {
+        self.call_to(peer.as_bytes(), kind)
+    }
+
+    /// Starts a call. `peer` is UTF-8.
+    #[inline(always)]
+    pub(super) fn call_to<'m>(&'m mut self, peer: &[u8], kind: &str) -> Call<'m, H> {
         let members = self.core.writer.start_call(self.out, peer, kind);
-        let peer = self.core.writer.peer.ok_or_else(|| no_such_peer(peer));
+        let peer = self.core.writer.peer.ok_or_else(|| no_such_peer(&String::from_utf8_lossy(peer)));
         Call { cx: self.reborrow(), peer, policy: Policy::default(), members }
     }
 

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use super::cluster::{Cluster, SERVICES};
 use super::config::Config;
 use super::durability::TurnLog;
-use super::spare::{CAPACITY_KEPT, Spare};
+use super::spare::Spare;
 use super::timers::TimerEvent;
 use super::view::View;
 use super::workers::Workers;
@@ -50,7 +50,6 @@ pub(super) struct Core {
     pub(super) has_run_handler: bool,
     /// A record that a handler of [`at_init`](super::at_init) cannot read, and its number.
     pub(super) bad_record: Option<(u64, BadRecord)>,
-    buffers: Spare<Vec<u8>>,
     pub(super) retries: Spare<Box<Retries>>,
 }
 
@@ -78,7 +77,7 @@ impl Core {
             is_shut_down: false,
             has_run_handler: false,
             bad_record: None,
-            buffers: Spare::new(),
+
             retries: Spare::new(),
             config,
         }
@@ -139,17 +138,6 @@ impl Core {
         self.writer.peers.insert(name.into(), PeerId(self.peers.len()));
         let breaker = self.config.breaker.map(Breaker::new);
         self.peers.push(Peer { name: Label::new(name), breaker });
-    }
-
-    pub(super) fn take_buffer(&mut self) -> Vec<u8> {
-        self.buffers.take().unwrap_or_default()
-    }
-
-    pub(super) fn recycle_buffer(&mut self, mut buffer: Vec<u8>) {
-        if buffer.capacity() <= CAPACITY_KEPT {
-            buffer.clear();
-            self.buffers.recycle(buffer);
-        }
     }
 }
 

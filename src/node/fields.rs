@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::spare::Buffer;
 use crate::json::typed::Unwritable;
 use crate::json::value::Value;
 use crate::json::walk::next_member;
@@ -58,23 +59,20 @@ macro_rules! builder {
 }
 pub(super) use builder;
 
-/// Most bodies have at most this many bytes, so their buffer is allocated once.
-const BODY_USUAL: usize = 120;
-
 /// A body that is built in a buffer of its own, not in the output.
 #[derive(Clone, Debug)]
 pub(super) struct NewBody {
     /// All members of the body, as JSON.
-    pub(super) members: Vec<u8>,
+    pub(super) members: Buffer,
     /// Where the type is in `members`, or why the body cannot be sent.
     pub(super) kind: Result<Range<usize>, RpcError>,
 }
 
 impl NewBody {
-    /// Creates a body without fields. `members` is an empty buffer.
+    /// Creates a body without fields.
     #[inline]
-    pub(super) fn new(kind: &str, members: Vec<u8>) -> Self {
-        Self::written(members, |members| {
+    pub(super) fn new(kind: &str) -> Self {
+        Self::written(|members| {
             members.extend_from_slice(b"\"type\":");
             let start = members.len();
             kind.write_json(members);
@@ -84,14 +82,9 @@ impl NewBody {
 
     /// Creates a body from the members that `write` appends to an empty buffer. `write` returns where the type is.
     #[inline]
-    pub(super) fn written(
-        mut members: Vec<u8>,
-        write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>,
-    ) -> Self {
-        if members.capacity() == 0 {
-            members = Vec::with_capacity(BODY_USUAL);
-        }
-        let kind = write(&mut members);
+    pub(super) fn written(write: impl FnOnce(&mut Vec<u8>) -> Result<Range<usize>, RpcError>) -> Self {
+        let mut members = Buffer::new();
+        let kind = write(&mut members.0);
         Self { members, kind }
     }
 
@@ -100,12 +93,12 @@ impl NewBody {
     pub(super) fn append_to(&self, line: &mut Vec<u8>) -> Result<Range<usize>, RpcError> {
         let kind = self.kind.as_ref().map_err(RpcError::clone)?;
         let start = line.len();
-        line.extend_from_slice(&self.members);
+        line.extend_from_slice(&self.members.0);
         Ok(start + kind.start..start + kind.end)
     }
 
     pub(super) const fn body_mut(&mut self) -> &mut Vec<u8> {
-        &mut self.members
+        &mut self.members.0
     }
 
     pub(super) fn refuse_field(&mut self, reason: &'static str) {

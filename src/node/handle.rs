@@ -179,12 +179,12 @@ impl<H: 'static> Handle<H> {
     /// # }));
     /// ```
     pub fn call(&self, peer: &str, kind: &str) -> WaitingCall<H> {
-        self.waiting_call(peer, NewBody::new(kind, Vec::new()))
+        self.waiting_call(peer, NewBody::new(kind))
     }
 
     /// Calls a node with a received body: see [`Context::forward`].
     pub fn forward(&self, peer: &str, body: Value<'_>) -> WaitingCall<H> {
-        self.waiting_call(peer, NewBody::written(Vec::new(), |members| write_forwarded(body, members)))
+        self.waiting_call(peer, NewBody::written(|members| write_forwarded(body, members)))
     }
 
     pub(super) fn waiting_call(&self, peer: &str, body: NewBody) -> WaitingCall<H> {
@@ -309,7 +309,8 @@ impl<H: 'static> WaitingCall<H> {
                     sender.send(outcome.map(|reply| OwnedReply::new(&reply)));
                 });
 
-            let call = cx.call(peer.as_str(), "").whole_body(|line| body.append_to(line)).policy(policy);
+            let mut call =
+                cx.call_to(peer.bytes(), "").whole_body(|line| body.append_to(line)).policy(policy);
             // When the node exits, it waits for the task's request, if there is one, but not for this call.
             match call.send(Some(callback), false) {
                 Ok(id) => other_sender.set_work(id),

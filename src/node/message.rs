@@ -46,7 +46,7 @@ impl<'m> Message<'m> {
 
         writer.draft = match request.msg_id {
             None => Draft::Discarded,
-            Some(_) if request.is_answered() => Draft::Refused(answered_twice()),
+            Some(_) if request.is_answered() => Draft::Refused(Box::new(answered_twice())),
             Some(msg_id) => {
                 writer.reset_draft();
                 return Self { writer, out, in_reply_to: msg_id.as_str(), request: Some(request) };
@@ -68,7 +68,7 @@ impl<'m> Message<'m> {
     /// Makes [`send`](Self::send) return this error.
     #[cold]
     pub(super) fn refuse(&mut self, error: RpcError) {
-        self.writer.draft = Draft::Refused(error);
+        self.writer.draft = Draft::Refused(Box::new(error));
     }
 
     /// Whether [`send`](Self::send) will send the message. Otherwise, `send` discards or refuses the message.
@@ -115,18 +115,15 @@ impl<'m> Message<'m> {
         match mem::replace(&mut self.writer.draft, Draft::Plain) {
             Draft::Plain => self.writer.end(self.out, self.in_reply_to.as_bytes()),
             Draft::Discarded => {}
-            Draft::Refused(error) => return Err(error),
-            Draft::Deferred { request, is_late } => {
-                request.with_address(|address| match address {
-                    None => {}
-                    Some(address) if is_late => self.writer.withhold(self.out, address.msg_id.bytes()),
-                    Some(address) => {
-                        self.writer.metrics.count_late_response(address.kind, address.arrived);
-                        self.writer.end(self.out, address.msg_id.bytes());
-                    }
-                });
-                self.writer.open.close(request);
-            }
+            Draft::Refused(error) => return Err(*error),
+            Draft::Deferred { request, is_late } => request.close(|address| {
+                if is_late {
+                    self.writer.withhold(self.out, address.msg_id.bytes());
+                } else {
+                    self.writer.metrics.count_late_response(address.kind, address.arrived);
+                    self.writer.end(self.out, address.msg_id.bytes());
+                }
+            }),
         }
         Ok(())
     }

@@ -13,12 +13,12 @@
 //! | `failures`, `boxed_error` | bad lines and failed handlers |
 //! | `message`, `fields` | building a message in the output, and its fields |
 //! | `writer` | the header and the `msg_id` of each message, and its entry in the trace |
-//! | `call`, `retries`, `outcome` | building a call, sending and retrying it, and its result |
+//! | `call`, `callbacks`, `retries`, `outcome` | building a call, storing its callback, sending and retrying it, and its result |
 //! | `quorum`, `votes` | a call to several nodes, and its result |
 //! | `handle`, `tasks`, `oneshot`, `view` | async code |
 //! | `task`, `timeout`, `blocking`, `workers` | the handle of a task, a time limit, and closures on other threads |
 //! | `deferred`, `responses`, `durability` | responses that are sent later |
-//! | `spare` | memory that later calls and responses reuse |
+//! | `spare` | buffers that later messages reuse |
 
 mod admission;
 mod answer;
@@ -27,6 +27,7 @@ mod blocking;
 mod boxed_error;
 mod bytes;
 mod call;
+mod callbacks;
 mod cluster;
 mod config;
 mod context;

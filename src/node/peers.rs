@@ -59,7 +59,7 @@ impl<H> Context<'_, H> {
     /// # });
     /// ```
     pub fn broadcast(&mut self, kind: &str) -> Broadcast<'_> {
-        let body = NewBody::new(kind, self.core.take_buffer());
+        let body = NewBody::new(kind);
         Broadcast { core: self.core, out: self.out, body }
     }
 
@@ -68,7 +68,7 @@ impl<H> Context<'_, H> {
     /// # Errors
     /// Code 13 for a body that cannot be sent.
     pub fn broadcast_with(&mut self, body: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
-        let body = NewBody::written(self.core.take_buffer(), |members| write_whole_body(body, members));
+        let body = NewBody::written(|members| write_whole_body(body, members));
         Broadcast { core: self.core, out: self.out, body }.send()
     }
 }
@@ -89,11 +89,11 @@ impl Broadcast<'_> {
     /// Code 13 for a field that cannot be sent. The message is not sent then.
     pub fn send(self) -> Result<(), RpcError> {
         let Self { core, out, body: NewBody { members, kind } } = self;
-        let kind = type_name(&members[kind?]);
+        let kind = type_name(&members.0[kind?]);
         for peer in core.cluster.iter().flat_map(Cluster::peers) {
-            core.writer.send_members(out, peer, &kind, &members);
+            core.writer.send_members(out, peer, &kind, &members.0);
         }
-        core.recycle_buffer(members);
+
         Ok(())
     }
 }

@@ -58,12 +58,12 @@ impl<H: 'static> Handle<H> {
     /// # }));
     /// ```
     pub fn quorum(&self, kind: &str) -> QuorumCall<Self> {
-        QuorumCall::new(self.clone(), NewBody::new(kind, Vec::new()))
+        QuorumCall::new(self.clone(), NewBody::new(kind))
     }
 
     /// Starts a quorum call with a body: see [`quorum`](Self::quorum).
     pub fn quorum_with(&self, body: &(impl Serialize + ?Sized)) -> QuorumCall<Self> {
-        QuorumCall::new(self.clone(), NewBody::written(Vec::new(), |members| write_whole_body(body, members)))
+        QuorumCall::new(self.clone(), NewBody::written(|members| write_whole_body(body, members)))
     }
 }
 
@@ -73,15 +73,12 @@ impl<H> Context<'_, H> {
     ///
     /// The call borrows `cx`, so put `cx.peers()` and `cx.cluster().majority()` into variables first.
     pub fn quorum(&mut self, kind: &str) -> QuorumCall<Context<'_, H>> {
-        QuorumCall::new(self.reborrow(), NewBody::new(kind, Vec::new()))
+        QuorumCall::new(self.reborrow(), NewBody::new(kind))
     }
 
     /// Starts a quorum call with a body: see [`quorum`](Self::quorum).
     pub fn quorum_with(&mut self, body: &(impl Serialize + ?Sized)) -> QuorumCall<Context<'_, H>> {
-        QuorumCall::new(
-            self.reborrow(),
-            NewBody::written(Vec::new(), |members| write_whole_body(body, members)),
-        )
+        QuorumCall::new(self.reborrow(), NewBody::written(|members| write_whole_body(body, members)))
     }
 }
 
@@ -231,7 +228,7 @@ impl<H: 'static> Context<'_, H> {
                 end_if_decided(&shared, handler, cx);
             });
 
-            let call = self.call(&node, "").whole_body(|line| body.append_to(line)).policy(policy);
+            let mut call = self.call(&node, "").whole_body(|line| body.append_to(line)).policy(policy);
             match call.send(Some(callback), is_foreground) {
                 Ok(id) => {
                     calls.push(id);

@@ -9,19 +9,12 @@ use crate::wire::envelope::{Body, Envelope};
 #[derive(Debug)]
 pub struct Request<'a> {
     pub(super) envelope: &'a Envelope<'a>,
-    pub(super) reply_state: Cell<ReplyState>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ReplyState {
-    Unanswered,
-    Sent,
-    Deferred,
+    pub(super) is_answered: Cell<bool>,
 }
 
 impl<'a> Request<'a> {
     pub(super) const fn new(envelope: &'a Envelope<'a>) -> Self {
-        Self { envelope, reply_state: Cell::new(ReplyState::Unanswered) }
+        Self { envelope, is_answered: Cell::new(false) }
     }
 
     /// The id of the sender.
@@ -36,11 +29,7 @@ impl<'a> Request<'a> {
 
     /// Whether the request has a response or is deferred.
     pub const fn is_answered(&self) -> bool {
-        !matches!(self.reply_state.get(), ReplyState::Unanswered)
-    }
-
-    pub(super) const fn is_deferred(&self) -> bool {
-        matches!(self.reply_state.get(), ReplyState::Deferred)
+        self.is_answered.get()
     }
 }
 

@@ -7,10 +7,11 @@ use super::deferred::{Deferred, ReturnAddress};
 use super::failures::log_failed_task;
 use super::fields::NewBody;
 use super::message::Message;
-use super::request::{ReplyState, Request};
+use super::request::Request;
 use super::tasks::TaskEnd;
 use super::writer::Draft;
 use crate::json::text::excerpt;
+use crate::telemetry::label::Label;
 use crate::wire::error::{ErrorCode, RpcError};
 use crate::wire::out::OutBuffer;
 
@@ -42,17 +43,17 @@ impl Core {
     /// See [`Context::defer`](super::Context::defer).
     pub(super) fn defer(&mut self, request: &Request<'_>) -> Deferred {
         let msg_id = request.msg_id.filter(|_| !request.is_answered());
-        request.reply_state.set(ReplyState::Deferred);
+        request.is_answered.set(true);
 
         let Some(msg_id) = msg_id else { return self.writer.open.insert_without_address() };
-        let arrived = self.arrived();
-        self.writer.open.insert(|address| {
-            address.dest.set(request.src());
-            address.msg_id.set(msg_id.as_str());
-            address.kind = self.writer.metrics.kind(request.kind());
-            address.arrived = arrived;
-            address.until = self.now + self.config.answer_within;
-        })
+        let address = ReturnAddress {
+            dest: Label::new(request.src()),
+            msg_id: Label::new(msg_id.as_str()),
+            kind: self.writer.metrics.kind(request.kind()),
+            arrived: self.arrived(),
+            until: self.now + self.config.answer_within,
+        };
+        self.writer.open.insert(address)
     }
 
     /// See [`Context::answer`](super::Context::answer).

@@ -26,7 +26,7 @@ pub(super) struct Tasks<C> {
     /// The signal for each index of `running`. Later tasks reuse it: a stale waker only causes a needless poll.
     signals: Vec<(Arc<Signal>, Waker)>,
     woken: Arc<Woken>,
-    /// The tasks that the current round polls.
+    /// The tasks that the current round polls. Between rounds, the first tasks of the next one.
     round: VecDeque<usize>,
     pub(super) shared: Rc<Shared<C>>,
 }
@@ -162,19 +162,33 @@ impl<C> Tasks<C> {
             let signal = Arc::new(Signal { index, is_queued: false.into(), woken: Arc::clone(&self.woken) });
             self.signals.push((Arc::clone(&signal), signal.into()));
         }
-        self.signals[index].0.wake_by_ref();
+
+        // If no task is ahead of this one, it needs no lock to get its place.
+        let (signal, _) = &self.signals[index];
+        if self.woken.is_any.load(Ordering::Relaxed) {
+            signal.wake_by_ref();
+        } else {
+            signal.is_queued.store(true, Ordering::Relaxed);
+            self.round.push_back(index);
+        }
     }
 
     /// Whether a task can continue or there are commands.
     pub(super) fn is_ready(&self) -> bool {
-        self.woken.is_any.load(Ordering::Relaxed) || !self.shared.commands.borrow().is_empty()
+        self.woken.is_any.load(Ordering::Relaxed)
+            || !self.round.is_empty()
+            || !self.shared.commands.borrow().is_empty()
     }
 
     /// Starts a round with the tasks that are woken. Tasks that they wake belong to the next round.
     pub(super) fn start_round(&mut self) {
         if self.woken.is_any.load(Ordering::Relaxed) {
             let mut indices = lock(&self.woken.indices);
-            mem::swap(&mut *indices, &mut self.round);
+            if self.round.is_empty() {
+                mem::swap(&mut *indices, &mut self.round);
+            } else {
+                self.round.append(&mut indices);
+            }
             self.woken.is_any.store(false, Ordering::Relaxed);
         }
     }

@@ -15,6 +15,7 @@ use super::handle::{Handle, OwnedReply, WaitingCall};
 use super::message::Message;
 use super::outcome::{CallError, Reply};
 use super::request::Request;
+use super::spare::Buffer;
 use crate::json::error::SchemaError;
 use crate::json::typed::{lacks_variant, variant_of, write_body, write_record, write_variant};
 use crate::store::check_readable;
@@ -234,13 +235,12 @@ impl<H> Context<'_, H> {
         record: &(impl Serialize + ?Sized),
         store: fn(&mut Self, &[u8]),
     ) -> Result<(), RpcError> {
-        let mut json = self.core.take_buffer();
-        write_record(record, &mut json)
+        let Buffer(json) = &mut Buffer::new();
+        write_record(record, json)
             .map_err(|error| RpcError::new(ErrorCode::CRASH, format!("a record is not JSON: {error}")))?;
-        check_readable(&json).map_err(|error| RpcError::new(ErrorCode::CRASH, error.0))?;
+        check_readable(json).map_err(|error| RpcError::new(ErrorCode::CRASH, error.0))?;
 
-        store(self, &json);
-        self.core.recycle_buffer(json);
+        store(self, json);
         Ok(())
     }
 }
@@ -262,14 +262,14 @@ impl Message<'_> {
 impl<H: 'static> Handle<H> {
     /// Calls a node or service with a body: `.await` the reply. If the body cannot be sent, the result is an error.
     pub fn call_with(&self, peer: &str, body: &(impl Serialize + ?Sized)) -> WaitingCall<H> {
-        self.waiting_call(peer, NewBody::written(Vec::new(), |members| write_whole_body(body, members)))
+        self.waiting_call(peer, NewBody::written(|members| write_whole_body(body, members)))
     }
 }
 
 impl Answer {
     /// A response with a body: see [`Context::reply_with`]. If the body cannot be sent, the client gets error 13.
     pub fn with(body: &(impl Serialize + ?Sized)) -> Self {
-        Self(NewBody::written(Vec::new(), |members| write_whole_body(body, members)))
+        Self(NewBody::written(|members| write_whole_body(body, members)))
     }
 }
 

@@ -8,7 +8,7 @@ use foldhash::fast::FixedState;
 use super::config::Config;
 use super::deferred::{Deferred, OpenRequests};
 use super::fields::type_name;
-use super::request::{ReplyState, Request};
+use super::request::Request;
 use crate::json::append::append_first;
 use crate::json::write::WriteJson as _;
 use crate::rpc::pending::PeerId;
@@ -134,8 +134,8 @@ impl MessageWriter {
 
     /// Like [`start`](Self::start), but not inlined.
     #[inline(never)]
-    pub(super) fn start_call(&mut self, out: &mut OutBuffer, dest: &str, kind: &str) -> usize {
-        self.start(out, dest.as_bytes(), kind)
+    pub(super) fn start_call(&mut self, out: &mut OutBuffer, dest: &[u8], kind: &str) -> usize {
+        self.start(out, dest, kind)
     }
 
     /// Starts a message, and stores its header at `index` in the cache if it fits.
@@ -195,7 +195,7 @@ impl MessageWriter {
 
     /// Sends a message of type `kind` with these members.
     pub(super) fn send_members(&mut self, out: &mut OutBuffer, dest: &str, kind: &str, members: &[u8]) {
-        let start = self.start_call(out, dest, kind);
+        let start = self.start_call(out, dest.as_bytes(), kind);
         out.line().truncate(start);
         out.line().extend_from_slice(members);
         self.end(out, b"");
@@ -211,7 +211,7 @@ impl MessageWriter {
     /// Ends the unfinished message, which is the direct reply to a request.
     #[inline(never)]
     pub(super) fn end_reply(&mut self, out: &mut OutBuffer, request: &Request<'_>, in_reply_to: &str) {
-        request.reply_state.set(ReplyState::Sent);
+        request.is_answered.set(true);
         self.metrics.count_response(request.kind());
         self.end(out, in_reply_to.as_bytes());
     }
@@ -227,8 +227,8 @@ impl MessageWriter {
     }
 
     /// Sends a line again, with its old `msg_id`.
-    pub(super) fn send_again(&mut self, out: &mut OutBuffer, dest: &str, kind: &str, line: &[u8]) {
-        self.trace.stage_sent(&Label::new(dest), &Label::new(kind));
+    pub(super) fn send_again(&mut self, out: &mut OutBuffer, dest: &str, kind: &Label, line: &[u8]) {
+        self.trace.stage_sent(&Label::new(dest), kind);
         out.start_line().extend_from_slice(line);
         self.record_sent(out, b"");
     }
@@ -270,7 +270,7 @@ pub(super) enum Draft {
     /// Discards the message, because the request has no `msg_id`.
     Discarded,
     /// Returns this error.
-    Refused(RpcError),
+    Refused(Box<RpcError>),
     /// Sends the message as the response to this request, unless the client has timed out.
     Deferred { request: Deferred, is_late: bool },
 }

@@ -4,14 +4,16 @@ use std::fmt;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_core::ser::{Serialize, SerializeStruct as _, Serializer};
-use smallvec::SmallVec;
 
 use super::label::{LABEL_MAX, Label};
-use crate::json::write::{write_in_one_line, write_member};
+use crate::json::write::{WriteJson as _, write_in_one_line};
 use crate::time::Instant;
 
 /// Maximum bytes of lines that are not yet in the file. Further lines are dropped and counted.
 const FILE_BUFFER_MAX: usize = 4 * 1024 * 1024;
+
+/// The list of sent messages keeps the memory of this many.
+const SENT_KEPT: usize = 64;
 
 /// The direction of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,12 +79,15 @@ pub struct Trace {
     start_unix_us: u64,
     /// The node's id. Empty before `init`.
     node: Label,
-    /// Whether `file` or `sent` is `Some`.
+    /// The same, as JSON.
+    node_json: Vec<u8>,
+    /// Whether `file` is `Some`, or `watches_sent`.
     is_watched: bool,
     /// Lines for the trace file, if there is one.
     file: Option<Vec<u8>>,
     /// Sent messages since [`watch_sent`](Self::watch_sent).
-    sent: Option<Vec<Sent>>,
+    sent: Vec<Sent>,
+    watches_sent: bool,
 }
 
 /// A message that was sent.
@@ -91,7 +96,7 @@ pub(crate) struct Sent {
     pub(crate) dest: Label,
     pub(crate) kind: Label,
     /// The digits of `in_reply_to`. Empty if the message is not a reply.
-    pub(crate) in_reply_to: SmallVec<[u8; 16]>,
+    pub(crate) in_reply_to: Label,
     pub(crate) line: Line,
 }
 
@@ -118,8 +123,9 @@ struct Slot {
 }
 
 impl Slot {
+    #[inline(always)]
     fn to_sent(&self, in_reply_to: &[u8], line: Line) -> Sent {
-        Sent { dest: self.other.clone(), kind: self.kind.clone(), in_reply_to: in_reply_to.into(), line }
+        Sent { dest: self.other.clone(), kind: self.kind.clone(), in_reply_to: Label::new(in_reply_to), line }
     }
 }
 
@@ -140,9 +146,11 @@ impl Trace {
             count: 0,
             start_unix_us: 0,
             node: Label::default(),
+            node_json: Vec::new(),
             is_watched: false,
             file: None,
-            sent: None,
+            sent: Vec::new(),
+            watches_sent: false,
         }
     }
 
@@ -181,6 +189,8 @@ impl Trace {
     /// Sets the node's id.
     pub(crate) fn identify(&mut self, node: &str) {
         self.node.set(node);
+        self.node_json.clear();
+        self.node.text().write_json(&mut self.node_json);
     }
 
     /// Starts to write all messages into [`lines_mut`](Self::lines_mut).
@@ -191,26 +201,29 @@ impl Trace {
 
     /// Starts to record sent messages for [`take_sent`](Self::take_sent).
     pub(crate) fn watch_sent(&mut self) {
-        self.sent = Some(Vec::new());
+        self.sent.clear();
+        self.sent.shrink_to(SENT_KEPT);
+        self.watches_sent = true;
         self.is_watched = true;
     }
 
     /// The messages that were sent since [`watch_sent`](Self::watch_sent), in their order.
-    pub(crate) fn take_sent(&mut self) -> Vec<Sent> {
+    pub(crate) fn take_sent(&mut self) -> &[Sent] {
         self.is_watched = self.file.is_some();
-        self.sent.take().unwrap_or_default()
+        self.watches_sent = false;
+        &self.sent
     }
 
     /// Whether sent messages are recorded.
     pub(crate) const fn watches_sent(&self) -> bool {
-        self.sent.is_some()
+        self.watches_sent
     }
 
     /// Records that the staged message was not sent, because it is too late for the client.
     pub(crate) fn withheld(&mut self, line: &[u8], in_reply_to: &[u8]) {
         let slot = &self.ring[self.next];
-        if let Some(sent) = &mut self.sent {
-            sent.push(slot.to_sent(in_reply_to, Line::Withheld(line.into())));
+        if self.watches_sent {
+            self.sent.push(slot.to_sent(in_reply_to, Line::Withheld(line.into())));
         }
     }
 
@@ -285,10 +298,8 @@ impl Trace {
         const FRAME_MAX: usize = 128;
 
         let slot = &self.ring[index];
-        if let Some(sent) = &mut self.sent
-            && slot.direction == Direction::Sent
-        {
-            sent.push(slot.to_sent(in_reply_to, Line::Out(message.len())));
+        if self.watches_sent && slot.direction == Direction::Sent {
+            self.sent.push(slot.to_sent(in_reply_to, Line::Out(message.len())));
         }
 
         let Some(lines) = &mut self.file else { return true };
@@ -296,13 +307,19 @@ impl Trace {
             return false;
         }
 
-        let node = if self.node.is("") { &slot.own } else { &self.node };
         // Several nodes can append to a file, so each line has the version.
-        lines.extend_from_slice(b"{\"version\":1");
-        write_member("ts_us", &(self.start_unix_us + slot.at.as_micros()), lines);
-        write_member("node", &node.text(), lines);
-        write_member("dir", &slot.direction.as_str(), lines);
-        lines.extend_from_slice(b",\"message\":");
+        lines.extend_from_slice(b"{\"version\":1,\"ts_us\":");
+        (self.start_unix_us + slot.at.as_micros()).write_json(lines);
+        lines.extend_from_slice(b",\"node\":");
+        if self.node_json.is_empty() {
+            slot.own.text().write_json(lines);
+        } else {
+            lines.extend_from_slice(&self.node_json);
+        }
+        lines.extend_from_slice(match slot.direction {
+            Direction::Received => b",\"dir\":\"RECV\",\"message\":",
+            Direction::Sent => b",\"dir\":\"SENT\",\"message\":",
+        });
         write_in_one_line(message, lines);
         lines.extend_from_slice(b"}\n");
         true

@@ -150,6 +150,7 @@ impl<'a> Body<'a> {
     ///
     /// # Errors
     /// If the field is missing or has another type: `value[2]: expected an integer of 64 bits, found "x"`.
+    #[inline]
     pub fn field<T: FromJson>(&self, name: &str) -> Result<T, SchemaError> {
         match self.members.find(self.text, name) {
             Some(tree) => T::read_parsed(Parsed { text: self.text, tree }, name),

@@ -98,9 +98,14 @@ impl OutBuffer {
         self.ended
     }
 
+    /// The complete lines from `start` on.
+    pub(crate) fn lines_from(&self, start: usize) -> &[u8] {
+        &self.bytes[start..self.ended]
+    }
+
     /// Removes the complete lines from `start` on, and appends them to `lines`.
     pub(crate) fn take_from(&mut self, start: usize, lines: &mut Vec<u8>) {
-        lines.extend_from_slice(&self.bytes[start..self.ended]);
+        lines.extend_from_slice(self.lines_from(start));
         self.bytes.truncate(start);
         self.ended = start;
     }

@@ -4,6 +4,7 @@
 mod one_node;
 
 mod bytes;
+mod call_model;
 mod clocks;
 mod endings;
 mod errors;

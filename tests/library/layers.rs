@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 
 /// The layers of `src`, from the bottom up. Each may import those before it.
-const LAYERS: [&str; 18] = [
+const LAYERS: [&str; 19] = [
     "time",
+    "burst",
     "assertions",
     "json",
     "messages",
