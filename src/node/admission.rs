@@ -64,7 +64,7 @@ impl Core {
         out: &mut OutBuffer,
     ) {
         let (Admitted::NewRequest(start) | Admitted::Duplicate(start) | Admitted::Other(start)) = admitted;
-        self.pass_output(Some(start), out);
+        self.pass(start, Output::Replies, out);
         if matches!(admitted, Admitted::NewRequest(_)) && !is_answered {
             self.boundary.mark_handled(envelope);
         }
@@ -82,17 +82,21 @@ impl Core {
 
     /// Passes the messages since [`watch_output`](Self::watch_output) through the boundary. They can be replies to
     /// admitted requests.
+    #[inline]
     pub(super) fn pass_output(&mut self, start: Option<usize>, out: &mut OutBuffer) {
-        self.pass(start, Output::Replies, out);
+        if let Some(start) = start {
+            self.pass(start, Output::Replies, out);
+        }
     }
 
     /// Like [`pass_output`](Self::pass_output), for the error about a line that was not admitted.
     pub(super) fn pass_rejection(&mut self, start: Option<usize>, out: &mut OutBuffer) {
-        self.pass(start, Output::Rejection, out);
+        if let Some(start) = start {
+            self.pass(start, Output::Rejection, out);
+        }
     }
 
-    fn pass(&mut self, start: Option<usize>, output: Output, out: &mut OutBuffer) {
-        let Some(start) = start else { return };
+    fn pass(&mut self, start: usize, output: Output, out: &mut OutBuffer) {
         let are_replies = matches!(output, Output::Replies);
         self.boundary.pass(self.now, self.writer.trace.take_sent(), are_replies, start, out);
 

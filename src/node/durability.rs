@@ -39,6 +39,7 @@ impl TurnLog {
     }
 
     /// Starts the next commit and returns its records, unless a commit is in progress.
+    #[inline]
     pub(super) fn poll(&mut self) -> Option<&Records> {
         if self.committing.is_some() || self.next.is_empty() {
             return None;

@@ -54,6 +54,7 @@ impl OutBuffer {
     ///
     /// # Panics
     /// If fewer than `count` bytes wait.
+    #[inline]
     pub fn consume(&mut self, count: usize) {
         assert!(count <= self.len(), "{count} bytes written of {}", self.len());
         self.written += count;
