@@ -65,7 +65,9 @@ impl Driver {
 
         self.now += Duration::from_micros(10);
         self.node.handle_lines(self.now, &mut self.lines, &mut self.out);
-        self.node.handle_timeout(self.now, &mut self.out);
+        if self.node.poll_timeout().is_some_and(|due| due <= self.now) {
+            self.node.handle_timeout(self.now, &mut self.out);
+        }
         std::hint::black_box(self.node.poll_timeout());
         Ok(())
     }

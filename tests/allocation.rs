@@ -340,7 +340,9 @@ fn a_burst_of_calls_allocates_only_tables_and_frees_them() {
     let before = (ALLOCATIONS.get(), LIVE.get());
     requests.iter().cycle().take(replies.len()).for_each(|request| calls.receive(request));
     assert!(LIVE.get() - before.1 > 5 << 20, "pending calls take memory");
-    replies.iter().for_each(|reply| calls.receive(reply));
+    for reply in &replies {
+        calls.receive(reply);
+    }
 
     assert_eq!((calls.node.pending_calls(), calls.node.counters().sent), (0, COUNT + COUNT / 2));
     assert!(ALLOCATIONS.get() - before.0 < COUNT / 100, "{} allocations", ALLOCATIONS.get() - before.0);

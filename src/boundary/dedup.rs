@@ -310,7 +310,7 @@ mod tests {
         respond(&mut dedup, "c1", "99", &"x".repeat(600));
         assert_eq!(see(&mut dedup, "c1", "99"), Seen::Uncached);
         for n in 0..50 {
-            dedup.forget("c1", &n.to_string());
+            dedup.forget("c1", n.to_string());
         }
         dedup.forget("c1", "99");
         assert_eq!((dedup.len(), dedup.bytes), (0, 0));

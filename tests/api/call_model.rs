@@ -36,7 +36,7 @@ impl Handler for Caller {
         let (deferred, alive) = (cx.defer(request), Rc::clone(&self.alive));
         let call = cx.call("n2", "read").field("number", number).policy(policy);
         // The two closures have different types.
-        let id = if number % 3 == 0 {
+        let id = if number.is_multiple_of(3) {
             call.start(move |_, outcome, cx| (respond(deferred, &outcome, cx), alive).0)?
         } else {
             call.start(move |_, outcome, cx| (drop(alive), respond(deferred, &outcome, cx)).1)?
@@ -163,7 +163,9 @@ impl Test {
         while self.node.poll_timeout().is_some_and(|next| next <= Instant::from_micros(due)) {
             self.node.handle_timeout(Instant::from_micros(due), &mut out);
             assert!(out.len() < HIGH_WATER + 200, "a turn ends at the high-water mark");
-            bodies(out.waiting()).iter().for_each(|body| self.expect_timeout(body));
+            for body in bodies(out.waiting()) {
+                self.expect_timeout(&body);
+            }
             out.consume(out.len());
             turns += 1;
         }
