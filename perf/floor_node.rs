@@ -1,6 +1,6 @@
-//! The least that an echo node has to do: it finds newlines, and cuts its replies out of the requests by position.
-//! It validates nothing and works only for the lines that `messenger bench` writes. A node that reads JSON cannot be
-//! faster through the same pipes, and `messenger bench` gives all nodes pipes of the same size.
+//! An echo node that reads no JSON: it finds newlines, and cuts its replies out of the requests by position.
+//! It validates nothing and works only for the lines that `messenger bench` writes. For long lines, the pipes take most of
+//! the time, so a node that reads JSON can be as fast.
 
 mod batch;
 
