@@ -1,106 +1,103 @@
-//! Checks the JSON grammar of simd-json's tokens, and writes the [tape](super::tape).
+//! Checks the JSON grammar of an array or object, and writes its [tape](super::tape).
+//!
+//! The tokens come from [simd-json's index](super::indexed), or [straight from the text](super::direct).
 
 use std::ops::Range;
-use std::slice;
 
 use super::error::SyntaxError;
-use super::index::{PADDING, Tokens};
-use super::lanes::WIDTH;
-use super::scalar::{find_invalid_escape, leading_digits, literal_len, negative_len, scalar_len};
-use super::tape::{Entry, Tag, Tape, narrow};
+use super::tape::{Entry, Tag, narrow};
 use super::text::excerpt;
 
-/// Checks the array or object at the first token, and appends it to the tape. Returns its end in the line.
-///
-/// The value can have `depth_max` levels. `escapes` is whether the text can have a backslash.
-pub(crate) fn check_nested(
-    tokens: &Tokens<'_>,
-    depth_max: usize,
-    escapes: bool,
-    tape: &mut Tape,
-) -> Result<usize, Violation> {
-    // Each entry has a token, and a comma, colon or bracket after it. Only unfinished entries lack the second token.
-    let token_count = tokens.starts.len();
-    let room = tape.room(token_count.min(token_count / 2 + depth_max + 1));
-    let count = Checker::new(tokens, depth_max, room).nested()?;
+/// A position among the tokens of a line. All offsets count from the start of the line.
+pub(super) trait Cursor {
+    /// A check stops before the next value when it has this number of entries.
+    const ENTRIES_MAX: Option<usize>;
 
-    let entries = tape.commit(count);
-    if escapes {
-        check_escapes(tokens, entries)?;
-    }
-    Ok(entries[0].range().end)
+    /// The start of the current token.
+    fn at(&self) -> usize;
+
+    /// The first byte of the current token, or 0 at the end of the text.
+    fn byte(&self) -> u8;
+
+    /// Steps over a bracket.
+    fn bracket(&mut self);
+
+    /// Steps over a comma or colon.
+    fn separator(&mut self);
+
+    /// Steps over a string, and returns its end.
+    fn string(&mut self) -> Result<usize, Violation>;
+
+    /// Steps over a number, `true`, `false` or `null`, and returns its tag and its end.
+    fn scalar(&mut self) -> Result<(Tag, usize), Violation>;
 }
 
-/// Checks the escapes of all strings of a value at once.
-fn check_escapes(tokens: &Tokens<'_>, tape: &[Entry]) -> Result<(), Violation> {
-    let Range { start, end } = tape[0].range();
-    let Some(escape) = find_invalid_escape(&tokens.text[start - tokens.base..end - tokens.base]) else {
-        return Ok(());
-    };
-    let string = tape.partition_point(|entry| entry.range().start < start + escape) - 1;
-    Err(Violation::Scalar(tape[string].range()))
+/// The state of a check before a value. Another cursor can continue from it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Progress {
+    /// The start of the next token.
+    pub(crate) at: usize,
+    /// Number of entries that are written.
+    pub(super) count: usize,
+    /// The index of the innermost open array or object.
+    open: usize,
+    /// The bracket that closes it. While an entry is open, its `inner` and `end` hold `open` and `closing` of its parent.
+    closing: u32,
+    /// Number of arrays and objects that can be opened inside the open ones.
+    pub(super) levels_left: usize,
+}
+
+/// The closing bracket outside the outermost value.
+const OUTSIDE: u32 = 0;
+
+impl Progress {
+    /// The state before a value at `start`, which can have `depth_max` levels.
+    pub(crate) const fn new(start: usize, depth_max: usize) -> Self {
+        Self { at: start, count: 0, open: 0, closing: OUTSIDE, levels_left: depth_max }
+    }
+}
+
+/// The result of a check that has found no violation.
+pub(super) enum Checked {
+    /// The value is complete, and has this number of entries.
+    Whole(usize),
+    /// The value has more than [`Cursor::ENTRIES_MAX`] entries.
+    Part(Progress),
+}
+
+/// Checks the rest of an array or object, and writes its entries into `room`, after those of `progress`.
+#[inline(always)]
+pub(super) fn check(
+    cursor: impl Cursor,
+    progress: Progress,
+    room: &mut [Entry],
+) -> Result<Checked, Violation> {
+    Checker { cursor, progress, room }.nested()
 }
 
 /// Walks the tokens of one value, without recursion. All methods are inlined, so that the fields stay in registers.
-struct Checker<'a> {
-    text: &'a [u8],
-    /// The start of `text` in the line.
-    base: usize,
-    /// The start of the current token in `text`.
-    at: usize,
-    /// The first byte of the current token, or 0 at the end of the text.
-    byte: u8,
-    /// The tokens after the current one.
-    rest: slice::Iter<'a, u32>,
-    tape: &'a mut [Entry],
-    /// Number of entries that are written.
-    count: usize,
-    /// The index of the innermost open array or object. While an entry is open, its `inner` is the index of its parent.
-    open: u32,
-    /// The tag of the entry `open`.
-    open_tag: Tag,
-    /// Number of arrays and objects that can be opened inside the open ones.
-    levels_left: usize,
+struct Checker<'a, C> {
+    cursor: C,
+    progress: Progress,
+    room: &'a mut [Entry],
 }
 
-/// The parent of the outermost value.
-const NO_PARENT: u32 = u32::MAX;
-
-impl<'a> Checker<'a> {
+impl<C: Cursor> Checker<'_, C> {
     #[inline(always)]
-    fn new(tokens: &Tokens<'a>, depth_max: usize, tape: &'a mut [Entry]) -> Self {
-        let mut checker = Self {
-            text: tokens.text,
-            base: tokens.base,
-            at: 0,
-            byte: 0,
-            rest: tokens.starts.iter(),
-            tape,
-            count: 0,
-            open: NO_PARENT,
-            open_tag: Tag::Array,
-            levels_left: depth_max,
-        };
-        checker.advance();
-        checker
-    }
-
-    /// Returns the number of entries.
-    #[inline(always)]
-    fn nested(mut self) -> Result<usize, Violation> {
-        loop {
+    fn nested(mut self) -> Result<Checked, Violation> {
+        while C::ENTRIES_MAX.is_none_or(|max| self.progress.count < max) {
             // Step over a value, or into it.
-            if self.byte == b'"' {
+            if self.cursor.byte() == b'"' {
                 self.string(Tag::String)?;
-            } else if self.byte == b'{' {
-                self.open(Tag::Object)?;
-                if self.byte != b'}' {
+            } else if self.cursor.byte() == b'{' {
+                self.open(Tag::Object, b'}')?;
+                if self.cursor.byte() != b'}' {
                     self.key()?;
                     continue;
                 }
-            } else if self.byte == b'[' {
-                self.open(Tag::Array)?;
-                if self.byte != b']' {
+            } else if self.cursor.byte() == b'[' {
+                self.open(Tag::Array, b']')?;
+                if self.cursor.byte() != b']' {
                     continue;
                 }
             } else {
@@ -108,63 +105,69 @@ impl<'a> Checker<'a> {
             }
 
             // Step to the next value.
-            while self.byte != b',' {
+            while self.cursor.byte() != b',' {
                 self.close()?;
-                let Some(parent) = self.tape.get(self.open as usize) else { return Ok(self.count) };
-                self.open_tag = parent.tag;
-                self.advance();
+                if self.progress.closing == OUTSIDE {
+                    return Ok(Checked::Whole(self.progress.count));
+                }
+                self.cursor.bracket();
             }
-            self.advance();
-            if self.open_tag == Tag::Object {
+            self.cursor.separator();
+            if self.is_in_object() {
                 self.key()?;
             }
         }
+        Ok(Checked::Part(Progress { at: self.cursor.at(), ..self.progress }))
     }
 
     #[inline(always)]
-    fn advance(&mut self) {
-        self.at = self.rest.next().map_or_else(|| end_of(self.text), |&start| start) as usize;
-        self.byte = self.text[self.at];
+    fn is_in_object(&self) -> bool {
+        self.progress.closing == u32::from(b'}')
     }
 
     #[inline(always)]
     fn push(&mut self, entry: Entry) {
-        self.tape[self.count] = entry;
-        self.count += 1;
+        self.room[self.progress.count] = entry;
+        self.progress.count += 1;
     }
 
     /// Steps over an opening bracket.
     #[inline(always)]
-    fn open(&mut self, tag: Tag) -> Result<(), Violation> {
-        let start = self.base + self.at;
-        if self.levels_left == 0 {
+    fn open(&mut self, tag: Tag, closing: u8) -> Result<(), Violation> {
+        let start = self.cursor.at();
+        if self.progress.levels_left == 0 {
             return Err(Violation::TooDeep(start));
         }
 
-        let entry = Entry { inner: self.open, ..Entry::new(tag, start..0) };
-        self.open = narrow(self.count);
-        self.open_tag = tag;
-        self.levels_left -= 1;
+        let entry = Entry {
+            tag,
+            inner: narrow(self.progress.open),
+            start: narrow(start),
+            end: self.progress.closing,
+        };
+        self.progress.open = self.progress.count;
+        self.progress.closing = closing.into();
+        self.progress.levels_left -= 1;
         self.push(entry);
-        self.advance();
+        self.cursor.bracket();
         Ok(())
     }
 
     /// Completes the innermost open entry at its closing bracket.
     #[inline(always)]
     fn close(&mut self) -> Result<(), Violation> {
-        if self.open_tag == Tag::Object {
-            self.expect(b'}', "`,` or `}`")?;
-        } else {
-            self.expect(b']', "`,` or `]`")?;
+        let Progress { count, open, closing, .. } = self.progress;
+        if u32::from(self.cursor.byte()) != closing {
+            let expected = if self.is_in_object() { "`,` or `}`" } else { "`,` or `]`" };
+            return Err(Violation::Token { at: self.cursor.at(), expected });
         }
 
-        let inner = narrow(self.count) - self.open - 1;
-        let entry = &mut self.tape[self.open as usize];
-        self.open = entry.inner;
-        self.levels_left += 1;
-        entry.inner = inner;
-        entry.end = narrow(self.base + self.at + 1);
+        let entry = &mut self.room[open];
+        self.progress.open = entry.inner as usize;
+        self.progress.closing = entry.end;
+        self.progress.levels_left += 1;
+        entry.inner = narrow(count - open - 1);
+        entry.end = narrow(self.cursor.at() + 1);
         Ok(())
     }
 
@@ -174,87 +177,34 @@ impl<'a> Checker<'a> {
         self.expect(b'"', "a key in quotes")?;
         self.string(Tag::Key)?;
         self.expect(b':', "`:`")?;
-        self.advance();
+        self.cursor.separator();
         Ok(())
     }
 
-    /// Steps over a string. simd-json has checked that it ends and has no control characters.
     #[inline(always)]
     fn string(&mut self, tag: Tag) -> Result<(), Violation> {
-        let start = self.at;
-        self.advance();
-
-        let mut end = self.at;
-        if self.text[..end].last() != Some(&b'"') {
-            end = trimmed_end(self.text, start..end);
-            if self.text[end - 1] != b'"' {
-                return Err(Violation::Scalar(self.in_line(start..end)));
-            }
-        }
-        self.push(Entry::new(tag, self.in_line(start..end)));
+        let start = self.cursor.at();
+        let end = self.cursor.string()?;
+        self.push(Entry::new(tag, start..end));
         Ok(())
     }
 
-    /// Steps over a number, `true`, `false` or `null`.
     #[inline(always)]
     fn scalar(&mut self) -> Result<(), Violation> {
-        let start = self.at;
-        let first = self.byte;
-        let block: &[u8; WIDTH] = self.text[start..start + WIDTH].first_chunk().expect("it has this length");
-        self.advance();
-
-        let length = self.at - start;
-        let entry = if leading_digits(block) == length && (first > b'0' || length == 1) {
-            Entry::new(Tag::Natural, self.in_line(start..self.at))
-        } else if literal_len(block) == Some(length) {
-            Entry::new(Tag::Scalar, self.in_line(start..self.at))
-        } else {
-            let (tag, end) = other_scalar(self.text, start..self.at);
-            let range = self.in_line(start..end);
-            let Some(tag) = tag else { return Err(Violation::Scalar(range)) };
-            Entry::new(tag, range)
-        };
-        self.push(entry);
+        let start = self.cursor.at();
+        let (tag, end) = self.cursor.scalar()?;
+        self.push(Entry::new(tag, start..end));
         Ok(())
     }
 
     #[inline(always)]
-    const fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
-        if self.byte == byte { Ok(()) } else { Err(Violation::Token { at: self.base + self.at, expected }) }
+    fn expect(&self, byte: u8, expected: &'static str) -> Result<(), Violation> {
+        if self.cursor.byte() == byte {
+            Ok(())
+        } else {
+            Err(Violation::Token { at: self.cursor.at(), expected })
+        }
     }
-
-    #[inline(always)]
-    const fn in_line(&self, range: Range<usize>) -> Range<usize> {
-        self.base + range.start..self.base + range.end
-    }
-}
-
-/// The end of a text without its padding. Only an incomplete value reaches it.
-#[cold]
-const fn end_of(text: &[u8]) -> u32 {
-    narrow(text.len() - PADDING)
-}
-
-/// The tag of the scalar in a range, or `None` if it is invalid, and its end before white space.
-#[cold]
-#[inline(never)]
-fn other_scalar(text: &[u8], range: Range<usize>) -> (Option<Tag>, usize) {
-    let rest = &text[range.start..];
-    if rest.first_chunk().and_then(negative_len) == Some(range.end - range.start) {
-        return (Some(Tag::Negative), range.end);
-    }
-
-    let valid_end = scalar_len(rest).map(|length| range.start + length);
-    let end = if valid_end == Some(range.end) { range.end } else { trimmed_end(text, range) };
-    let tag = (valid_end == Some(end)).then_some(Tag::Scalar);
-    (tag, end)
-}
-
-/// The end of a range without its trailing white space.
-#[cold]
-#[inline(never)]
-fn trimmed_end(text: &[u8], range: Range<usize>) -> usize {
-    range.end - text[range].iter().rev().take_while(|&&byte| is_white_space(byte)).count()
 }
 
 /// Whether a byte is white space in JSON. `u8::is_ascii_whitespace` also accepts a form feed.

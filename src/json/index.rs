@@ -9,6 +9,8 @@ use std::fmt;
 
 use simd_json::{Buffers, ErrorType, Tape};
 
+use super::tape::narrow;
+
 /// Number of bytes after an indexed text.
 pub(super) const PADDING: usize = simd_json::INPUT_PADDING;
 
@@ -17,10 +19,10 @@ const TEXT_KEPT: usize = 1024 * 1024;
 
 /// simd-json's index of the structural characters of a text, and the memory that it takes.
 pub(crate) struct Index {
-    /// A copy of the text: simd-json needs a mutable text with padding.
+    /// A copy of the text, at the offset that it has in its line. simd-json needs a mutable text with padding.
     text: Vec<u8>,
     /// The start of the text in its line.
-    base: usize,
+    base: u32,
     buffers: Buffers,
     /// Storage for simd-json's second stage.
     tape: Option<Tape<'static>>,
@@ -31,11 +33,10 @@ pub(crate) struct Index {
 /// A token is a bracket, colon, comma or string, or other text, such as a number. Other text begins after a bracket, colon,
 /// comma, closing quote or white space.
 pub(crate) struct Tokens<'a> {
-    /// The text, followed by [`PADDING`] zeros.
+    /// The line from `base` on, followed by [`PADDING`] zeros. The bytes before `base` have no meaning.
     pub(super) text: &'a [u8],
-    /// The start of the text in its line.
-    pub(super) base: usize,
-    /// The start of each token in the text.
+    pub(super) base: u32,
+    /// The start of each token, counted from `base`.
     pub(super) starts: &'a [u32],
 }
 
@@ -54,20 +55,21 @@ impl Index {
             return None;
         }
 
-        self.base = start;
-        self.text.clear();
+        self.base = narrow(start);
+        self.text.resize(start, 0);
         self.text.reserve(text.len() + PADDING);
         self.text.extend_from_slice(text);
         self.text.extend_from_slice(&[0; PADDING]);
 
         let mut tape = self.tape.take().unwrap_or_else(Tape::null).reset();
-        let stopped = simd_json::fill_tape_padded(&mut self.text, text.len(), &mut self.buffers, &mut tape);
+        let stopped =
+            simd_json::fill_tape_padded(&mut self.text[start..], text.len(), &mut self.buffers, &mut tape);
         self.tape = Some(tape.reset());
 
         let is_indexed = stopped.is_err_and(|error| matches!(error.error(), ErrorType::DepthLimitExceeded));
         is_indexed.then(|| Tokens {
             text: &self.text,
-            base: start,
+            base: self.base,
             starts: self.buffers.structural_indexes(),
         })
     }
@@ -75,7 +77,7 @@ impl Index {
     /// The tokens of the indexed line from the offset `start` on.
     pub(crate) fn tokens_from(&self, start: usize) -> Tokens<'_> {
         let starts = self.buffers.structural_indexes();
-        let first = starts.partition_point(|&token| self.base + (token as usize) < start);
+        let first = starts.partition_point(|&token| self.base + token < narrow(start));
         Tokens { text: &self.text, base: self.base, starts: &starts[first..] }
     }
 

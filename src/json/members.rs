@@ -9,11 +9,8 @@ use super::unescape::{is_named, name_at};
 /// Maximum number of slots of a template, and of members in its body.
 pub(crate) const SLOTS_MAX: usize = 63;
 
-/// Number of boundaries: the start of the line, and the end of each slot.
-pub(crate) const BOUNDARIES: usize = SLOTS_MAX + 1;
-
-/// The offset of each boundary in a line.
-pub(crate) type Boundaries = [u32; BOUNDARIES];
+/// A number for each boundary: the start of the line, and the end of each slot. Any `u8` is a valid index.
+pub(crate) type Boundaries = [u32; 256];
 
 /// The positions of the body and of its members.
 #[derive(Clone, Copy, Debug)]
@@ -27,9 +24,10 @@ pub(crate) enum Members<'a> {
 /// The values that a template has found in a line.
 #[derive(Debug)]
 pub(crate) struct Slots {
+    /// The offset of each boundary in the line.
     pub(crate) boundaries: Boundaries,
     /// For each boundary after an array or object, the index of this value in `tape`.
-    pub(crate) roots: [u32; BOUNDARIES],
+    pub(crate) roots: Boundaries,
     pub(crate) tape: Tape,
 }
 
@@ -178,14 +176,17 @@ impl Layout {
 
 impl Default for Slots {
     fn default() -> Self {
-        Self { boundaries: [0; BOUNDARIES], roots: [0; BOUNDARIES], tape: Tape::default() }
+        Self { boundaries: [0; _], roots: [0; _], tape: Tape::default() }
     }
 }
 
 impl Slots {
     #[inline(always)]
     pub(crate) fn range(&self, span: &Span) -> Range<usize> {
-        span.range(&self.boundaries)
+        let resolve = |offset: &Offset| {
+            self.boundaries[usize::from(offset.boundary)] as usize + usize::from(offset.bytes)
+        };
+        resolve(&span.start)..resolve(&span.end)
     }
 
     #[inline(always)]
@@ -193,17 +194,7 @@ impl Slots {
         if let Some(tag) = field.tag {
             return Tree::leaf(Entry::new(tag, self.range(&field.value)));
         }
-        let root = self.roots[usize::from(field.value.end.boundary) % BOUNDARIES];
+        let root = self.roots[usize::from(field.value.end.boundary)];
         self.tape.tree(root as usize)
-    }
-}
-
-impl Span {
-    #[inline(always)]
-    pub(crate) fn range(&self, boundaries: &Boundaries) -> Range<usize> {
-        let resolve = |offset: &Offset| {
-            boundaries[usize::from(offset.boundary) % BOUNDARIES] as usize + usize::from(offset.bytes)
-        };
-        resolve(&self.start)..resolve(&self.end)
     }
 }

@@ -4,8 +4,9 @@ use std::cell::Cell;
 use std::{fmt, mem};
 
 use super::error::SyntaxError;
-use super::grammar::{Violation, check_nested, is_white_space, not_indexed};
+use super::grammar::{Progress, Violation, is_white_space, not_indexed};
 use super::index::Index;
+use super::indexed::check_indexed;
 use super::tape::{TEXT_MAX, Tape, Tree};
 use super::text::{MAX_DEPTH, Text};
 use super::value::Value;
@@ -78,7 +79,7 @@ impl Parser {
         }
         self.tape.clear();
         let tokens = self.index.fill(line, 0).ok_or_else(|| not_indexed(line))?;
-        let end = check_nested(&tokens, depth_max, text.escapes, &mut self.tape)
+        let end = check_indexed(&tokens, Progress::new(0, depth_max), text.escapes, &mut self.tape)
             .map_err(|violation| violation.explain(text.line))?;
 
         if let Some(at) = (end..line.len()).find(|&at| !is_white_space(line[at])) {

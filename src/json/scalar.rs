@@ -1,8 +1,10 @@
-//! The grammar of numbers, literals and escapes.
+//! The grammar of numbers, literals and strings.
 
 use memchr::memchr;
 
-use super::lanes::{WIDTH, non_digits};
+use super::lanes::{Bits, WIDTH, non_digits, specials};
+use super::scan::{block, find_special, find_special_far};
+use super::tape::Tag;
 
 /// The length of the number, `true`, `false` or `null` at the start of `text`.
 #[inline(always)]
@@ -73,11 +75,55 @@ pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
     (non_digits(block) | 1 << WIDTH).trailing_zeros() as usize
 }
 
-/// The length of the sign and the digits at the start of a block, unless they begin with a zero.
+/// The tag and the length of a literal, or of a number without an exponent, that ends within a block.
+///
+/// `ends_at` returns whether the token ends at an offset. `None` does not mean that the text is invalid.
 #[inline(always)]
-pub(crate) fn negative_len(block: &[u8; WIDTH]) -> Option<usize> {
-    let length = (non_digits(block) & !1 | 1 << WIDTH).trailing_zeros() as usize;
-    matches!(block, [b'-', b'1'..=b'9', ..]).then_some(length)
+pub(crate) fn short_scalar(block: &[u8; WIDTH], ends_at: impl Fn(usize) -> bool) -> Option<(Tag, usize)> {
+    // Signs are often random, so nothing branches on them.
+    let sign = u8::from(block[0] == b'-');
+    let ends = non_digits(block) & !Bits::from(sign) | 1 << WIDTH;
+    let whole = ends.trailing_zeros() as usize;
+    if !matches!(block[usize::from(sign)], b'1'..=b'9') && (block[0], whole) != (b'0', 1) {
+        return literal_len(block).filter(|&length| ends_at(length)).map(|length| (Tag::Scalar, length));
+    }
+    if ends_at(whole) {
+        return Some(([Tag::Natural, Tag::Negative][usize::from(sign)], whole));
+    }
+
+    let length = (ends & (ends - 1)).trailing_zeros() as usize;
+    (block.get(whole) == Some(&b'.') && length > whole + 1 && ends_at(length))
+        .then_some((Tag::Scalar, length))
+}
+
+/// The offset of the closing quote of a string whose inside begins at `start`. Sets `escapes` if it has a backslash.
+#[inline(always)]
+pub(crate) fn string_end(bytes: &[u8], start: usize, escapes: &mut bool) -> Option<usize> {
+    let ahead: &[u8; WIDTH + 1] = block(bytes, start)?;
+    let length = (specials(ahead.first_chunk()?) | 1 << WIDTH).trailing_zeros() as usize;
+    if ahead.get(length) == Some(&b'"') {
+        return Some(start + length);
+    }
+
+    let end = start + length + find_special_far(&bytes[start + length..])?;
+    match bytes[end] {
+        b'"' => Some(end),
+        _ => escaped_string_end(bytes, end, escapes),
+    }
+}
+
+#[cold]
+fn escaped_string_end(bytes: &[u8], mut end: usize, escapes: &mut bool) -> Option<usize> {
+    *escapes = true;
+    loop {
+        match bytes.get(end)? {
+            b'"' => return Some(end),
+            b'\\' => end += escape_len(&bytes[end..])?,
+            // A control character, such as the end of the line.
+            ..b' ' => return None,
+            _ => end += find_special(&bytes[end..])?,
+        }
+    }
 }
 
 /// The length of the escape at the start of `text`, if it is valid. Half of a surrogate pair is refused only when decoded.

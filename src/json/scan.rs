@@ -6,6 +6,12 @@ use memchr::{memchr, memchr2};
 
 use super::lanes::{Bits, WIDTH, equal, specials};
 
+/// The `SIZE` bytes from `start` on.
+#[inline(always)]
+pub(crate) fn block<const SIZE: usize>(bytes: &[u8], start: usize) -> Option<&[u8; SIZE]> {
+    bytes.get(start..start.wrapping_add(SIZE))?.first_chunk()
+}
+
 /// Finds the positions at which two texts of 32 bytes have the same byte.
 #[inline(always)]
 pub(crate) fn equal_32(left: &[u8; 2 * WIDTH], right: &[u8; 2 * WIDTH]) -> Bits {

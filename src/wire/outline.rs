@@ -1,30 +1,25 @@
-//! Cuts a checked text into the parts of a [template](super::segments).
+//! Cuts a checked line into the parts of a [template](super::segments).
 
 use std::ops::Range;
 
 use smallvec::SmallVec;
 
 use super::segments::Expect;
-use crate::json::members::{BOUNDARIES, Offset, SLOTS_MAX, Span};
+use crate::json::members::{Offset, SLOTS_MAX, Span};
 use crate::json::tape::{Entry, Tag};
 
-/// The slots of a text. Methods return `None` if the text is too unusual for a template.
+/// The slots of a line. Methods return `None` if the line is too unusual for a template.
 pub(super) struct Outline<'a> {
-    /// The line, up to the end of the text.
     line: &'a [u8],
-    /// The start of the text, and the end of each slot.
-    boundaries: SmallVec<[usize; BOUNDARIES]>,
+    /// The start of the line, and the end of each slot.
+    boundaries: SmallVec<[usize; SLOTS_MAX + 1]>,
     /// The start and the kind of each slot.
-    slots: SmallVec<[(usize, Expect); BOUNDARIES]>,
+    slots: SmallVec<[(usize, Expect); SLOTS_MAX + 1]>,
 }
 
 impl<'a> Outline<'a> {
-    pub(super) fn new(line: &'a [u8], text: Range<usize>) -> Self {
-        Self {
-            line: &line[..text.end],
-            boundaries: SmallVec::from_slice(&[text.start]),
-            slots: SmallVec::new(),
-        }
+    pub(super) fn new(line: &'a [u8]) -> Self {
+        Self { line, boundaries: SmallVec::from_slice(&[0]), slots: SmallVec::new() }
     }
 
     /// Adds a slot after the earlier ones.
@@ -46,7 +41,7 @@ impl<'a> Outline<'a> {
         is_plain.then_some(parts)
     }
 
-    /// Converts a range of this line to a span, which is valid for all texts of the template.
+    /// Converts a range of this line to a span, which is valid for all lines of the template.
     pub(super) fn span(&self, range: Range<usize>) -> Option<Span> {
         // The slot of an empty string ends where it starts. Its start must not count from that boundary.
         let before_start = self.boundaries.iter().rposition(|&boundary| boundary < range.start).unwrap_or(0);
@@ -73,7 +68,7 @@ pub(super) const fn scalar_slot(entry: Entry) -> Option<(Expect, Range<usize>)> 
     }
 }
 
-/// The tag of this entry in all texts of a template. The slot of a negative number takes any scalar.
+/// The tag of this entry in all lines of a template. The slot of a negative number takes any scalar.
 pub(super) const fn common_tag(entry: Entry) -> Tag {
     match entry.tag {
         Tag::Negative => Tag::Scalar,
