@@ -38,6 +38,29 @@ pub fn check_similar_lines(input: &[u8]) {
     check_stream(&stream, stream.len());
 }
 
+/// Checks the first line of `input` as the last element of an array in a known template.
+///
+/// The reader takes the first 64 entries of the array straight from the text, and all others from an index. So the number of
+/// `earlier` elements decides where in the text it changes between them.
+pub fn check_element(input: &[u8], earlier: usize) {
+    let line = |array: &[u8]| {
+        [br#"{"src":"c","dest":"n","body":{"type":"echo","echo":"#, array, br#","msg_id":1}}"#].concat()
+    };
+    let element = input.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    let array = [b"[", b"-1,".repeat(earlier).as_slice(), element, b"]"].concat();
+    let (known, line) = (line(b"[]"), line(&array));
+    let stream = [&known, &line, b" ".repeat(64).as_slice()].join(&b'\n');
+    check_stream(&stream, stream.len());
+
+    // If the template refused a valid array, the node would parse the line whole and still respond correctly.
+    if serde_json::from_slice::<&RawValue>(&array).is_ok_and(|array| depth(array.get()) <= MAX_DEPTH - 2) {
+        let mut templates = Templates::new();
+        templates.learn(&mut Parser::new(), Line::first_of(&stream, known.len()));
+        let is_read = templates.read(Line::first_of(&stream[known.len() + 1..], line.len())).is_some();
+        assert!(is_read, "{}: refused by its template", String::from_utf8_lossy(&line));
+    }
+}
+
 /// Checks all lines of `input`, which arrive in reads of `step` bytes, with and without templates.
 pub fn check_stream(input: &[u8], step: usize) {
     let (mut node, mut out) = node();

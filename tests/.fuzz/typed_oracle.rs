@@ -37,6 +37,8 @@ pub fn check_typed(body: &Body<'_>) {
         check_field::<Value>(body, name);
         check_field::<Option<i64>>(body, name);
         check_field::<Vec<u64>>(body, name);
+        check_field::<Vec<i64>>(body, name);
+        check_field::<Vec<Option<i8>>>(body, name);
         check_field::<Vec<f64>>(body, name);
         check_field::<(u8, u32)>(body, name);
         check_field::<Vec<(String, i32, Option<bool>)>>(body, name);

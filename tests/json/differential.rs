@@ -1,6 +1,6 @@
 //! Reads random, mutated and fuzzed lines, and compares the results with those of `serde_json`.
 
-use crate::oracle::{check_similar_lines, check_stream};
+use crate::oracle::{check_element, check_similar_lines, check_stream};
 use crate::sample::sample;
 use messenger::json::text::MAX_DEPTH;
 use proptest::collection::vec;
@@ -211,9 +211,9 @@ proptest! {
         check_stream(lines.concat().as_bytes(), 1 << 16);
     }
 
-    /// The first lines teach the template and the shape. The others have other values in its slots, or a mutation.
+    /// The first line teaches the template. The others have other values in a short array, or a mutation.
     #[test]
-    fn values_with_a_known_shape_are_read_as_by_serde_json(
+    fn short_nested_values_are_read_as_by_serde_json(
         slots in vec((string(), number(), prop_oneof![number(), value()]), 2..12),
         mutation in mutation(),
     ) {
@@ -224,6 +224,21 @@ proptest! {
         let mut mutated = line(&slots[0]).into_bytes();
         mutate(&mut mutated, &mutation);
         check_stream(&[slots.iter().map(line).collect::<String>().into_bytes(), mutated].concat(), 1 << 16);
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn values_are_read_as_by_serde_json_wherever_the_index_takes_over(
+        value in value(),
+        mutations in vec(mutation(), 0..2),
+    ) {
+        let mut value = value.into_bytes();
+        for mutation in &mutations {
+            mutate(&mut value, mutation);
+        }
+        for earlier in (50..66).chain([0]) {
+            check_element(&value, earlier);
+        }
     }
 
     #[test]
@@ -242,6 +257,7 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
             .as_slice(),
         br#"{"id":3,"src":"c1","dest":"n","body":{"echo":"seventeen letters, or more","type":"echo","msg_id":10}}"#,
         br#"{"src":"c1","dest":"n","body":{"type":"echo","echo":[0,10, 200],"msg_id":10}}"#,
+        br#"{"src":"c","dest":"n","body":{"type":"echo","echo":[{"a": -10.5, "\n":[0,1e2]},"b",false],"msg_id":1}}"#,
         br#"{"src":"","dest":"n","body":{"a":[-1],"type":"","b":{"c":[true]}}}"#,
     ] {
         let mut stream = [line, b"\n"].concat();
@@ -259,6 +275,15 @@ fn lines_with_any_byte_changed_are_read_as_by_serde_json() {
                 stream.push(b'\n');
                 check_stream(&stream, 1000);
             }
+        }
+    }
+}
+
+#[test]
+fn the_index_takes_over_at_each_token() {
+    for value in [r#"{"a":[[],{},-1.5],"\n": {"b":"\""}}"#, "[[ ],{ },  1 ]", r#"[{"a":1],2]"#, "[[1,],2]"] {
+        for earlier in 50..66 {
+            check_element(value.as_bytes(), earlier);
         }
     }
 }
@@ -292,6 +317,7 @@ fn the_corpus_of_the_fuzzer_is_read_as_by_serde_json() {
             check_stream(&bytes, step);
         }
         check_similar_lines(&bytes[1..]);
+        check_element(&bytes[1..], usize::from(bytes[0] % 70));
         count += 1;
     }
     assert!(count > 5);
