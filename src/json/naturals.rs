@@ -3,8 +3,9 @@
 use memchr::memchr_iter;
 
 use super::lanes::{Bits, WIDTH, equal, non_digits};
-use super::scalar::digits_len;
-use super::tape::{Entry, Tag, Tree};
+use super::scalar::{digits_len, leading_digits};
+use super::scan::block;
+use super::tape::{Entry, Tag, Tree, narrow};
 
 /// Number of bytes that are checked at once.
 const BLOCK: usize = 4 * WIDTH;
@@ -96,9 +97,10 @@ impl Iterator for Naturals<'_> {
     #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         while self.at < self.end {
-            let start = self.at;
-            let length = digits_len(&self.text[start..]);
-            self.at += length + 1;
+            let start = narrow(self.at) as usize;
+            let length =
+                block(self.text, start).map_or_else(|| digits_len(&self.text[start..]), leading_digits);
+            self.at = start + length + 1;
             // Otherwise, this was the space after a comma.
             if length > 0 {
                 return Some(Tree::leaf(Entry::new(Tag::Natural, start..start + length)));

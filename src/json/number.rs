@@ -3,6 +3,8 @@
 use std::ops::Range;
 
 use super::scalar::digits_len;
+use super::scan::block;
+use super::tape::narrow;
 
 /// Number of digits that are decoded at once.
 const GROUP: usize = 8;
@@ -24,39 +26,73 @@ pub(crate) const POWERS_OF_TEN: [u64; DIGITS_MAX + 1] = {
 /// Decodes the 1 to 19 digits in a range of a text.
 #[inline(always)]
 pub(crate) fn natural(text: &[u8], digits: Range<usize>) -> u64 {
-    let length = digits.end - digits.start;
-    match text.get(digits.start..digits.start + 4).and_then(<[u8]>::first_chunk) {
-        // The shift replaces the bytes after the number by leading zeros.
-        Some(&bytes) if length <= 4 => four_digits(u32::from_le_bytes(bytes) << (8 * (4 - length))).into(),
-        _ => long_natural(text, digits),
+    match digits_at_end::<4>(text, digits.clone()) {
+        Some(values) => four_digits(values).into(),
+        None => long_natural(text, digits),
+    }
+}
+
+/// Like [`natural`], without a branch on a length of up to eight digits. A short number takes more instructions.
+#[inline(always)]
+pub(crate) fn varying_natural(text: &[u8], digits: Range<usize>) -> u64 {
+    match digits_at_end::<GROUP>(text, digits.clone()) {
+        Some(values) => eight_digits(values),
+        None => long_natural(text, digits),
     }
 }
 
 #[inline(never)]
 fn long_natural(text: &[u8], digits: Range<usize>) -> u64 {
-    let Some(&first) = text[digits.start..].first_chunk() else {
-        return text[digits].iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0'));
-    };
-
-    // The first group has one to eight digits, and all others have eight.
-    let first_length = (digits.len() - 1) % GROUP + 1;
-    let mut number = eight_digits(u64::from_le_bytes(first) << (8 * (GROUP - first_length)));
-    for &group in text[digits.start + first_length..digits.end].as_chunks().0 {
-        number = POWERS_OF_TEN[GROUP] * number + eight_digits(u64::from_le_bytes(group));
+    if let Some(values) = digits_at_end::<GROUP>(text, digits.clone()) {
+        return eight_digits(values);
     }
-    number
+
+    // The first group has up to seven digits, and all others have eight.
+    let (first, groups) = text[digits.clone()].as_rchunks();
+    let first = match digits_at_end::<GROUP>(text, digits.start..digits.start + first.len()) {
+        Some(values) => eight_digits(values),
+        None => first.iter().fold(0, |number, digit| 10 * number + u64::from(digit - b'0')),
+    };
+    groups.iter().fold(first, |number, &group| {
+        POWERS_OF_TEN[GROUP] * number + eight_digits(u64::from_le_bytes(group) & DIGIT_BITS[GROUP])
+    })
 }
 
-/// Decodes digits, of which the first is in the lowest byte. Each step joins all pairs of neighbours.
+/// The values of up to `MAX` digits, with leading zeros. The last digit is in the highest byte.
+///
+/// Returns `None` for more digits, and near the start of the text.
 #[inline(always)]
-const fn four_digits(digits: u32) -> u32 {
-    let twos = (digits & 0x0f0f_0f0f).wrapping_mul(10 << 8 | 1) >> 8;
+fn digits_at_end<const MAX: usize>(text: &[u8], digits: Range<usize>) -> Option<u64> {
+    let count = digits.end - digits.start;
+    if count > MAX {
+        return None;
+    }
+    // An offset that wraps is beyond the text, so one comparison checks both bounds.
+    let bytes = block(text, narrow(digits.end.wrapping_sub(GROUP)) as usize)?;
+    Some(u64::from_le_bytes(*bytes) & DIGIT_BITS[count])
+}
+
+/// For each number of digits at the end of a group, the bits with their values.
+const DIGIT_BITS: &[u64; GROUP + 1] = &{
+    let mut bits = [0; GROUP + 1];
+    let mut count = 1;
+    while count < bits.len() {
+        bits[count] = 0x0f0f_0f0f_0f0f_0f0f << (8 * (GROUP - count));
+        count += 1;
+    }
+    bits
+};
+
+/// Joins the values in the four highest bytes. Each step joins all pairs of neighbours.
+#[inline(always)]
+const fn four_digits(values: u64) -> u32 {
+    let twos = ((values >> 32) as u32).wrapping_mul(10 << 8 | 1) >> 8;
     (twos & 0x00ff_00ff).wrapping_mul(100 << 16 | 1) >> 16
 }
 
 #[inline(always)]
-const fn eight_digits(digits: u64) -> u64 {
-    let twos = (digits & 0x0f0f_0f0f_0f0f_0f0f).wrapping_mul(10 << 8 | 1) >> 8;
+const fn eight_digits(values: u64) -> u64 {
+    let twos = values.wrapping_mul(10 << 8 | 1) >> 8;
     let fours = (twos & 0x00ff_00ff_00ff_00ff).wrapping_mul(100 << 16 | 1) >> 16;
     (fours & 0x0000_ffff_0000_ffff).wrapping_mul(10_000 << 32 | 1) >> 32
 }
@@ -95,6 +131,7 @@ impl Number {
 
 /// The double that is nearest to the scalar in a range. `None` for other scalars than numbers, and beyond the range of a
 /// double. `-0` keeps its sign.
+#[inline(always)]
 pub(crate) fn double(text: &str, range: Range<usize>) -> Option<f64> {
     let (is_negative, unsigned) = split_sign(text.as_bytes(), range.clone());
     match decimal(text.as_bytes(), unsigned) {
@@ -112,24 +149,25 @@ fn split_sign(text: &[u8], range: Range<usize>) -> (bool, Range<usize>) {
 }
 
 /// Decodes a number that has no sign, no exponent and at most 19 digits.
-#[inline]
+#[inline(always)]
 fn decimal(text: &[u8], range: Range<usize>) -> Option<f64> {
-    let whole = range.start..range.start + digits_len(&text[range.start..]);
-    if whole.end == range.end {
-        return (whole.len() <= DIGITS_MAX).then(|| quotient(natural(text, whole), 1));
+    let length = range.end - range.start;
+    let whole_length = digits_len(&text[range.start..]);
+    if whole_length == length {
+        return (length <= DIGITS_MAX).then(|| quotient(natural(text, range), 1));
     }
 
-    let fraction = whole.end + 1..range.end;
-    let is_plain = text[whole.end] == b'.' && digits_len(&text[fraction.start..]) == fraction.len();
-    if !is_plain || whole.len() + fraction.len() > DIGITS_MAX {
+    let point = range.start + whole_length;
+    let fraction_length = length - whole_length - 1;
+    if length > DIGITS_MAX + 1 || text[point] != b'.' || digits_len(&text[point + 1..]) != fraction_length {
         return None;
     }
-    let scale = POWERS_OF_TEN[fraction.len()];
-    Some(quotient(natural(text, whole) * scale + natural(text, fraction), scale))
+    let scale = POWERS_OF_TEN[fraction_length];
+    Some(quotient(natural(text, range.start..point) * scale + natural(text, point + 1..range.end), scale))
 }
 
 /// The double that is nearest to `dividend / scale`, where `scale` is a power of ten.
-#[inline]
+#[inline(always)]
 #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, reason = "see the comments")]
 fn quotient(dividend: u64, scale: u64) -> f64 {
     const EXPONENT_BIAS: u32 = 1023;
@@ -156,10 +194,11 @@ mod tests {
     fn digits_of_each_length_are_decoded_anywhere_in_a_text() {
         for length in 1..=DIGITS_MAX {
             let digits = &"9876543210123456789"[..length];
-            for after in ["", ",99", ",99999999"] {
-                let text = format!("{digits}{after}");
-                let decoded = Number::decode(&text, 0..length);
-                assert_eq!(decoded, digits.parse().ok().map(Number::Unsigned), "{text}");
+            for before in 0..=GROUP {
+                let text = format!("{}{digits}9", "9".repeat(before));
+                let range = before..before + length;
+                assert_eq!(Ok(natural(text.as_bytes(), range.clone())), digits.parse(), "{text}");
+                assert_eq!(Ok(varying_natural(text.as_bytes(), range)), digits.parse(), "{text}");
             }
         }
     }
@@ -179,11 +218,10 @@ mod tests {
             "4503599627370497.5",
         ];
         for text in random.chain(edges.map(String::from)) {
-            assert_eq!(
-                double(&text, 0..text.len()).map(f64::to_bits),
-                text.parse().ok().map(f64::to_bits),
-                "{text}"
-            );
+            let expected = text.parse().ok().map(f64::to_bits);
+            assert_eq!(double(&text, 0..text.len()).map(f64::to_bits), expected, "{text}");
+            let in_line = format!("{:GROUP$}{text}{:20}", "", "");
+            assert_eq!(double(&in_line, GROUP..GROUP + text.len()).map(f64::to_bits), expected, "{text}");
         }
     }
 

@@ -18,7 +18,7 @@ use serde_core::de::{
 use super::error::{Error, array_of, numbered_nan};
 use super::name::{RAW_VALUE, is_exact};
 use crate::json::naturals::Naturals;
-use crate::json::number::{Number, double, natural};
+use crate::json::number::{Number, double, natural, varying_natural};
 use crate::json::scalar::scalar_len;
 use crate::json::tape::{Entry, Pairs, Tag, Tree};
 use crate::json::text::Text;
@@ -125,6 +125,19 @@ impl<'de, 't> Reader<'de, 't> {
         visitor.visit_u64(natural(self.source.bytes(), self.tree.root.range()))
     }
 
+    /// Reads a [`Tag::Natural`] or [`Tag::Negative`]. Signs are often random, so an `i64` needs no branch on them.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn visit_signed<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let Range { start, end } = self.tree.root.range();
+        let sign = u8::from(self.tag() == Tag::Negative);
+        let magnitude = varying_natural(self.source.bytes(), start + usize::from(sign)..end).cast_signed();
+        let number = magnitude * (1 - 2 * i64::from(sign));
+        match u64::try_from(number) {
+            Ok(natural) => visitor.visit_u64(natural),
+            Err(_) => visitor.visit_i64(number),
+        }
+    }
+
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_scalar<V: Visitor<'de>>(self, range: Range<usize>, visitor: V) -> Result<V::Value, Error> {
         match self.source.bytes()[range.start] {
@@ -155,13 +168,14 @@ impl<'de, 't> Reader<'de, 't> {
         self.source.nans.is_some() && self.tag() == Tag::Scalar && self.first_byte() == b'n'
     }
 
+    /// The value as a double, if it is a number in range or [stands for NaN](Self::is_nan).
+    #[inline(never)]
+    fn double(self) -> Option<f64> {
+        double(self.source.text.line, self.scalar()?).or_else(|| self.is_nan().then_some(f64::NAN))
+    }
+
     #[inline(never)]
     fn deserialize_scalar<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.tag() == Tag::Negative {
-            let Range { start, end } = self.tree.root.range();
-            let magnitude = natural(self.source.bytes(), start + 1..end);
-            return self.locate(visitor.visit_i64(-magnitude.cast_signed()));
-        }
         match self.scalar() {
             Some(range) => self.locate(self.visit_scalar(range, visitor)),
             None => self.deserialize_any(visitor),
@@ -256,11 +270,11 @@ macro_rules! usually {
 }
 
 macro_rules! integers {
-    ($($method:ident)*) => {$(
+    ($tags:pat => $visit:ident: $($method:ident)*) => {$(
         #[cfg_attr(not(debug_assertions), inline(always))]
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
             match self.tag() {
-                Tag::Natural => self.locate(self.visit_natural(visitor)),
+                $tags => self.locate(self.$visit(visitor)),
                 _ => self.deserialize_scalar(visitor),
             }
         }
@@ -288,9 +302,10 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
         deserialize_seq() deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize)
     }
     usually! { Tag::Object => visit_object: deserialize_map() deserialize_struct(&'static str, &'static [&'static str]) }
+    integers! { Tag::Natural => visit_natural: deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 }
     integers! {
+        Tag::Natural | Tag::Negative => visit_signed:
         deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
-        deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
     }
 
     #[inline]
@@ -324,11 +339,10 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
         })
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.scalar().and_then(|range| double(self.source.text.line, range)) {
+        match self.double() {
             Some(number) => self.locate(visitor.visit_f64(number)),
-            None if self.is_nan() => self.locate(visitor.visit_f64(f64::NAN)),
             None => self.deserialize_scalar(visitor),
         }
     }

@@ -9,7 +9,7 @@ use serde_core::de::{self, Deserialize, DeserializeSeed, EnumAccess, MapAccess, 
 use super::error::{Error, KIND};
 use super::name::{RAW_VALUE, is_exact};
 use super::read::{Reader, Source, visit_raw_value};
-use crate::json::members::{Field, Iter, Members, Slots, is_reserved, reserved_name};
+use crate::json::members::{Field, Iter, Members, Slots, reserved_name};
 use crate::json::tape::{Entry, Tag, Tree};
 use crate::json::text::Text;
 
@@ -26,9 +26,7 @@ impl<'de> BodyReader<'de, '_> {
     fn visit<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
         let source = self.source;
         let result = match self.members {
-            Members::Templated(layout, slots)
-                if source.superseded.is_empty() && !fields.iter().any(|field| is_reserved(field)) =>
-            {
+            Members::Templated(layout, slots) if source.superseded.is_empty() && !has_reserved(fields) => {
                 let members = Unreserved { fields: layout.unreserved.iter(), slots };
                 visitor.visit_map(BodyMembers { source, members, value: Tree::EMPTY })
             }
@@ -50,6 +48,17 @@ impl<'de> BodyReader<'de, '_> {
     fn text(self) -> &'de str {
         &self.source.text.line[self.members.body().range()]
     }
+}
+
+/// Whether a struct has a field that the node sets.
+#[inline(always)]
+#[allow(
+    clippy::needless_bitwise_bool,
+    reason = "the compiler evaluates only a loop with one name and no early exit"
+)]
+fn has_reserved(fields: &[&str]) -> bool {
+    let has = |name| fields.iter().fold(false, |has, &field| has | (field == name));
+    has("type") || has("msg_id") || has("in_reply_to")
 }
 
 /// A key with its quotes, and its value.
@@ -92,6 +101,10 @@ impl<'de> Iterator for Unreserved<'de> {
         let field = self.fields.next()?;
         Some((Text { line: &field.name, escapes: false }, self.slots.value(field)))
     }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        self.fields.size_hint()
+    }
 }
 
 struct BodyMembers<'de, 't, I> {
@@ -117,6 +130,11 @@ impl<'de, I: Iterator<Item = Member<'de>>> MapAccess<'de> for BodyMembers<'de, '
     #[inline(always)]
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
         Reader::new(self.source, &self.value).read_part(seed)
+    }
+
+    #[inline]
+    fn size_hint(&self) -> Option<usize> {
+        self.members.size_hint().1
     }
 
     /// The default method is not inlined.
