@@ -101,15 +101,15 @@ fn write_long(number: u64, out: &mut Vec<u8>) {
     }
 
     let digits = eight_digits(number);
-    let leading_zeros = digits.trailing_zeros() as usize / 8;
-    let text = (digits | ZEROS) >> (8 * leading_zeros);
+    let leading_zeros = (digits ^ ZEROS).trailing_zeros() as usize / 8;
+    let text = digits >> (8 * leading_zeros);
     append_first(out, &text.to_le_bytes(), 8 - leading_zeros);
 }
 
 #[inline(never)]
 fn write_groups(number: u64, out: &mut Vec<u8>) {
     write_unsigned(number / GROUP, out);
-    append_first(out, &(eight_digits(number % GROUP) | ZEROS).to_le_bytes(), 8);
+    append_first(out, &eight_digits(number % GROUP).to_le_bytes(), 8);
 }
 
 /// Number of bytes after a text that [`write_with_comma`] can overwrite.
@@ -126,7 +126,7 @@ pub(crate) fn write_with_comma(number: u64, length: usize, room: &mut [u8]) -> &
     if let Some(Short { digits, .. }) = short(number) {
         block[..4].copy_from_slice(digits);
     } else {
-        let text = (eight_digits(number) | ZEROS) >> (8 * (8 - length));
+        let text = eight_digits(number) >> (8 * (8 - length));
         block.copy_from_slice(&text.to_le_bytes());
     }
     block[length] = b',';
@@ -143,18 +143,18 @@ fn write_long_with_comma(number: u64, room: &mut [u8]) -> &mut [u8] {
     &mut room[digits.len() + 1..]
 }
 
-/// The values of the digits of a number below [`GROUP`], the first one in the lowest byte.
+/// The eight digits of a number below [`GROUP`], with leading zeros. The first one is in the lowest byte.
 ///
 /// The digits stay in a register: copying them from a buffer would have to wait for the stores into that buffer.
 #[inline(always)]
-const fn eight_digits(number: u64) -> u64 {
-    // Each step splits all groups of digits in half. A multiplication and a shift divide each group by 10,000, 100 or 10.
-    let high = (number * 109_951_163) >> 40;
-    let fours = high | ((number - 10_000 * high) << 32);
-    let high = ((fours * 10_486) >> 20) & 0x7f_0000_007f;
-    let twos = high | ((fours - 100 * high) << 16);
-    let high = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
-    high | ((twos - 10 * high) << 8)
+#[allow(clippy::cast_possible_truncation, reason = "the number is below `GROUP`")]
+fn eight_digits(number: u64) -> u64 {
+    let three_digits = |number: u32| u64::from(u32::from_le_bytes(SHORT[number as usize].padded));
+    let number = number as u32;
+    let thousands = number / 1000;
+    three_digits(thousands / 1000) >> 8
+        | three_digits(thousands % 1000) << 16
+        | three_digits(number % 1000) << 40
 }
 
 /// Appends the shortest digits that read back as the same number, in the notation of `{:?}`. JSON has no infinities and no
@@ -162,23 +162,23 @@ const fn eight_digits(number: u64) -> u64 {
 #[inline]
 pub(crate) fn write_float<F: zmij::Float + Into<f64> + Debug>(number: F, out: &mut Vec<u8>) {
     let magnitude = number.into().abs();
+    // In these ranges, zmij has the same notation for both sizes of floats.
+    if (1e-4..1e12).contains(&magnitude) || magnitude < 1e-7 {
+        out.extend_from_slice(zmij::Buffer::new().format_finite(number).as_bytes());
+    } else {
+        write_extreme_float(number, magnitude, out);
+    }
+}
+
+/// zmij has a `+` in a positive exponent, and begins to have an exponent at other magnitudes than `{:?}`.
+#[cold]
+fn write_extreme_float(number: impl zmij::Float + Debug, magnitude: f64, out: &mut Vec<u8>) {
     if !magnitude.is_finite() {
         return out.extend_from_slice(b"null");
     }
 
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(number).as_bytes();
-    // In these ranges, zmij has the same notation for both sizes of floats.
-    if (1e-4..1e12).contains(&magnitude) || magnitude < 1e-7 {
-        out.extend_from_slice(text);
-    } else {
-        write_extreme_float(&number, magnitude, text, out);
-    }
-}
-
-/// zmij's `text` has a `+` in a positive exponent, and begins to have an exponent at other magnitudes than `{:?}`.
-#[cold]
-fn write_extreme_float(number: &dyn Debug, magnitude: f64, text: &[u8], out: &mut Vec<u8>) {
     let needs_exponent = !(1e-4..1e16).contains(&magnitude);
     match text {
         [.., b'e', b'-', _] => out.extend_from_slice(text),
@@ -216,8 +216,9 @@ mod tests {
 
     #[test]
     fn integers_have_their_decimal_digits() {
-        // Each group of four digits in both halves, and the numbers around each power of ten.
-        let groups = (0..10_000_i64).flat_map(|group| [group, group * 10_001, group * 10_000 + 9_999]);
+        // Each value of each group of digits, and the numbers around each power of ten.
+        let groups =
+            (0..10_000_i64).flat_map(|group| [group, group * 1_001, group * 10_001, group * 10_000 + 9_999]);
         let edges = (0..19).map(|power| 10_i64.pow(power)).flat_map(|edge| [edge - 1, edge, -edge]);
         for number in groups.chain(edges).chain([i64::MIN, i64::MAX]) {
             assert_eq!(written(write_signed, number), number.to_string());

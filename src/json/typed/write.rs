@@ -291,7 +291,8 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         Ok(Parts { end: "}}", ..self.object()? })
     }
 
-    #[inline]
+    /// In its own function, the loop keeps the output in registers.
+    #[inline(never)]
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         let mut array = self.serialize_seq(None)?;
         if is_table::<I>() {
