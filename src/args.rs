@@ -127,6 +127,9 @@ pub struct NodeArgs {
     /// Read each line with simd-json, without the faster templates of earlier lines
     #[arg(long)]
     pub no_templates: bool,
+    /// Write hash tables unsorted: faster, but equal tables can have different texts
+    #[arg(long)]
+    pub no_sort_tables: bool,
 }
 
 impl NodeArgs {
@@ -159,6 +162,7 @@ impl NodeArgs {
             log_level: Some(self.log_level),
             buffer_log: self.buffer_log || default.buffer_log,
             templates: !self.no_templates,
+            sort_tables: !self.no_sort_tables,
             ..default
         }
     }

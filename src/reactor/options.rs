@@ -10,6 +10,7 @@ use crate::wire::lines::LINE_MAX;
 
 /// Reactor options. Later versions can add fields, so end a literal with `..Options::default()`.
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub struct Options {
     /// Maximum length of a line in bytes, without the newline. Longer lines are skipped. A line can take thirty times its
     /// length in memory while it is handled. The memory for a line of over 1 MiB is freed a second after the last such line.
@@ -45,12 +46,16 @@ pub struct Options {
     /// Whether a line with the form of an earlier line is read by a template. If `false`, simd-json indexes each line. This
     /// changes only the speed.
     pub templates: bool,
+    /// Whether the node's thread writes each `HashMap` and `HashSet` in sorted order. If `false`, writing a large table is
+    /// faster, but equal tables can have different texts. Then a `cas` of a stored set can fail, and a seed may not repeat a
+    /// test.
+    pub sort_tables: bool,
 }
 
 impl Default for Options {
     /// Lines of up to 64 MiB, 5 seconds to drain, reports every 10 seconds, no trace, the [data folder](data_folder) from
-    /// the environment, a logger at level `info`, the panic hook, and templates. The log is buffered if the environment has
-    /// `MESSENGER_BUFFER_LOG=1`.
+    /// the environment, a logger at level `info`, the panic hook, templates, and sorted hash tables. The log is buffered if
+    /// the environment has `MESSENGER_BUFFER_LOG=1`.
     fn default() -> Self {
         Self {
             max_line: LINE_MAX,
@@ -63,6 +68,7 @@ impl Default for Options {
             buffer_log: env::var_os("MESSENGER_BUFFER_LOG")
                 .is_some_and(|value| value == "1" || value == "true"),
             templates: true,
+            sort_tables: true,
         }
     }
 }

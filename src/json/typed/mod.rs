@@ -21,6 +21,7 @@ mod short_string;
 mod sort_integers;
 mod sort_naturals;
 mod sort_text;
+mod tables;
 mod transcode;
 mod untagged;
 mod variants;
@@ -38,6 +39,8 @@ pub(crate) use self::nan::write_record;
 pub(crate) use self::probe::variant_of;
 use self::read::{Reader, Source};
 use self::read_body::BodyReader;
+#[cfg(unix)]
+pub(crate) use self::tables::SortTables;
 use self::untagged::read_untagged;
 pub(crate) use self::variants::lacks_variant;
 pub(crate) use self::write::{Unwritable, write_value};

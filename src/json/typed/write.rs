@@ -2,7 +2,6 @@
 //!
 //! Debug builds inline nothing: their stack frames would become too large for deeply nested values.
 
-use std::any::type_name;
 use std::fmt;
 use std::mem;
 use std::ops::Range;
@@ -15,6 +14,7 @@ use super::probe::{as_natural, as_short_string, take_accepted};
 use super::short_string::write_sorted_strings;
 use super::sort_naturals::{as_sortable, write_sorted};
 use super::sort_text::Unsorted;
+use super::tables::{sorts_collection, sorts_entries};
 use crate::json::scalar::scalar_len;
 use crate::json::write::{Raw, WriteJson as _, write_name};
 
@@ -295,7 +295,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
     #[inline(never)]
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         let mut array = self.serialize_seq(None)?;
-        if is_table::<I>() {
+        if sorts_collection::<I>() {
             array.sorted_elements(elements.into_iter())?;
         } else {
             for element in elements {
@@ -312,7 +312,7 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         I: IntoIterator<Item = (K, V)>,
     {
         let mut object = self.object()?;
-        if is_table::<I>() {
+        if sorts_collection::<I>() {
             object.sorted_members(members.into_iter())?;
         } else {
             for (key, value) in members {
@@ -322,19 +322,6 @@ impl<'o, const FORM: Form> ser::Serializer for Writer<'o, FORM> {
         object.close();
         Ok(())
     }
-}
-
-/// Whether `I` is a reference to a hash table. Hash tables are sorted: their order can differ in each run, but the same seed
-/// has to give the same bytes.
-#[cfg_attr(not(debug_assertions), inline(always))]
-fn is_table<I>() -> bool {
-    const TABLES: [&str; 4] = [
-        "&std::collections::hash::map::HashMap<",
-        "&std::collections::hash::set::HashSet<",
-        "&hashbrown::map::HashMap<",
-        "&hashbrown::set::HashSet<",
-    ];
-    TABLES.iter().any(|table| type_name::<I>().starts_with(table))
 }
 
 /// The elements of an array, or the members of an object or a body.
@@ -561,14 +548,12 @@ impl<const FORM: Form> ser::SerializeMap for Map<'_, FORM> {
         write_value(value, self.object.out)
     }
 
-    /// Code derived by serde passes each entry of a flattened map to this method, with a reference as its key. These
-    /// entries are sorted, because the map can be a hash table. Keys of other maps are not references.
     fn serialize_entry<K, V>(&mut self, key: &K, value: &V) -> Written
     where
         K: Serialize + ?Sized,
         V: Serialize + ?Sized,
     {
-        if type_name::<K>().starts_with('&') {
+        if sorts_entries::<K>() {
             let key = self.object.member(key, value)?;
             self.unsorted.get_or_insert_default().push(key, self.object.out.len());
             return Ok(());
