@@ -1,23 +1,67 @@
 //! A slab that frees its memory after a burst.
 
-use std::ops::{Deref, DerefMut};
+use std::ops::{Index, IndexMut};
 
 use slab::Slab;
 
 /// A slab keeps the memory of this many entries. A full pipe has a few thousand requests, which can all start a call.
-pub(crate) const CAPACITY_KEPT: usize = 4096;
+const CAPACITY_KEPT: usize = 4096;
 
-/// A slab whose [`remove`](Self::remove) frees the unused end when few entries are left.
+/// A [`Slab`] whose entries beyond [`CAPACITY_KEPT`] have memory of their own, until the last of them is removed.
+///
+/// A single slab reuses the key that was removed last. So steady traffic after a burst would keep its end in use.
 #[derive(Debug)]
 pub(crate) struct BurstSlab<T> {
-    slab: Slab<T>,
-    /// Number of entries removed since memory was last freed. Only a large slab counts them.
-    removed: usize,
+    kept: Slab<T>,
+    /// Has the keys from [`CAPACITY_KEPT`] on. It gets a new entry only if `kept` is full.
+    burst: Slab<T>,
 }
 
 impl<T> BurstSlab<T> {
     pub(crate) const fn new() -> Self {
-        Self { slab: Slab::new(), removed: 0 }
+        Self { kept: Slab::new(), burst: Slab::new() }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.kept.len() + self.burst.len()
+    }
+
+    pub(crate) fn capacity(&self) -> usize {
+        self.kept.capacity() + self.burst.capacity()
+    }
+
+    /// The key that the next entry gets.
+    #[inline(always)]
+    pub(crate) fn vacant_key(&self) -> usize {
+        if self.kept.len() < CAPACITY_KEPT {
+            self.kept.vacant_key()
+        } else {
+            CAPACITY_KEPT + self.burst.vacant_key()
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn insert(&mut self, value: T) -> usize {
+        let (slab, first_key) = if self.kept.len() < CAPACITY_KEPT {
+            (&mut self.kept, 0)
+        } else {
+            (&mut self.burst, CAPACITY_KEPT)
+        };
+        first_key + slab.insert(value)
+    }
+
+    #[inline(always)]
+    pub(crate) fn get(&self, key: usize) -> Option<&T> {
+        self.kept.get(key).or_else(|| self.burst.get(key.checked_sub(CAPACITY_KEPT)?))
+    }
+
+    #[inline(always)]
+    pub(crate) fn get_mut(&mut self, key: usize) -> Option<&mut T> {
+        self.kept.get_mut(key).or_else(|| self.burst.get_mut(key.checked_sub(CAPACITY_KEPT)?))
+    }
+
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.kept.iter_mut().chain(&mut self.burst).map(|(_, value)| value)
     }
 
     /// Removes an entry.
@@ -26,18 +70,14 @@ impl<T> BurstSlab<T> {
     /// If there is no such entry.
     #[inline(always)]
     pub(crate) fn remove(&mut self, key: usize) -> T {
-        if self.slab.capacity() > CAPACITY_KEPT { self.remove_and_shrink(key) } else { self.slab.remove(key) }
+        if key < CAPACITY_KEPT { self.kept.remove(key) } else { self.remove_from_burst(key - CAPACITY_KEPT) }
     }
 
-    /// Freeing memory can scan the slab, so earlier removals have to pay for it. An entry that stays keeps those before it.
     #[inline(never)]
-    fn remove_and_shrink(&mut self, key: usize) -> T {
-        let value = self.slab.remove(key);
-        self.removed += 1;
-        let (len, capacity) = (self.slab.len(), self.slab.capacity());
-        if len == 0 || (len < capacity / 1024 && self.removed >= capacity / 4) {
-            self.slab.shrink_to_fit();
-            self.removed = 0;
+    fn remove_from_burst(&mut self, key: usize) -> T {
+        let value = self.burst.remove(key);
+        if self.burst.is_empty() {
+            self.burst = Slab::new();
         }
         value
     }
@@ -49,49 +89,57 @@ impl<T> Default for BurstSlab<T> {
     }
 }
 
-impl<T> Deref for BurstSlab<T> {
-    type Target = Slab<T>;
+impl<T> Index<usize> for BurstSlab<T> {
+    type Output = T;
 
-    fn deref(&self) -> &Slab<T> {
-        &self.slab
+    #[inline(always)]
+    fn index(&self, key: usize) -> &T {
+        self.get(key).expect("the key has an entry")
     }
 }
 
-impl<T> DerefMut for BurstSlab<T> {
-    fn deref_mut(&mut self) -> &mut Slab<T> {
-        &mut self.slab
+impl<T> IndexMut<usize> for BurstSlab<T> {
+    #[inline(always)]
+    fn index_mut(&mut self, key: usize) -> &mut T {
+        self.get_mut(key).expect("the key has an entry")
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::VecDeque;
+
     use super::*;
 
-    fn with_entries(count: usize) -> BurstSlab<()> {
+    #[test]
+    fn keys_continue_after_the_kept_entries() {
         let mut slab = BurstSlab::new();
-        for _ in 0..count {
-            slab.insert(());
+        for number in 0..CAPACITY_KEPT + 2 {
+            assert_eq!((slab.vacant_key(), slab.get(number)), (number, None));
+            assert_eq!((slab.insert(number), slab[number], slab.len()), (number, number, number + 1));
         }
-        slab
+        assert!(slab.values_mut().map(|value| *value).eq(0..CAPACITY_KEPT + 2));
+
+        for key in [CAPACITY_KEPT + 1, CAPACITY_KEPT - 1, CAPACITY_KEPT] {
+            assert_eq!(slab.remove(key), key);
+            assert_eq!(slab.get_mut(key), None);
+        }
+        assert_eq!((slab.vacant_key(), slab.capacity()), (CAPACITY_KEPT - 1, CAPACITY_KEPT));
     }
 
     #[test]
-    fn only_a_large_slab_frees_its_memory() {
-        for (count, capacity_at_end) in [(CAPACITY_KEPT, CAPACITY_KEPT), (CAPACITY_KEPT + 1, 0)] {
-            let mut slab = with_entries(count);
-            (0..count).for_each(|key| slab.remove(key));
-            assert_eq!(slab.capacity(), capacity_at_end);
-        }
-    }
+    fn the_memory_of_a_burst_is_freed_during_steady_traffic() {
+        const STEADY: usize = 200;
 
-    #[test]
-    fn later_removals_free_the_memory_behind_an_entry_that_stays() {
-        let mut slab = with_entries(100_000);
-        (1..100_000).for_each(|key| slab.remove(key));
-        for _ in 0..40_000 {
-            let key = slab.insert(());
-            slab.remove(key);
+        let mut slab = BurstSlab::new();
+        let stays = slab.insert(());
+        let mut keys: VecDeque<_> = (0..100_000).map(|_| slab.insert(())).collect();
+        keys.drain(..keys.len() - STEADY).for_each(|key| slab.remove(key));
+        for _ in 0..STEADY {
+            assert!(slab.capacity() > CAPACITY_KEPT);
+            slab.remove(keys.pop_front().unwrap());
+            keys.push_back(slab.insert(()));
         }
-        assert!(slab.capacity() <= CAPACITY_KEPT && slab.contains(0));
+        assert_eq!((slab.capacity(), slab.get(stays)), (CAPACITY_KEPT, Some(&())));
     }
 }

@@ -98,7 +98,7 @@ impl Core {
 
     fn pass(&mut self, start: usize, output: Output, out: &mut OutBuffer) {
         let are_replies = matches!(output, Output::Replies);
-        self.boundary.pass(self.now, self.writer.trace.take_sent(), are_replies, start, out);
+        self.boundary.pass(self.now, self.writer.trace.end_watch(), are_replies, start, out);
 
         let ChaosStats { dropped, duplicated, .. } = self.boundary.chaos.stats();
         self.writer.counters.chaos_dropped = dropped;
