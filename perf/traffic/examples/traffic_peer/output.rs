@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 use std::marker::PhantomData;
 
 use serde::Serialize;
+use smallvec::SmallVec;
 use traffic::messages::Response;
 
 use crate::libraries::{Library, Result};
@@ -18,6 +19,21 @@ pub struct Client<'a> {
     /// The node that received the request.
     pub node: &'a str,
     pub msg_id: u64,
+}
+
+/// The id of a client that waits. A short one needs no allocation.
+pub struct ClientId(SmallVec<[u8; 16]>);
+
+impl ClientId {
+    #[inline(always)]
+    pub fn new(id: &str) -> Self {
+        Self(SmallVec::from_slice(id.as_bytes()))
+    }
+
+    #[inline(always)]
+    pub fn as_str(&self) -> &str {
+        str::from_utf8(&self.0).expect("it was a string")
+    }
 }
 
 /// Messages that wait for a write. The library writes only their values: a whole struct takes it longer.

@@ -20,7 +20,7 @@ use traffic::state::TIMEOUT;
 use crate::bodies::Call;
 use crate::input::Input;
 use crate::libraries::{Envelope, Library, Result, Traffic};
-use crate::output::{Client, Output};
+use crate::output::{Client, ClientId, Output};
 
 /// Number of tasks that run between two polls for events. With the default, a batch takes more system calls.
 const EVENT_INTERVAL: u32 = 1024;
@@ -88,9 +88,9 @@ impl<L: Library> Traffic<Rc<Node<L>>> for Call<'_> {
         match r#type {
             "fetch_async" => {
                 node.id.get_or_init(|| dest.into());
-                let (node, id) = (Rc::clone(node), Box::<str>::from(src));
+                let (node, id) = (Rc::clone(node), ClientId::new(src));
                 spawn_local(async move {
-                    let client = Client { id: &id, node: node.id.get().expect("it is set"), msg_id };
+                    let client = Client { id: id.as_str(), node: node.id.get().expect("it is set"), msg_id };
                     node.fetch(client, key).await.expect("the input has the response");
                 });
                 Ok(())

@@ -12,12 +12,12 @@ use traffic::state::TIMEOUT;
 use crate::bodies::Call;
 use crate::input::Input;
 use crate::libraries::{Envelope, Library, Result, Traffic};
-use crate::output::{Client, Output};
+use crate::output::{Client, ClientId, Output};
 
 #[derive(Default)]
 struct Node<L> {
     /// The client and the `msg_id` of the request that waits for each call.
-    pending: HashMap<u64, (Box<str>, u64), RandomState>,
+    pending: HashMap<u64, (ClientId, u64), RandomState>,
     /// Deadlines and their calls. A response leaves its entry here, which is faster than a removal from a `BTreeSet`.
     deadlines: BinaryHeap<Reverse<(u64, u64)>>,
     /// The time of the last read. All times are microseconds since the start.
@@ -77,13 +77,13 @@ impl<L: Library> Traffic<Node<L>> for Call<'_> {
         match body.r#type {
             "fetch" => {
                 let call = node.out.next_msg_id;
-                node.pending.insert(call, (src.into(), body.msg_id));
+                node.pending.insert(call, (ClientId::new(src), body.msg_id));
                 node.deadlines.push(Reverse((node.now + TIMEOUT.as_micros(), call)));
                 node.out.read(dest, body.key)
             }
             "read_ok" => {
                 let (client, msg_id) = node.pending.remove(&body.in_reply_to).ok_or("no such call")?;
-                node.out.fetch_ok(Client { id: &client, node: dest, msg_id }, body.value)
+                node.out.fetch_ok(Client { id: client.as_str(), node: dest, msg_id }, body.value)
             }
             other => Err(format!("unknown type: {other}").into()),
         }
