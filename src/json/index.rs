@@ -56,8 +56,8 @@ impl Index {
         }
 
         self.base = narrow(start);
+        self.text.reserve((line.len() + PADDING).saturating_sub(self.text.len()));
         self.text.resize(start, 0);
-        self.text.reserve(text.len() + PADDING);
         self.text.extend_from_slice(text);
         self.text.extend_from_slice(&[0; PADDING]);
 

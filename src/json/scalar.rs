@@ -80,7 +80,7 @@ pub(crate) fn leading_digits(block: &[u8; WIDTH]) -> usize {
 /// `ends_at` returns whether the token ends at an offset. `None` does not mean that the text is invalid.
 #[inline(always)]
 pub(crate) fn short_scalar(block: &[u8; WIDTH], ends_at: impl Fn(usize) -> bool) -> Option<(Tag, usize)> {
-    // Signs are often random, so nothing branches on them.
+    // Signs are often random, so nothing branches on them. See also "A compiler bug" in `.github/CONTRIBUTING.md`.
     let sign = u8::from(block[0] == b'-');
     let ends = non_digits(block) & !Bits::from(sign) | 1 << WIDTH;
     let whole = ends.trailing_zeros() as usize;

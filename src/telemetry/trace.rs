@@ -199,7 +199,7 @@ impl Trace {
         self.is_watched = true;
     }
 
-    /// Starts to record sent messages for [`take_sent`](Self::take_sent).
+    /// Starts to record sent messages for [`end_watch`](Self::end_watch).
     pub(crate) fn watch_sent(&mut self) {
         self.sent.clear();
         self.sent.shrink_to(SENT_KEPT);
@@ -207,8 +207,8 @@ impl Trace {
         self.is_watched = true;
     }
 
-    /// The messages that were sent since [`watch_sent`](Self::watch_sent), in their order.
-    pub(crate) fn take_sent(&mut self) -> &[Sent] {
+    /// Returns the messages that were sent since [`watch_sent`](Self::watch_sent), in their order.
+    pub(crate) fn end_watch(&mut self) -> &[Sent] {
         self.is_watched = self.file.is_some();
         self.watches_sent = false;
         &self.sent

@@ -1,7 +1,7 @@
 //! Reads lines as messages.
 //!
-//! A [template](super::template) reads the envelope and the keys of most lines, and simd-json the long nested values in
-//! them. A line without a template is parsed whole, and can become a template.
+//! A [template](super::template) reads the envelope and the keys of most lines, and simd-json their nested values with
+//! many entries. A line without a template is parsed whole, and can become a template.
 
 use super::envelope::{Envelope, SchemaError, UncheckedEnvelope};
 use super::lines::{Line, LineBuffer, NextLine};

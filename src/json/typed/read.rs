@@ -126,6 +126,7 @@ impl<'de, 't> Reader<'de, 't> {
     }
 
     /// Reads a [`Tag::Natural`] or [`Tag::Negative`]. Signs are often random, so an `i64` needs no branch on them.
+    /// Add none on `sign`: see "A compiler bug" in `.github/CONTRIBUTING.md`.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn visit_signed<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let Range { start, end } = self.tree.root.range();

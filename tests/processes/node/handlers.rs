@@ -175,8 +175,18 @@ fn the_first_report_does_not_wait_for_the_interval() {
 
 #[test]
 fn a_node_responds_without_templates() {
-    let mut node = start(&mut messenger(&["--no-templates", "--no-sort-tables", "--buffer-log"]));
+    let mut node = start(&mut messenger(&["--no-templates", "--buffer-log"]));
     for number in 1..4 {
         assert_eq!(node.request(&echo(number, "[1]")), echo_ok(number, "[1]", number));
+    }
+}
+
+#[test]
+fn a_hash_set_is_sorted_unless_a_flag_turns_that_off() {
+    for (flags, is_sorted) in [(&[][..], true), (&["--no-sort-tables"], false)] {
+        let response = message(&start(example("hash_set").args(flags)).request(&request(r#""read""#)));
+        let set: Vec<_> =
+            response["body"]["set"].as_array().unwrap().iter().map(serde_json::Value::as_u64).collect();
+        assert_eq!((set.len(), set.is_sorted()), (100, is_sorted));
     }
 }
