@@ -186,7 +186,7 @@ fn a_hash_set_is_sorted_unless_a_flag_turns_that_off() {
     for (flags, is_sorted) in [(&[][..], true), (&["--no-sort-tables"], false)] {
         let response = message(&start(example("hash_set").args(flags)).request(&request(r#""read""#)));
         let set: Vec<_> =
-            response["body"]["set"].as_array().unwrap().iter().map(serde_json::Value::as_u64).collect();
+            response["body"]["set"].as_array().unwrap().iter().map(ToString::to_string).collect();
         assert_eq!((set.len(), set.is_sorted()), (100, is_sorted));
     }
 }
