@@ -1,7 +1,7 @@
 //! A cache of responses for duplicate requests.
 //!
 //! A duplicate has the same sender, `msg_id` and content as an earlier request. By default, the cache has the newest 10,000
-//! responses, each for five seconds.
+//! responses, each for five seconds. Errors are cached too, so the retry of a refused request needs a new `msg_id`.
 
 use foldhash::fast::RandomState;
 use lru::LruCache;
@@ -112,7 +112,7 @@ impl<R> Dedup<R> {
     }
 
     /// Looks up a request, and adds it if it is new. A new request is in progress until a call of
-    /// [`answered`](Self::answered), [`mark_handled`](Self::mark_handled) or [`forget`](Self::forget).
+    /// [`answered`](Self::answered) or [`mark_handled`](Self::mark_handled).
     pub(crate) fn see(&mut self, now: Instant, src: &str, msg_id: &str, content: u128) -> Seen<'_, R> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
@@ -189,12 +189,6 @@ impl<R> Dedup<R> {
         {
             entry.response = Response::Uncached;
         }
-    }
-
-    /// Removes a request that took no effect. A retry of the request is then handled.
-    pub(crate) fn forget(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) {
-        let key = self.key(src, msg_id);
-        self.remove(key);
     }
 
     fn remove(&mut self, key: Key) -> Option<Entry<R>> {
@@ -274,8 +268,6 @@ mod tests {
         }
         respond(&mut dedup, "c2", "1", "without a request");
         assert_eq!(see(&mut dedup, "c2", "1"), Seen::Never);
-        dedup.forget("c2", "1");
-        assert_eq!(see(&mut dedup, "c2", "1"), Seen::Never);
     }
 
     #[test]
@@ -309,10 +301,10 @@ mod tests {
         see(&mut dedup, "c1", "99");
         respond(&mut dedup, "c1", "99", &"x".repeat(600));
         assert_eq!(see(&mut dedup, "c1", "99"), Seen::Uncached);
-        for n in 0..50 {
-            dedup.forget("c1", n.to_string());
+        for n in (0..50).chain([99]) {
+            let key = dedup.key("c1", n.to_string());
+            dedup.remove(key);
         }
-        dedup.forget("c1", "99");
         assert_eq!((dedup.len(), dedup.bytes), (0, 0));
     }
 

@@ -7,13 +7,10 @@ pub mod dedup;
 
 use self::chaos::{Chaos, ChaosConfig};
 use self::dedup::{Dedup, DedupConfig, Seen, fingerprint};
-use crate::json::parser::Parser;
 use crate::telemetry::label::Label;
 use crate::telemetry::trace::{Line as SentLine, Sent};
 use crate::time::Instant;
-use crate::wire::envelope::{Envelope, UncheckedEnvelope};
-use crate::wire::error::ErrorCode;
-use crate::wire::lines::Line;
+use crate::wire::envelope::Envelope;
 use crate::wire::out::OutBuffer;
 
 /// Injects faults into sent messages, and recognises duplicate requests.
@@ -21,8 +18,6 @@ use crate::wire::out::OutBuffer;
 pub(crate) struct Boundary {
     pub(crate) chaos: Chaos,
     dedup: Option<Dedup<CachedReply>>,
-    /// Parses error replies, to get their code.
-    parser: Parser,
     /// A reused buffer for the lines of a turn.
     passing: Vec<u8>,
 }
@@ -47,12 +42,7 @@ pub(crate) enum Admission<'a> {
 
 impl Boundary {
     pub(crate) fn new(chaos: Option<ChaosConfig>, dedup: Option<DedupConfig>) -> Self {
-        Self {
-            chaos: Chaos::new(chaos),
-            dedup: dedup.map(Dedup::new),
-            parser: Parser::new(),
-            passing: Vec::new(),
-        }
+        Self { chaos: Chaos::new(chaos), dedup: dedup.map(Dedup::new), passing: Vec::new() }
     }
 
     /// Whether faults are injected or replies are cached.
@@ -111,13 +101,10 @@ impl Boundary {
         self.chaos.release(now, out);
     }
 
-    /// Caches a reply. After an error that allows a retry, the request is forgotten instead.
+    /// Caches a reply, also an error: the sender of a refused request relies on it never taking effect.
     fn cache_reply(&mut self, message: &Sent, line: &[u8]) {
         let Some(dedup) = &mut self.dedup else { return };
         let Sent { dest, kind, in_reply_to, .. } = message;
-        if kind.is("error") && is_refusal(&mut self.parser, line) {
-            return dedup.forget(dest.bytes(), in_reply_to.bytes());
-        }
         let bytes = kind.bytes().len() + line.len();
         dedup.answered(dest.bytes(), in_reply_to.bytes(), bytes, || CachedReply {
             kind: kind.clone(),
@@ -136,11 +123,4 @@ fn lines_of<'a>(sent: &'a [Sent], mut output: &'a [u8]) -> impl Iterator<Item = 
             (message, line)
         }
     })
-}
-
-/// Whether an error reply allows a retry, because the request took no effect.
-fn is_refusal(parser: &mut Parser, line: &[u8]) -> bool {
-    let unchecked = UncheckedEnvelope::parse(parser, Line::new(line)).unwrap_or_default();
-    let Ok(reply) = unchecked.check() else { return false };
-    reply.body.integer("code").is_ok_and(|code| code == ErrorCode::TEMPORARILY_UNAVAILABLE.0)
 }

@@ -32,7 +32,9 @@ impl Core {
 
     #[cold]
     fn deduplicate(&mut self, envelope: &Envelope<'_>, start: usize, out: &mut OutBuffer) -> Admitted {
-        let is_request = self.is_receiver(envelope) && envelope.body.in_reply_to.is_none();
+        let is_ours = self.is_receiver(envelope);
+        // A request before `init` is refused, and has to stay so.
+        let is_request = (is_ours || self.cluster.is_none()) && envelope.body.in_reply_to.is_none();
         if !is_request || envelope.body.kind == "init" {
             return Admitted::Other(start);
         }
@@ -41,11 +43,11 @@ impl Core {
         match self.boundary.admit(self.now, envelope) {
             Admission::Handle => return Admitted::NewRequest(start),
             Admission::Drop => {
-                writer.record_received(envelope, true);
+                writer.record_received(envelope, is_ours);
                 writer.counters.duplicates_dropped += 1;
             }
             Admission::Reply(reply) => {
-                writer.record_received(envelope, true);
+                writer.record_received(envelope, is_ours);
                 writer.counters.duplicates_answered += 1;
                 writer.send_again(out, &envelope.src, &reply.kind, &reply.line);
                 writer.metrics.count_response(&envelope.body.kind);

@@ -1,5 +1,6 @@
 //! Clusters of own nodes in virtual time: each workload is valid with each kind of fault.
 
+use messenger::boundary::dedup::DedupConfig;
 use messenger::node::Config;
 use messenger::nodes::own;
 use messenger::workbench::checker::Verdict;
@@ -91,6 +92,28 @@ fn every_workload_is_valid_with_partitions() {
 fn every_workload_is_valid_with_all_faults_but_kills() {
     for workload in with_own_nodes() {
         all_valid(workload, 200..300, &ALL_BUT_KILLS);
+    }
+}
+
+/// With so few tasks, nodes refuse requests, whose duplicates can arrive when there is room again.
+#[test]
+#[ignore = "slow"]
+fn every_workload_is_valid_with_dedup_duplicates_and_few_tasks() {
+    for (workload, seed) in
+        with_own_nodes().flat_map(|workload| sample(0..200).map(move |seed| (workload, seed)))
+    {
+        let mut settings = Settings { time_limit: Duration::from_secs(4), ..settings(seed, &[]) };
+        settings.planned_faults = vec!["duplicate 0.5 1s at 0s for 4s".parse().unwrap()];
+        if workload.name() == "txn-rw-register" {
+            settings.transactions.models = vec![Model::ReadAtomic];
+        }
+
+        let mut world = World::new(workload, settings).unwrap();
+        let (dedup, answer_within) = (Some(DedupConfig::default()), world.answer_within());
+        let config = |seed| Config { seed, answer_within, dedup, max_waiting: 2, ..Config::default() };
+        simulation::run(&mut world, |_, seed| own::node(workload.name(), config(seed)).unwrap());
+        let results = Results::of(&world);
+        assert_eq!(results.verdict, Verdict::Valid, "{workload:?} with seed {seed}: {:?}", results.explain());
     }
 }
 

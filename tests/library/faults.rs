@@ -366,12 +366,29 @@ fn dedup_repeats_a_response_that_was_too_late() {
 }
 
 #[test]
-fn dedup_does_not_repeat_error_11() {
+fn dedup_repeats_a_refusal_unless_the_request_has_a_new_msg_id() {
     let mut cluster = with_dedup();
-    for _ in 0..2 {
-        assert_eq!(request(&mut cluster, "busy", 1), [json!(["error", 1])]);
+    for (msg_id, handled) in [(1, 1), (1, 1), (2, 2)] {
+        assert_eq!(request(&mut cluster, "busy", msg_id), [json!(["error", msg_id])]);
+        assert_eq!(cluster.node::<Deferring>("n1").handler().handled, handled);
     }
-    assert_eq!(cluster.node::<Deferring>("n1").handler().handled, 2);
+}
+
+#[test]
+fn dedup_repeats_the_refusal_of_a_request_before_init() {
+    let config = Config { dedup: Some(DedupConfig::default()), ..Config::default() };
+    let mut node = messenger::node::Node::new(Target::default(), config);
+    let write = json!({"src": "c1", "dest": "n1", "body": {"type": "write", "msg_id": 7}});
+    let init = json!({"type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]});
+    let init = json!({"src": "c0", "dest": "n1", "body": init});
+
+    let input = format!("{write}\n{write}\n{init}\n{write}\n");
+    let output =
+        String::from_utf8_lossy(node.handle_bytes(messenger::Instant::START, input.as_bytes())).into_owned();
+    let lines: Vec<_> = output.lines().collect();
+    assert!(lines[0].contains(r#""code":11"#), "{output}");
+    assert_eq!([lines[1], lines[3]], [lines[0]; 2]);
+    assert!(node.handler().handled.is_empty());
 }
 
 #[test]
