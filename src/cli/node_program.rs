@@ -12,9 +12,9 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::{Choice, OwnNode};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::terminal::{exit_code, log_usage_hint, node_exit_code};
-use crate::node::{Config, Handler, Node};
+use crate::node::{Handler, Node};
 use crate::reactor;
-use crate::workbench::simulation;
+use crate::workbench::driver::simulation::run_handlers;
 use crate::workbench::workload::{self, Workload};
 use crate::workbench::world::World;
 
@@ -53,7 +53,7 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
         survive_file_size_limit();
 
         let command = help::with_topics(adapt_to_program(Cli::command()), &self.workloads);
-        let simulate = |world: &mut World| simulate(&self.new, world);
+        let simulate = |world: &mut World| run_handlers(world, &self.new);
         let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), choice: Choice::Default };
         let (cli, line): (Cli, _) = match CommandLine::read(&command, own) {
             Ok(parsed) => parsed,
@@ -74,14 +74,6 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
         let mut node = Node::new((self.new)(), args.config());
         reactor::run(&mut node, &args.options())
     }
-}
-
-/// Runs a test in virtual time. `new` returns the handler of a node.
-fn simulate<H: Handler>(new: &impl Fn() -> H, world: &mut World) {
-    let answer_within = world.answer_within();
-    simulation::run(world, |_, seed| {
-        Box::new(Node::new(new(), Config { seed, answer_within, ..Config::default() }))
-    });
 }
 
 /// Adapts the command line to the name of this program and to its single node.

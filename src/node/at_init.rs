@@ -3,6 +3,7 @@
 use std::{fmt, mem};
 
 use super::cluster::Cluster;
+use super::config::Config;
 use super::context::{Backlog, Context, Continuations};
 use super::dispatch::{dispatch, recover, settle};
 use super::handler::{Handler, Input};
@@ -81,6 +82,10 @@ impl<H> Running<H> {
 }
 
 impl<H: Handler> Handler for AtInit<H> {
+    fn config() -> Config {
+        H::config()
+    }
+
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
         let Some(new) = self.new.take() else { return };
         let mut handler = new(cx.cluster());

@@ -5,7 +5,9 @@ use crate::boundary::dedup::DedupConfig;
 use crate::rpc::breaker::BreakerConfig;
 use crate::time::Duration;
 
-/// The settings of a node. Later versions can add fields, so end a literal with `..Config::default()`.
+/// The settings of a node, which it states in [`Handler::config`](super::Handler::config).
+///
+/// Later versions can add fields, so end a literal with `..Config::default()`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
     /// Seed of the random number generator, which also depends on the node's id. [`run`](crate::run) uses a random seed.
@@ -25,8 +27,8 @@ pub struct Config {
     /// Time after a client's request at which the deferred response is dropped. Clients time out after 5 s. If a node
     /// responds to a closed client, Maelstrom ignores the node for the rest of the test.
     ///
-    /// The node counts the responses that it drops. Clients of `lin-kv` time out earlier than others. A simulation sets this
-    /// limit to the timeout of its clients, so only a test with `--bin` reports late responses.
+    /// The node counts the responses that it drops. Clients of `lin-kv` time out earlier than others. If the node states no
+    /// limit, a simulation takes the timeout of its clients. Then only a test with `--bin` reports late responses.
     pub answer_within: Duration,
     /// The circuit breaker for calls to unresponsive peers, or `None` for no breaker.
     pub breaker: Option<BreakerConfig>,
@@ -39,6 +41,31 @@ pub struct Config {
     /// If `true`, messages are sent before the records of their turn are durable, so a crash can lose acknowledged writes.
     /// Only for tests that have to detect this bug.
     pub loses_acknowledged_writes: bool,
+}
+
+impl Config {
+    /// Returns these settings, with those of `base` in place of each one that has its default.
+    pub(crate) fn over(self, base: Self) -> Self {
+        let default = Self::default();
+        macro_rules! choose {
+            ($($field:ident),*) => {
+                Self { $($field: if self.$field == default.$field { base.$field } else { self.$field }),* }
+            };
+        }
+        choose!(
+            seed,
+            first_call_id,
+            max_pending,
+            max_waiting,
+            max_remote,
+            answer_within,
+            breaker,
+            dedup,
+            chaos,
+            trace_size,
+            loses_acknowledged_writes
+        )
+    }
 }
 
 impl Default for Config {

@@ -88,6 +88,30 @@ impl Core {
         self.arrived.unwrap_or(self.now)
     }
 
+    /// Whether the output and the new timers of a turn wait for a commit.
+    #[inline(always)]
+    pub(super) const fn waits_for_log(&self) -> bool {
+        self.log.is_busy() && !self.config.loses_acknowledged_writes
+    }
+
+    /// Starts the new timers of a turn that ends at `end`, unless its output waits for a commit.
+    #[inline(always)]
+    pub(super) fn release_timers(&mut self, end: Instant) {
+        if self.waits_for_log() {
+            self.log.hold_timers(self.now, &mut self.wheel);
+        } else {
+            self.wheel.release(end - self.now);
+        }
+    }
+
+    /// Starts the timers whose commits have ended.
+    #[inline(always)]
+    pub(super) fn start_durable_timers(&mut self, now: Instant) {
+        if self.log.has_released_timers() {
+            self.log.start_timers(now, &mut self.wheel);
+        }
+    }
+
     /// Whether a message is for this node. Always `false` before `init`.
     #[inline(always)]
     pub(super) fn is_receiver(&self, envelope: &Envelope<'_>) -> bool {

@@ -1,24 +1,47 @@
-//! Holds the output of a turn until the records of this turn are durable.
+//! Holds the output and the new timers of a turn until the records of this turn are durable.
 //!
 //! At the end of a turn, the turn's lines are moved out of the output. They are moved back when the records of this and all
 //! earlier turns are committed. Later output is held as well, because it can depend on records that are not durable.
+//! The timers wait with the lines, so that no call times out before it is sent.
 
 use std::mem;
 
+use super::timers::TimerEvent;
 use crate::store::Records;
+use crate::time::{Duration, Instant};
+use crate::timer::{TimerKey, Wheel};
 use crate::wire::out::OutBuffer;
 
-/// The records of a node that are not durable yet, and the lines that depend on them.
+/// The records of a node that are not durable yet, and what depends on them.
 #[derive(Debug, Default)]
 pub(super) struct TurnLog {
     /// The records of the commit in progress.
     committing: Option<Records>,
-    /// The lines that wait for the commit in progress.
-    held: Vec<u8>,
+    /// What waits for the commit in progress.
+    held: Held,
     /// The records of the next commit.
     pub(super) next: Records,
-    /// The lines that wait for the next commit.
-    held_for_next: Vec<u8>,
+    /// What waits for the next commit.
+    held_for_next: Held,
+    /// Timers whose commit has ended. They start when the node next learns the time.
+    released: Vec<HeldTimer>,
+}
+
+/// A timer that has not started, and its delay.
+type HeldTimer = (TimerKey, Duration);
+
+#[derive(Debug, Default)]
+struct Held {
+    lines: Vec<u8>,
+    timers: Vec<HeldTimer>,
+}
+
+impl Held {
+    fn release(&mut self, out: &mut OutBuffer, released: &mut Vec<HeldTimer>) {
+        out.append_lines(&self.lines);
+        self.lines.clear();
+        released.append(&mut self.timers);
+    }
 }
 
 impl TurnLog {
@@ -30,12 +53,31 @@ impl TurnLog {
 
     /// Number of bytes that are held.
     pub(super) const fn held_len(&self) -> usize {
-        self.held.len() + self.held_for_next.len()
+        self.held.lines.len() + self.held_for_next.lines.len()
     }
 
     /// Holds the output of a turn: `out` from `start` on.
     pub(super) fn hold(&mut self, start: usize, out: &mut OutBuffer) {
-        out.take_from(start, &mut self.held_for_next);
+        out.take_from(start, &mut self.held_for_next.lines);
+    }
+
+    /// Holds the new timers of the turn that started at `now`.
+    pub(super) fn hold_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
+        wheel.take_held(|_, key, deadline| self.held_for_next.timers.push((key, deadline - now)));
+    }
+
+    /// Whether timers wait for [`start_timers`](Self::start_timers).
+    #[inline(always)]
+    pub(super) const fn has_released_timers(&self) -> bool {
+        !self.released.is_empty()
+    }
+
+    /// Starts the timers whose commits have ended: they count from `now`.
+    #[inline(never)]
+    pub(super) fn start_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
+        for (key, delay) in self.released.drain(..) {
+            wheel.start(key, now + delay);
+        }
     }
 
     /// Starts the next commit and returns its records, unless a commit is in progress.
@@ -50,16 +92,14 @@ impl TurnLog {
         self.committing.as_ref()
     }
 
-    /// Ends the commit, and moves the output that was held for it to `out`.
+    /// Ends the commit, and releases what was held for it. The lines are moved to `out`.
     pub(super) fn handle_durable(&mut self, out: &mut OutBuffer) {
         let Some(mut records) = self.committing.take() else { return };
-        out.append_lines(&self.held);
-        self.held.clear();
+        self.held.release(out, &mut self.released);
 
-        // Without further records, the later output depends only on this commit.
+        // Without further records, the later turns depend only on this commit.
         if self.next.is_empty() {
-            out.append_lines(&self.held_for_next);
-            self.held_for_next.clear();
+            self.held_for_next.release(out, &mut self.released);
             records.clear();
             self.next = records;
         }

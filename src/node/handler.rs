@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::config::Config;
 use super::context::{Backlog, Context};
 use super::request::Request;
 use crate::store::BadRecord;
@@ -10,6 +11,29 @@ use crate::wire::error::RpcError;
 
 /// The behaviour of a node. All methods run on one thread, with exclusive access to the state in `self`.
 pub trait Handler: Sized + 'static {
+    /// The settings of this node, wherever it runs: in a process, in `simulate`, in a `TestCluster` and in a benchmark.
+    ///
+    /// A flag such as `--dedup=100`, or a `Config` for [`run_with`](crate::run_with) or `TestCluster::start_with`, replaces
+    /// only the settings in which it differs from [`Config::default`]. So it cannot turn a stated cache or breaker off.
+    /// Leave out the seed: each process and each simulation has its own.
+    ///
+    /// ```
+    /// use messenger::boundary::dedup::DedupConfig;
+    /// use messenger::{Config, Context, Handler, Request, RpcError};
+    ///
+    /// struct Counter;
+    ///
+    /// impl Handler for Counter {
+    ///     fn config() -> Config {
+    ///         Config { dedup: Some(DedupConfig::default()), ..Config::default() }
+    ///     }
+    ///     # fn on_request(&mut self, _: &Request<'_>, _: &mut Context<'_, Self>) -> Result<(), RpcError> { Ok(()) }
+    /// }
+    /// ```
+    fn config() -> Config {
+        Config::default()
+    }
+
     /// Called once, after the node has sent `init_ok`. To create the state with the node's id, use
     /// [`at_init`](super::at_init).
     fn on_init(&mut self, cx: &mut Context<'_, Self>) {
@@ -58,8 +82,8 @@ pub trait Handler: Sized + 'static {
     /// SIGKILL ends the process without this call. Maelstrom and the kill fault of a test use SIGKILL, so
     /// [persist](Context::persist) state when it changes.
     ///
-    /// If a handler loops, a second Ctrl-C or a second SIGTERM kills the process. The command `timeout` sends two signals,
-    /// which can kill a healthy node. So give it the options `--foreground --kill-after 5`.
+    /// If a handler loops, a second Ctrl-C or a second SIGTERM kills the process. Signals within 250 ms count as one, because
+    /// the command `timeout` sends two.
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
         let _ = cx;
     }
@@ -106,6 +130,9 @@ pub struct HandlerFn(Box<OnRequest>);
 type OnRequest = dyn FnMut(&Request<'_>, &mut Context<'_, HandlerFn>) -> Result<(), RpcError>;
 
 /// Makes a handler of a closure, whose captured variables are the node's state: see the [example](crate#write-a-node).
+///
+/// Alternative to a type that implements [`Handler`]: shorter for a node of a few lines. It has no [`on_init`](Handler::on_init),
+/// no [`recover`](Handler::recover) and no [`config`](Handler::config).
 pub fn handler_fn(
     on_request: impl FnMut(&Request<'_>, &mut Context<'_, HandlerFn>) -> Result<(), RpcError> + 'static,
 ) -> HandlerFn {

@@ -17,7 +17,8 @@
 //! | `quorum`, `votes` | a call to several nodes, and its result |
 //! | `handle`, `tasks`, `oneshot`, `view` | async code |
 //! | `task`, `timeout`, `blocking`, `workers` | the handle of a task, a time limit, and closures on other threads |
-//! | `deferred`, `responses`, `durability` | responses that are sent later |
+//! | `deferred`, `responses` | responses that are sent later |
+//! | `durability` | the output and the timers that wait for a commit |
 //! | `spare` | buffers that later messages reuse |
 
 mod admission;
@@ -96,7 +97,7 @@ pub(crate) use self::workers::Job;
 pub use self::{handler::Handler as Workload, outcome::CallOutcome as Outcome};
 use crate::store::{BadRecord, Records};
 use crate::telemetry::metrics::Counters;
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 use crate::wire::lines::{Line, LineBuffer};
 use crate::wire::out::{HIGH_WATER, OutBuffer};
 use crate::wire::reader::Reader;
@@ -113,8 +114,10 @@ pub struct Node<H> {
 }
 
 impl<H: Handler> Node<H> {
-    /// Creates a node that has not received `init`.
+    /// Creates a node that has not received `init`. It has the settings of [`Handler::config`], apart from those in which
+    /// `config` differs from the default.
     pub fn new(handler: H, config: Config) -> Self {
+        let config = config.over(H::config());
         let continuations = Continuations::new(config.max_pending);
         Self { reader: Reader::new(), core: Core::new(config), continuations, handler, buffers: None }
     }
@@ -149,7 +152,7 @@ impl<H: Handler> Node<H> {
         self.reader.disable_templates();
     }
 
-    /// Runs a turn. Holds the output of the turn if there are records that are not durable.
+    /// Runs a turn. Holds the output and the new timers of the turn if there are records that are not durable.
     #[inline(always)]
     fn turn<T>(
         &mut self,
@@ -162,6 +165,7 @@ impl<H: Handler> Node<H> {
         core.view.now.set(now);
         core.writer.now = now;
         core.writer.metrics.start_turn(core.arrived());
+        core.start_durable_timers(now);
         let start = out.end();
 
         let mut cx = Context { core, continuations, out };
@@ -171,10 +175,10 @@ impl<H: Handler> Node<H> {
         }
         core.has_run_handler = false;
         if !core.holds_timers {
-            core.wheel.release(Duration::ZERO);
+            core.release_timers(now);
         }
 
-        if core.log.is_busy() && !core.config.loses_acknowledged_writes {
+        if core.waits_for_log() {
             core.log.hold(start, out);
         }
         outcome
@@ -219,6 +223,7 @@ impl<H: Handler> Node<H> {
             while self.poll_persist().is_some() {
                 self.handle_durable(out);
             }
+            self.core.start_durable_timers(now);
             self.handle_written(now);
             has_handled_all
         });
@@ -266,6 +271,9 @@ impl<H: Handler> Node<H> {
     }
 
     /// Ends a commit, and moves the output that was held for it to `out`. There can be further records to commit.
+    ///
+    /// The timers and timeouts that were started with this output count from the next turn. If there are any,
+    /// [`poll_timeout`](Self::poll_timeout) asks for that turn at once.
     pub fn handle_durable(&mut self, out: &mut OutBuffer) {
         self.core.log.handle_durable(out);
     }
@@ -301,7 +309,7 @@ impl<H: Handler> Node<H> {
     }
 
     /// Makes new timers and timeouts wait for [`start_timers`](Self::start_timers), for turns that take time. Without this
-    /// call, they count from the start of their turn.
+    /// call, they count from the start of their turn, or from the end of [its commit](Self::handle_durable).
     pub const fn hold_timers(&mut self) {
         self.core.holds_timers = true;
     }
@@ -309,7 +317,8 @@ impl<H: Handler> Node<H> {
     /// Starts the [held](Self::hold_timers) timers and timeouts: they count from `now`. Call this when the output of a turn is
     /// released, and before a turn with a later time.
     pub fn start_timers(&mut self, now: Instant) {
-        self.core.wheel.release(now - self.core.now);
+        self.core.start_durable_timers(now);
+        self.core.release_timers(now);
     }
 
     /// Records that all output is written. Service times end at `now`.
@@ -324,7 +333,7 @@ impl<H: Handler> Node<H> {
 
     /// The time of the next [`handle_timeout`](Self::handle_timeout), unless a line arrives earlier.
     pub fn poll_timeout(&mut self) -> Option<Instant> {
-        if self.backlog().is_ready {
+        if self.backlog().is_ready || self.core.log.has_released_timers() {
             return Some(self.core.now);
         }
 

@@ -138,7 +138,14 @@ fn later_turns_wait_for_earlier_records() {
     assert_eq!(shell.durable(), ["noting", r#"ok ["a"]"#]);
     assert_eq!(texts(shell.node.poll_persist()), ["b", "c"]);
     let rest = shell.durable();
-    assert_eq!(rest, [r#"ok ["a"]"#, "noting", r#"ok ["a","b"]"#, "noting", r#"ok ["a","b","c"]"#, "timer"]);
+    assert_eq!(rest, [r#"ok ["a"]"#, "noting", r#"ok ["a","b"]"#, "noting", r#"ok ["a","b","c"]"#]);
+    // The timer has waited with the output of its turn, and counts from the next turn.
+    assert_eq!(shell.node.poll_timeout(), Some(now));
+    for (millis, sent) in [(7, &NOTHING[..]), (1, &["timer"])] {
+        shell.now += Duration::from_millis(millis);
+        shell.node.handle_timeout(shell.now, &mut shell.out);
+        assert_eq!(shell.take(), sent);
+    }
     // The output of a turn without records is sent with that of the turn before.
     shell.note("d");
     shell.node.poll_persist();

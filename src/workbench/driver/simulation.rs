@@ -55,15 +55,18 @@ use crate::workbench::world::waits::{RealTimeCause, RealTimeWait};
 pub fn simulate<H: Handler>(
     workload: &'static dyn Workload,
     settings: Settings,
-    mut node: impl FnMut() -> H,
+    node: impl FnMut() -> H,
 ) -> Result<Results, InvalidSetting> {
     let mut world = World::new(workload, settings)?;
     world.event_log().capture = Capture::States;
-    let answer_within = world.answer_within();
-    run(&mut world, |_, seed| {
-        Box::new(Node::new(node(), Config { seed, answer_within, ..Config::default() }))
-    });
+    run_handlers(&mut world, node);
     Ok(check(&world))
+}
+
+/// Runs a test to its end. `new` makes a handler for each start of a node.
+pub(crate) fn run_handlers<H: Handler>(world: &mut World, mut new: impl FnMut() -> H) {
+    let config = H::config().over(Config { answer_within: world.answer_within(), ..Config::default() });
+    run(world, |_, seed| Box::new(Node::new(new(), Config { seed, ..config.clone() })));
 }
 
 /// Checks a test that has no report, so its results have the states of the nodes.

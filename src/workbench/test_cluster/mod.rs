@@ -169,7 +169,7 @@ impl TestCluster {
         self
     }
 
-    /// Starts a node with the default [`Config`], and sends it `init`, to which it has to respond at once. If it persists
+    /// Starts a node with [its settings](Handler::config), and sends it `init`, to which it has to respond at once. If it persists
     /// a record first, the time advances until the record is [durable](Self::with_write_time).
     ///
     /// A node that was [killed](Self::kill) restarts with its durable records. At each start, its
@@ -178,7 +178,7 @@ impl TestCluster {
         self.start_with(name, handler, Config::default());
     }
 
-    /// Starts a node with this [`Config`].
+    /// Starts a node. The settings in which `config` differs from the default replace [its own](Handler::config).
     pub fn start_with<H: Handler>(&mut self, name: &str, handler: H, config: Config) {
         self.start_node(name, Box::new(Node::new(handler, config)));
     }
