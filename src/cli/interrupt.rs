@@ -11,13 +11,10 @@ use signal_hook::iterator::Signals;
 use signal_hook::{flag, low_level};
 
 use crate::cli::print::terminal::{NO_VERDICT, print_error};
-use crate::reactor::ending_signals;
+use crate::reactor::{SAME_SIGNAL, ending_signals};
 use crate::workbench::driver::running::Running;
 use crate::workbench::interrupt;
 use crate::workbench::processes::interrupted;
-
-/// Signals within this time count as one. `timeout` sends two, and a wrapper can pass on a Ctrl-C that both have got.
-const SAME_SIGNAL: Duration = Duration::from_millis(250);
 
 /// Time after a signal in which a simulated test has to stop. Nothing can interrupt a handler that loops.
 pub(super) const HANDLER_TIME_MAX: Duration = Duration::from_secs(2);

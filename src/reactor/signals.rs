@@ -1,81 +1,149 @@
 //! The signals of a node, and their default effect while the reactor cannot handle them.
 
-use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use mio::{Interest, Poll, Token};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGUSR1};
-use signal_hook::{SigId, flag, low_level};
+use signal_hook::{SigId, flag, iterator, low_level};
+
+use crate::assertions::is_tested_process;
+
+/// Signals within this time count as one. `timeout` sends two, and a wrapper can pass on a Ctrl-C that both have got.
+pub(crate) const SAME_SIGNAL: Duration = Duration::from_millis(250);
+
+/// The signals whose repetition can kill the process. Each counts alone, because a wrapper can follow Ctrl-C with a SIGTERM.
+const REPEATABLE: [i32; 2] = [SIGINT, SIGTERM];
+
+/// Number of reactors that this process has started.
+static REACTORS: AtomicUsize = AtomicUsize::new(0);
 
 /// Passes signals to the poll. If a handler loops, the reactor takes no signal, and a repeated one kills the process.
 pub(super) struct Signals {
     queue: signal_hook_mio::v1_0::Signals,
-    /// Each signal counts alone, because a wrapper script can follow Ctrl-C with a SIGTERM at once.
-    repeatable: [Repeatable; 2],
-    /// The actions that read and set the flags of `repeatable`.
+    /// When the reactor took the first ending signal.
+    first: Option<Instant>,
+    repetition: Arc<Mutex<Repetition>>,
+    /// The actions that read the flags of `repetition`.
     actions: Vec<SigId>,
+    watcher: Option<iterator::Handle>,
 }
 
-struct Repeatable {
-    signal: i32,
-    /// Whether the signal kills the process. The signal sets this flag, and the reactor clears it.
-    is_fatal: Arc<AtomicBool>,
-    was_taken: bool,
+/// Decides whether each of the [`REPEATABLE`] signals kills the process.
+#[derive(Default)]
+struct Repetition {
+    /// Whether the signal has arrived more than [`SAME_SIGNAL`] ago.
+    is_old: [bool; 2],
+    /// Whether the reactor has taken an ending signal and runs no handler. It then takes further signals too.
+    is_responsive: bool,
+    /// The result, which the signal handlers read.
+    kills: [Arc<AtomicBool>; 2],
+}
+
+fn update(repetition: &Mutex<Repetition>, change: impl FnOnce(&mut Repetition)) {
+    let mut state = repetition.lock().expect("no change panics");
+    change(&mut state);
+    for (is_fatal, is_old) in state.kills.iter().zip(state.is_old) {
+        is_fatal.store(is_old && !state.is_responsive, Ordering::SeqCst);
+    }
+}
+
+/// Starts a thread that measures the age of signals. The reactor cannot do that while a handler loops, and a signal handler
+/// that reads a clock needs `unsafe` code.
+fn watch(repetition: Arc<Mutex<Repetition>>) -> io::Result<iterator::Handle> {
+    let mut signals = iterator::Signals::new(REPEATABLE)?;
+    let handle = signals.handle();
+    thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        for signal in &mut signals {
+            thread::sleep(SAME_SIGNAL);
+            update(&repetition, |state| state.is_old[usize::from(signal == REPEATABLE[1])] = true);
+        }
+    })?;
+    Ok(handle)
 }
 
 impl Signals {
     pub(super) fn new(poll: &Poll, token: Token) -> io::Result<Self> {
         let has_default_effect = has_default_effect();
+        REACTORS.fetch_add(1, Ordering::SeqCst);
         let mut queue = signal_hook_mio::v1_0::Signals::new([SIGUSR1])?;
         poll.registry().register(&mut queue, token, Interest::READABLE)?;
 
-        let repeatable =
-            [SIGINT, SIGTERM].map(|signal| Repeatable { signal, is_fatal: Arc::default(), was_taken: false });
-        let mut signals = Self { queue, repeatable, actions: Vec::new() };
-        // Actions run in this order. A flag has to be set before the reactor can take its signal and clear it.
-        for Repeatable { signal, is_fatal, .. } in &signals.repeatable {
-            signals.actions.push(flag::register_conditional_default(*signal, Arc::clone(is_fatal))?);
-            signals.actions.push(flag::register(*signal, Arc::clone(is_fatal))?);
+        let repetition = Repetition::default();
+        let flags = repetition.kills.clone();
+        let repetition = Arc::new(Mutex::new(repetition));
+        let mut signals = Self { queue, first: None, repetition, actions: Vec::new(), watcher: None };
+        for (signal, is_fatal) in REPEATABLE.into_iter().zip(flags) {
+            signals.actions.push(flag::register_conditional_default(signal, is_fatal)?);
         }
         for signal in ending_signals() {
             signals.queue.add_signal(signal)?;
+        }
+        // A test ends its nodes with SIGKILL, and a further thread would change what a seed does in virtual time.
+        if !is_tested_process() {
+            signals.watcher = watch(Arc::clone(&signals.repetition))
+                .inspect_err(|error| log::warn!("a second signal will not end a handler that loops: {error}"))
+                .ok();
         }
         has_default_effect.store(false, Ordering::SeqCst);
         Ok(signals)
     }
 
-    /// Takes the signals that have arrived.
+    /// Takes the signals that have arrived, without ending signals that count as the first one.
     pub(super) fn take(&mut self) -> Vec<i32> {
-        let taken: Vec<_> = self.queue.pending().collect();
-        for repeatable in self.repeatable.iter_mut().filter(|repeatable| taken.contains(&repeatable.signal)) {
-            repeatable.was_taken = true;
-            repeatable.is_fatal.store(false, Ordering::SeqCst);
-        }
+        let mut taken: Vec<_> = self.queue.pending().collect();
+        taken.retain(|&signal| signal == SIGUSR1 || self.counts_ending_signal());
         taken
     }
 
-    /// Runs a handler. Meanwhile, a repetition of a signal that was taken kills the process.
+    fn counts_ending_signal(&mut self) -> bool {
+        if let Some(first) = self.first {
+            return first.elapsed() > SAME_SIGNAL;
+        }
+        self.first = Some(Instant::now());
+        update(&self.repetition, |state| state.is_responsive = true);
+        true
+    }
+
+    /// Runs a handler. Meanwhile, a later repetition of a signal kills the process.
     pub(super) fn interruptible<T>(&self, handler: impl FnOnce() -> T) -> T {
-        let set_fatal = |is_fatal| {
-            for repeatable in self.repeatable.iter().filter(|repeatable| repeatable.was_taken) {
-                repeatable.is_fatal.store(is_fatal, Ordering::SeqCst);
-            }
-        };
-        set_fatal(true);
+        update(&self.repetition, |state| state.is_responsive = false);
         let result = handler();
-        set_fatal(false);
+        update(&self.repetition, |state| state.is_responsive = self.first.is_some());
         result
     }
 }
 
 impl Drop for Signals {
     fn drop(&mut self) {
-        has_default_effect().store(true, Ordering::SeqCst);
+        // The repetition of the first signal can still be on its way.
+        let _ = self.take();
+        let wait = self.first.and_then(|first| SAME_SIGNAL.checked_sub(first.elapsed()));
+        if wait.is_none_or(|wait| restore_default_effect_after(wait).is_err()) {
+            has_default_effect().store(true, Ordering::SeqCst);
+        }
+
+        if let Some(watcher) = &self.watcher {
+            watcher.close();
+        }
         for &action in &self.actions {
             low_level::unregister(action);
         }
     }
+}
+
+/// Gives the ending signals their default effect after a time, unless another reactor has started by then.
+fn restore_default_effect_after(wait: Duration) -> io::Result<()> {
+    let reactors = REACTORS.load(Ordering::SeqCst);
+    thread::Builder::new().spawn(move || {
+        thread::sleep(wait);
+        if REACTORS.load(Ordering::SeqCst) == reactors {
+            has_default_effect().store(true, Ordering::SeqCst);
+        }
+    })?;
+    Ok(())
 }
 
 /// Returns the flag that gives the ending signals their default effect, unless the program handles or ignores them.
