@@ -44,7 +44,7 @@ use std::str::FromStr;
 
 use clap::Args;
 #[cfg(unix)]
-use clap::Parser;
+use clap::{CommandFactory as _, Parser, error::ErrorKind};
 use log::LevelFilter;
 
 use crate::boundary::chaos::ChaosConfig;
@@ -54,6 +54,7 @@ use crate::node::Config;
 use crate::node::{Handler, Node};
 #[cfg(unix)]
 use crate::reactor::{self, Options};
+use crate::rpc::breaker::BreakerConfig;
 use crate::time::Duration;
 
 /// Runs a node as [`run`](crate::run) does, with options from the command line. The process exits after `--help` and after
@@ -70,9 +71,25 @@ pub fn run<H: Handler>(handler: H) -> io::Result<()> {
         node: NodeArgs,
     }
 
-    let Cli { node } = Cli::parse();
+    let Cli { node } = Cli::try_parse().unwrap_or_else(|error| {
+        let words: Vec<_> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        match missing_equals_sign(&words).filter(|_| error.use_stderr()) {
+            Some(text) => Cli::command().error(ErrorKind::NoEquals, text).exit(),
+            None => error.exit(),
+        }
+    });
     reactor::log_to_stderr(node.log_level);
-    reactor::run(&mut Node::new(handler, node.config()), &node.options())
+    reactor::run(&mut Node::new(handler, node.config()), &node.options()).map_err(crate::store::log_error)
+}
+
+/// Returns the error for a number after an option whose value is optional. clap takes that number for another argument.
+#[cfg(unix)]
+pub(crate) fn missing_equals_sign(words: &[String]) -> Option<String> {
+    let mut pairs = words.iter().zip(words.iter().skip(1)).take_while(|(word, _)| *word != "--");
+    let (option, number) = pairs.find(|(option, next)| {
+        matches!(option.as_str(), "--dedup" | "--breaker") && next.starts_with(|c: char| c.is_ascii_digit())
+    })?;
+    Some(format!("the number of {option} needs an equals sign: {option}={number}"))
 }
 
 /// The options of a node. A program with more options includes these with `#[command(flatten)]`.
@@ -102,6 +119,10 @@ pub struct NodeArgs {
     #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
         default_missing_value = "10000", value_parser = whole_number::<u32>(1..=10_000_000))]
     pub dedup: Option<u32>,
+    /// Stop the calls to a peer for about a second after this many timeouts or refusals in a row [without a number: 5]
+    #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
+        default_missing_value = "5", value_parser = whole_number::<u32>(1..=1_000_000))]
+    pub breaker: Option<u32>,
     /// Faults to inject into the messages that the node sends: drop=0.1,duplicate=0.01,delay=5ms,reorder=5ms,peer=n2,seed=7
     #[arg(long, value_name = "FAULTS")]
     pub chaos: Option<ChaosConfig>,
@@ -133,7 +154,7 @@ pub struct NodeArgs {
 }
 
 impl NodeArgs {
-    /// The configuration of the node.
+    /// The settings that the flags give. Each of the others has its default, so that [`Handler::config`](crate::Handler::config) applies.
     pub fn config(&self) -> Config {
         let dedup =
             self.dedup.map(|entries| DedupConfig { entries: entries as usize, ..DedupConfig::default() });
@@ -141,6 +162,7 @@ impl NodeArgs {
             seed: self.seed.unwrap_or_else(|| fastrand::u64(..)),
             max_pending: self.max_pending,
             answer_within: self.answer_within.unwrap_or(Config::default().answer_within),
+            breaker: self.breaker.map(|failures| BreakerConfig { failures, ..BreakerConfig::default() }),
             dedup,
             chaos: self.chaos.clone(),
             trace_size: self.trace_size as usize,

@@ -234,7 +234,10 @@ pub fn main<H: Handler>(new: impl Fn() -> H + Sync) -> std::process::ExitCode {
     cli::NodeProgram::new(new).run()
 }
 
-/// Runs a node as [`run`] does, with the given settings.
+/// Runs a node as [`run`] does, with options for the reactor.
+///
+/// The settings in which `config` differs from the default replace those of [`Handler::config`]. Tests do not see them, so
+/// pass here only what differs between two processes, such as flags.
 ///
 /// ```no_run
 /// # use messenger::{Config, Duration, Options, RpcError, handler_fn};
@@ -255,5 +258,5 @@ pub fn run_with<H: Handler>(handler: H, config: Config, options: &Options) -> st
     if options.log_panics {
         reactor::log_panics();
     }
-    reactor::run(&mut node::Node::new(handler, config), options).inspect_err(store::log_error)
+    reactor::run(&mut node::Node::new(handler, config), options).map_err(store::log_error)
 }

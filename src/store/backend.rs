@@ -70,30 +70,35 @@ impl std::error::Error for StoreError {}
 
 impl From<StoreError> for std::io::Error {
     fn from(error: StoreError) -> Self {
-        Self::other(Sentence(error))
+        Self::other(Sentence { error, is_logged: false })
     }
 }
 
-/// Logs an error that comes from a store. If `main` returns it, Rust prints its text only inside `Custom { .. }`.
+/// Logs an error that comes from a store. If `main` returns it, Rust would print its text only inside `Custom { .. }`.
 #[cfg(unix)]
-pub(crate) fn log_error(error: &std::io::Error) {
-    if let Some(sentence) = error.get_ref().and_then(|cause| cause.downcast_ref::<Sentence>()) {
+pub(crate) fn log_error(mut error: std::io::Error) -> std::io::Error {
+    if let Some(sentence) = error.get_mut().and_then(|cause| cause.downcast_mut::<Sentence>()) {
         log::error!("{sentence}");
+        sentence.is_logged = log::log_enabled!(log::Level::Error);
     }
+    error
 }
 
-/// An error whose debug format is its text. Rust prints that format if `main` returns the error.
-struct Sentence(StoreError);
+/// An error whose debug format is its text, unless the log has that. Rust prints this format if `main` returns the error.
+struct Sentence {
+    error: StoreError,
+    is_logged: bool,
+}
 
 impl fmt::Display for Sentence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)
+        write!(f, "{}", self.error)
     }
 }
 
 impl fmt::Debug for Sentence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
+        if self.is_logged { f.write_str("see the log") } else { write!(f, "{self}") }
     }
 }
 

@@ -14,6 +14,7 @@ use super::options::{self, NO_PROJECT};
 use super::own_node::OwnNode;
 use super::project::{self, Project};
 use super::short_help::shorten;
+use crate::args::missing_equals_sign;
 use crate::cli::print::junit::forget_success;
 use crate::cli::print::shell::{program_name, program_path, quoted};
 use crate::cli::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, print_error};
@@ -126,6 +127,11 @@ fn change_folder(folder: &Path) -> String {
 }
 
 fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) -> ExitCode {
+    if let Some(text) = missing_equals_sign(given).filter(|_| error.use_stderr()) {
+        print_error(&text);
+        return INVALID_ARGUMENTS.into();
+    }
+
     let printed = error.print();
     // clap also returns the help and the version as errors.
     if error.exit_code() == 0 {

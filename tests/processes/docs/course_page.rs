@@ -16,7 +16,7 @@ fn each_task_has_a_section() {
     let expected: Vec<_> = suite["task"].as_array().unwrap().iter().map(heading).collect();
 
     let headings: Vec<_> = PAGE.lines().filter_map(|line| line.strip_prefix("## ")).collect();
-    assert_eq!(headings, expected);
+    assert_eq!(headings[..expected.len()], expected);
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn an_error_that_main_returns_is_a_sentence() {
         format!("data folder {}: expected a folder, found a file or a broken link", file.display());
     let stderr = expect_error(&file, "");
     assert!(stderr.starts_with(&format!("messenger: error: {sentence}\nError: ")), "{stderr}");
-    assert_eq!(stderr.matches(&sentence).count(), 2, "{stderr}");
+    assert_eq!(stderr.matches(&sentence).count(), 1, "{stderr}");
 }
 
 /// Runs a counter with this id, and sends it one request. Returns its warnings.
