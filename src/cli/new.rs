@@ -75,9 +75,10 @@ impl Language {
         match self {
             Self::Rust => Template {
                 files: &[
+                    File { path: "src/lib.rs", about: "the node", text: include_str!("new/rust/src/lib.rs") },
                     File {
                         path: "src/main.rs",
-                        about: "the node",
+                        about: "the program that runs it",
                         text: include_str!("new/rust/src/main.rs"),
                     },
                     File {
@@ -95,7 +96,7 @@ impl Language {
                 build: Some("cargo build --target-dir target"),
                 program: "target/debug/{name}",
                 bench: "cargo build --release --target-dir target && messenger bench --bin target/release/{name}",
-                retry: "Set `ATTEMPTS` in `src/main.rs` to 100.",
+                retry: "Set `ATTEMPTS` in `src/lib.rs` to 100.",
                 kv: include_str!("new/rust/kv.txt"),
                 ignored: "/target\n/store\n",
             },

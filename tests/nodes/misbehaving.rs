@@ -1,16 +1,27 @@
-//! A node whose requests make it work, loop, log or panic. With the argument `loop`, `main` does not return.
+//! A node whose requests make it work, loop, log, panic or signal itself. With the argument `loop`, `main` does not return.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, sleep};
 use std::time::{self, Instant};
 
 use log::info;
 use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
+use signal_hook::consts::SIGTERM;
+use signal_hook::low_level::raise;
 
 const WORK: time::Duration = time::Duration::from_millis(400);
 
 #[derive(Default)]
 struct Misbehaving {
     loops_at_shutdown: bool,
+    signals_at_shutdown: bool,
+}
+
+static SIGNALS_AT_EXIT: AtomicBool = AtomicBool::new(false);
+
+/// Returns after the signal has been handled.
+fn signal() {
+    raise(SIGTERM).expect("it is a signal");
 }
 
 impl Handler for Misbehaving {
@@ -40,6 +51,14 @@ impl Handler for Misbehaving {
             "abort" => panic_twice(),
             "loop" => loop_after("the handler loops"),
             "loop_at_shutdown" => self.loops_at_shutdown = true,
+            "signal_twice" => {
+                signal();
+                match &*request.string("second")? {
+                    "handler" => signal(),
+                    "shutdown" => self.signals_at_shutdown = true,
+                    _ => SIGNALS_AT_EXIT.store(true, Ordering::SeqCst),
+                }
+            }
             kind => return Err(RpcError::not_supported(kind)),
         }
         cx.reply(request, "done").send()
@@ -47,6 +66,9 @@ impl Handler for Misbehaving {
 
     fn on_shutdown(&mut self, _: &mut Context<'_, Self>) {
         info!("shut down");
+        if self.signals_at_shutdown {
+            signal();
+        }
         if self.loops_at_shutdown {
             loop_after("the handler loops");
         }
@@ -82,6 +104,9 @@ fn loop_after(line: &str) -> ! {
 
 fn main() -> std::io::Result<()> {
     messenger::run(Misbehaving::default())?;
+    if SIGNALS_AT_EXIT.load(Ordering::SeqCst) {
+        signal();
+    }
     info!("run has returned");
     if std::env::args().any(|argument| argument == "loop") {
         loop_after("main loops");

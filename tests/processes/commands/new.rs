@@ -113,12 +113,13 @@ fn a_node_in_go_is_valid() {
     }
 }
 
-/// Its `main.rs` is also an example in `tests/nodes`, so that the test need not build all dependencies again.
+/// Its sources are also the library and an example in `tests/nodes`, so that the test need not build all dependencies again.
 #[test]
 fn a_node_in_rust_is_valid() {
     let folder = create(&folder("rust"), "rust");
-    let main = fs::read_to_string(folder.join("src/main.rs")).unwrap();
-    assert_eq!(main, include_str!("../../../src/cli/new/rust/src/main.rs"));
+    let read = |file| fs::read_to_string(folder.join(file)).unwrap();
+    assert_eq!(read("src/lib.rs"), include_str!("../../../src/cli/new/rust/src/lib.rs"));
+    assert_eq!(read("src/main.rs"), include_str!("../../../src/cli/new/rust/src/main.rs"));
     assert_readme_commands_work(&folder, Path::new(example("new").get_program()));
     let manifest: toml::Table = fs::read_to_string(folder.join("Cargo.toml")).unwrap().parse().unwrap();
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-node"));

@@ -102,9 +102,11 @@ fn rust_starter() {
 
     let script = format!(
         "#!/bin/sh\nset -e\ntest \"$1\" = build\nmkdir -p target/debug\n\
-         cmp -s src/main.rs target/main.rs || rustc --edition 2024 src/main.rs -o target/debug/3c-broadcast \
-         -L \"$(dirname '{serde}')\" --extern messenger='{library}' --extern serde='{serde}'\n\
-         cp src/main.rs target/main.rs\n"
+         cmp -s src/lib.rs target/lib.rs && exit\n\
+         set -- --edition 2024 -L \"$(dirname '{serde}')\" --extern messenger='{library}' --extern serde='{serde}'\n\
+         rustc \"$@\" --crate-type lib src/lib.rs -o target/libnode.rlib --crate-name node\n\
+         rustc \"$@\" --extern node=target/libnode.rlib src/main.rs -o target/debug/3c-broadcast\n\
+         cp src/lib.rs target/lib.rs\n"
     );
     let prepare = |folder: &Path| {
         fs::create_dir(folder.join("bin")).unwrap();
@@ -112,5 +114,5 @@ fn rust_starter() {
         fs::set_permissions(folder.join("bin/cargo"), PermissionsExt::from_mode(0o755)).unwrap();
         Some(())
     };
-    assert_daily_work("rust", prepare, "src/main.rs", ["ATTEMPTS: u32 = 1;", "ATTEMPTS: u32 = 100;"]);
+    assert_daily_work("rust", prepare, "src/lib.rs", ["ATTEMPTS: u32 = 1;", "ATTEMPTS: u32 = 100;"]);
 }

@@ -1,25 +1,27 @@
 //! `cargo bench`: how long the node takes for requests, without pipes.
 
-#[allow(dead_code, reason = "the benchmark does not call `main`")]
-#[path = "../src/main.rs"]
-mod program;
-
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use messenger::node::Node;
+use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use messenger::{Config, Instant};
 
-const INIT: &str =
-    r#"{"src":"c0","dest":"n1","body":{"type":"init","msg_id":1,"node_id":"n1","node_ids":["n1"]}}"#;
-const REQUEST: &str = r#"{"src":"c1","dest":"n1","body":{"type":"echo","msg_id":2,"echo":"hello"}}"#;
+const INIT: &str = r#""type":"init","node_id":"n1","node_ids":["n1"]"#;
+const REQUEST: &str = r#""type":"echo","echo":"hello""#;
+
+fn line(msg_id: u64, fields: &str) -> String {
+    format!(r#"{{"src":"c1","dest":"n1","body":{{"msg_id":{msg_id},{fields}}}}}"#) + "\n"
+}
 
 fn requests(criterion: &mut Criterion) {
-    let mut node = Node::new(program::Node::default(), Config::default());
-    node.handle_bytes(Instant::START, format!("{INIT}\n").as_bytes());
+    // The settings of `Handler::config` apply here too.
+    let mut node = messenger::node::Node::new(node::Node::default(), Config::default());
+    node.handle_bytes(Instant::START, line(0, INIT).as_bytes());
 
-    let input = format!("{REQUEST}\n").repeat(1000);
+    // Each request has its own `msg_id`, so that it is no duplicate.
+    let mut msg_ids = 1..;
+    let mut input = || msg_ids.by_ref().take(1000).map(|msg_id| line(msg_id, REQUEST)).collect::<String>();
     let mut group = criterion.benchmark_group("node");
     group.throughput(Throughput::Elements(1000)).bench_function("1000 requests", |bencher| {
-        bencher.iter(|| node.handle_bytes(Instant::START, input.as_bytes()).len());
+        let handle = |input: &mut String| node.handle_bytes(Instant::START, input.as_bytes()).len();
+        bencher.iter_batched_ref(&mut input, handle, BatchSize::PerIteration);
     });
     assert_eq!(node.counters().errors, 0, "the node has responded with errors");
 }
