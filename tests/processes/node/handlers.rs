@@ -3,6 +3,8 @@
 use std::io::{BufRead, BufReader, Lines};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ChildStderr, Command};
+use std::thread::sleep;
+use std::time::Duration;
 
 use crate::support::{
     INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
@@ -50,8 +52,15 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
     assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
 }
 
-/// Equal signals count once while they are pending, and only Linux shows that.
-#[cfg(target_os = "linux")]
+/// Repeats a signal until the node ends. A repetition counts only after a while.
+fn signal_until_the_end(node: &mut Node, signal: &str) -> Option<i32> {
+    while node.child.try_wait().unwrap().is_none() {
+        kill(node.child.id(), signal);
+        sleep(Duration::from_millis(100));
+    }
+    node.child.wait().unwrap().signal()
+}
+
 #[test]
 fn a_second_signal_kills_a_node_whose_handler_loops() {
     for (signal, number) in [("INT", 2), ("TERM", 15)] {
@@ -60,13 +69,9 @@ fn a_second_signal_kills_a_node_whose_handler_loops() {
         assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
 
         kill(node.child.id(), signal);
-        let status = format!("/proc/{}/status", node.child.id());
-        while !std::fs::read_to_string(&status).unwrap().contains("ShdPnd:\t0000000000000000") {
-            std::thread::yield_now();
-        }
+        sleep(Duration::from_millis(400));
         assert_eq!(node.child.try_wait().unwrap(), None);
-        kill(node.child.id(), signal);
-        assert_eq!(node.wait().signal(), Some(number));
+        assert_eq!(signal_until_the_end(&mut node, signal), Some(number));
     }
 }
 
@@ -76,8 +81,18 @@ fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
     node.request(&request(r#""loop_at_shutdown""#));
     kill(node.child.id(), "TERM");
     assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
-    kill(node.child.id(), "TERM");
-    assert_eq!(node.wait().signal(), Some(15));
+    assert_eq!(signal_until_the_end(&mut node, "TERM"), Some(15));
+}
+
+/// The node sends itself the signals, so that a busy machine cannot come between them.
+#[test]
+fn two_signals_in_quick_succession_count_as_one() {
+    for second in ["handler", "shutdown", "exit"] {
+        let mut node = start(&mut example("misbehaving"));
+        node.send(&request(&format!(r#""signal_twice","second":"{second}""#)));
+        assert_eq!(node.child.wait().unwrap().code(), Some(0), "{second}");
+        assert!(stderr(&mut node).any(|line| line.unwrap().ends_with("run has returned")), "{second}");
+    }
 }
 
 #[test]
@@ -188,5 +203,13 @@ fn a_hash_set_is_sorted_unless_a_flag_turns_that_off() {
         let set: Vec<_> =
             response["body"]["set"].as_array().unwrap().iter().map(ToString::to_string).collect();
         assert_eq!((set.len(), set.is_sorted()), (100, is_sorted));
+    }
+}
+
+#[test]
+fn a_number_without_its_equals_sign_gets_the_right_form() {
+    for (words, form) in [("--dedup 100", "--dedup=100"), ("node echo --breaker 3", "--breaker=3")] {
+        let (status, _, stderr) = run_text(messenger(&words.split(' ').collect::<Vec<_>>()), b"");
+        assert!(status == Some(254) && stderr.contains(form), "{stderr}");
     }
 }

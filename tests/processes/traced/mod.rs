@@ -14,6 +14,7 @@ mod moment;
 mod power_loss;
 mod remains;
 mod repetition;
+mod same_order;
 pub mod scenarios;
 mod screens;
 mod signals;
