@@ -1,11 +1,12 @@
 //! Clients for Maelstrom's services, for async code in handlers.
 //!
-//! ```no_run
-//! # use messenger::{Answer, kv::{Kv, Lin}};
+#![cfg_attr(feature = "serde", doc = "```no_run")]
+#![cfg_attr(not(feature = "serde"), doc = "```ignore")]
+//! # use messenger::{Answer, kv::{Kv, Lin}, messages::counter::Reply};
 //! # let _ = messenger::handler_fn(|request, cx| {
 //! cx.wait(request, async |node| {
 //!     let value: i64 = Kv::<Lin, _>::new(&node).read_or("counter", 0).await?;
-//!     Ok(Answer::new("read_ok").field("value", value))
+//!     Ok(Answer::with(&Reply::ReadOk { value }))
 //! })
 //! # });
 //! ```

@@ -18,8 +18,8 @@
 //! }
 //! ```
 //!
-//! A node with state implements [`Handler`]; `self` is the state. For the messages, use the types in [`messages`], or write
-//! enums with one variant for each message type.
+//! [`handler_fn`] suits only a node of a few lines. Any other node implements [`Handler`]; `self` is the state. For the
+//! messages, use the types in [`messages`], or write enums with one variant for each message type.
 //!
 #![cfg_attr(feature = "serde", doc = "```")]
 #![cfg_attr(not(feature = "serde"), doc = "```ignore")]
@@ -65,22 +65,23 @@
 //! ```
 //!
 //! A missing field or a wrong type is answered with error 12 (`body.key: expected a string, found 7`), an unknown message
-//! type with error 10. Without types, [`Request`] reads single fields (`request.field::<i64>("value")?`) and
-//! [`Context::reply`] writes them.
+//! type with error 10.
 //!
 //! # Calls and timers
 //!
-//! | task | use |
+//! | task | recommended way |
 //! | --- | --- |
-//! | send to one node, or to all | [`Context::message`], [`Context::broadcast`]; `for peer in cx.peers()` |
-//! | call a node, with a callback | [`Context::call`] and [`Call::then`](node::Call::then) |
-//! | call nodes in code that waits | [`Context::wait`] for a request, [`Context::spawn`] without one; then [`Handle::call`], [`Handle::sleep`], and [`Handle::with`] for the state |
-//! | call all nodes, and go on with a majority | [`Handle::quorum`], [`Context::quorum`] |
+//! | read a request, and respond | [`Request::parse`], [`Context::reply_with`] |
+//! | send to one node, or to all | [`Context::message_with`], [`Context::broadcast_with`] |
+//! | respond later | async code in [`Context::wait`], which returns [`Answer::with`] |
+//! | start async code without a request | [`Context::spawn`]; [`Context::start_task`] only to cancel or await it |
+//! | call a node | [`Handle::call_with`] in async code |
+//! | call all nodes, and go on with a majority | [`Handle::quorum_with`] |
+//! | use the state in async code | [`Handle::with`] |
 //! | wait for a condition, or with a time limit | [`Handle::until`], [`Handle::timeout`] |
-//! | cancel a task, or wait for it | [`Context::start_task`] |
 //! | run code that blocks | [`Handle::blocking`] |
-//! | respond later | [`Context::defer`] and [`Context::answer`] |
-//! | run something later, or repeatedly | [`Context::after`], [`Context::every`] |
+//! | run something later, or repeatedly | [`Context::after`], [`Context::every`]; [`Handle::sleep`] in async code |
+//! | get the ids of this node and the others | [`Context::id`], [`Context::peers`]; [`Handle::cluster`] in async code |
 //! | retry | a [`Policy`] |
 //! | create the state with the node's id and peers | [`at_init`] |
 //! | survive a kill | [`Context::persist_with`] and [`Handler::recover`] |
@@ -90,7 +91,8 @@
 //! | respond with another library's error | [`OrCode`]; `?` for a `Box<dyn Error>` |
 //! | check invariants | [`always!`], [`agree!`], [`sometimes!`] |
 //!
-//! Methods that end in `_with` take a whole body instead of a type and fields.
+//! Other methods for these tasks, such as callbacks and builders of single fields, are alternatives. The documentation of
+//! each has the reason to choose it.
 //!
 //! # Test it
 //!

@@ -61,6 +61,9 @@ impl<H> Call<'_, H> {
 
     /// Sends the request. `callback` gets the reply or an error, once, in a later turn.
     ///
+    /// Alternative to [`Handle::call_with`](super::Handle::call_with): choose it for the fastest call, or in a state
+    /// machine such as Raft, whose callback needs the state at once.
+    ///
     /// # Errors
     /// [`CallError::Unsent`] if the request was not sent. `callback` is dropped then. Code 1: there is no such node or
     /// service. Code 11: [`Config::max_pending`](crate::Config::max_pending) calls are pending, or the peer's
@@ -74,6 +77,8 @@ impl<H> Call<'_, H> {
 
     /// Sends the request as [`then`](Self::then) does. Returns the call's id, for [`Context::cancel_call`].
     ///
+    /// Alternative to [`then`](Self::then): choose it only to cancel the call.
+    ///
     /// # Errors
     /// As [`then`](Self::then).
     #[inline]
@@ -86,6 +91,9 @@ impl<H> Call<'_, H> {
     }
 
     /// Sends the request once, and ignores the reply. The call is pending until the reply arrives, or for 2 s.
+    ///
+    /// Alternative to [`Context::message_with`]: choose it if the receiver replies, as a service does, so that the reply
+    /// does not count as unmatched.
     ///
     /// # Errors
     /// As [`then`](Self::then).
@@ -146,6 +154,9 @@ impl<H> Context<'_, H> {
 
     /// Starts a call to a node or service: add its fields, then send it with [`then`](Call::then).
     ///
+    /// Alternative to [`call_with`](Self::call_with): choose it if you do not derive serde's traits, or for a `type` that
+    /// is known only at run time.
+    ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// cx.call("n2", "read").field("key", "x").then(|_, outcome, _| match outcome {
@@ -168,6 +179,8 @@ impl<H> Context<'_, H> {
     }
 
     /// Starts a call with a received body. The fields of the body keep their order and bytes. The `msg_id` is new.
+    ///
+    /// Alternative to [`Handle::forward`](super::Handle::forward): choose it to get the reply in a [callback](Call::then).
     ///
     /// # Errors
     /// Code 12 if the body has no `type`.

@@ -37,6 +37,8 @@ impl Cluster {
     }
 
     /// This node's id.
+    ///
+    /// Alternative to [`Context::id`](super::Context::id): choose it where there is no `Context`, as in async code.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -64,6 +66,8 @@ impl Cluster {
     }
 
     /// All nodes but this one.
+    ///
+    /// Alternative to [`Context::peers`](super::Context::peers): choose it where there is no `Context`, as in async code.
     pub fn peers(&self) -> impl Iterator<Item = &str> {
         self.peers.iter().map(|peer| &**peer)
     }

@@ -19,6 +19,9 @@ macro_rules! builder {
         impl<$($generics)*> $builder {
             /// Adds a field to the body, after the earlier fields.
             ///
+            /// Alternative to [`cx.reply_with`](crate::Context::reply_with): choose it over the methods that end in
+            /// `_with` if you do not derive serde's traits, or for a name that is known only at run time.
+            ///
             /// The node sets `type`, `msg_id` and `in_reply_to`. Sending fails with code 13 if a field has one of these
             /// names, or a value that cannot be written as JSON.
             #[inline(always)]
@@ -41,12 +44,18 @@ macro_rules! builder {
             }
 
             /// Adds the fields of a received body, byte for byte, without `type`, `msg_id` and `in_reply_to`.
+            ///
+            /// Alternative to [`node.forward`](crate::Handle::forward): choose it to send the fields with another
+            /// `type`, or with further fields.
             pub fn fields_of(mut self, body: &$crate::wire::envelope::Body<'_>) -> Self {
                 $crate::node::fields::write_members(body.value(), false, self.$($body.)?body_mut());
                 self
             }
 
             /// Adds the fields of a struct or map to the body, as [`field`](Self::field) does.
+            ///
+            /// Alternative to [`cx.reply_with`](crate::Context::reply_with): choose it over the methods that end in
+            /// `_with` if the fields have a Rust type, but the `type` is known only at run time.
             pub fn body(mut self, fields: &(impl serde_core::Serialize + ?Sized)) -> Self {
                 if let Err(error) = crate::json::typed::write_fields(fields, self.$($body.)?body_mut()) {
                     log::error!("a body cannot be written as JSON: {error}");

@@ -36,12 +36,14 @@ impl<H: 'static> Context<'_, H> {
     /// The code can await only futures of its [`Handle`] and combinations of them. Other futures would not wake the node.
     /// For code that blocks, use [`Handle::blocking`].
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
     /// # use messenger::Answer;
+    /// # use messenger::messages::counter::{Reply, Request};
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// cx.wait(request, async |node| {
-    ///     let reply = node.call("n2", "read").await?;
-    ///     Ok(Answer::new("read_ok").field("value", reply.body().required("value")?))
+    ///     let reply: Reply = node.call_with("n2", &Request::Read).await?.parse()?;
+    ///     Ok(Answer::with(&reply))
     /// })
     /// # });
     /// ```
@@ -74,7 +76,11 @@ impl<H: 'static> Context<'_, H> {
     /// [`Handle::with`] gives access to the handler's state. The code cannot use `self` (error `E0521`), because it cannot
     /// hold a reference to the handler while it waits:
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Heartbeat { term: u64 } }
     /// # use messenger::{Context, Duration, Handler, Request, RpcError};
     /// # struct Leader { term: u64 }
     /// # impl Handler for Leader {
@@ -84,7 +90,7 @@ impl<H: 'static> Context<'_, H> {
     ///             node.sleep(Duration::from_millis(200)).await;
     ///             node.with(|this: &mut Self, cx| {
     ///                 this.term += 1;
-    ///                 cx.broadcast("heartbeat").field("term", this.term).send()
+    ///                 cx.broadcast_with(&PeerMessage::Heartbeat { term: this.term })
     ///             })
     ///             .await?;
     ///         }
@@ -164,11 +170,10 @@ impl<H: 'static> Handle<H> {
         self.shared.node.get().expect("it is set with the first handle")
     }
 
-    /// Calls a node or service: add fields, then `.await` the reply. The default [policy](WaitingCall::policy) is one
-    /// attempt of 1 s.
+    /// Calls a node or service: add fields, then `.await` the reply.
     ///
-    /// The result is an [`OwnedReply`] or a [`CallError`]. With `?`, the error becomes the response to the client: code 0
-    /// for a timeout or another indeterminate result, or the unchanged error of the peer.
+    /// Alternative to [`call_with`](Self::call_with): choose it if you do not derive serde's traits, or for a `type` that
+    /// is known only at run time.
     ///
     /// ```
     /// # use messenger::{Answer, kv::{Kv, Lin}};
@@ -183,6 +188,9 @@ impl<H: 'static> Handle<H> {
     }
 
     /// Calls a node with a received body: see [`Context::forward`].
+    ///
+    /// Alternative to [`call_with`](Self::call_with): choose it to pass on a request byte for byte, with
+    /// [`Answer::forward`] for its reply.
     pub fn forward(&self, peer: &str, body: Value<'_>) -> WaitingCall<H> {
         self.waiting_call(peer, NewBody::written(|members| write_forwarded(body, members)))
     }
@@ -237,7 +245,9 @@ impl<H: 'static> Handle<H> {
     /// Tasks whose conditions are true continue one at a time, the longest waiting first. So if each task calls
     /// [`with`](Self::with) next, to take a lock for instance, the next condition sees that change.
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # use messenger::messages::lin_kv::Reply;
     /// # use messenger::{Answer, Context, Duration, Handler, Request, RpcError};
     /// # struct Leader { committed: u64 }
     /// # impl Handler for Leader {
@@ -245,7 +255,7 @@ impl<H: 'static> Handle<H> {
     /// # let index = 7;
     /// cx.wait(request, async move |node| {
     ///     node.timeout(Duration::from_secs(1), node.until(move |this| this.committed >= index)).await?;
-    ///     Ok(Answer::new("write_ok"))
+    ///     Ok(Answer::with(&Reply::WriteOk))
     /// })
     /// # }
     /// # }
@@ -396,6 +406,29 @@ impl OwnedReply {
     }
 
     /// The body. Its type is never `error`.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it for a type that borrows from the reply, or to read single fields.
+    ///
+    /// A type cannot borrow from the temporary in `reply.body().parse()?` (error `E0716`). Put the body into a variable:
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Status }
+    /// #[derive(serde::Deserialize)]
+    /// struct Status<'a> {
+    ///     leader: &'a str,
+    /// }
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let reply = node.call_with("n2", &PeerMessage::Status).await?;
+    /// let body = reply.body();
+    /// let Status { leader } = body.parse()?;
+    /// eprintln!("{leader} leads");
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
     pub fn body(&self) -> Body<'_> {
         self.body.body()
     }

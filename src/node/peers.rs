@@ -37,10 +37,14 @@ impl ExactSizeIterator for Peers {}
 impl<H> Context<'_, H> {
     /// The ids of all nodes but this one.
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage<'a> { Gossip { to: &'a str } }
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// for peer in cx.peers() {
-    ///     cx.message(&peer, "gossip").field("to", &*peer).send()?;
+    ///     cx.message_with(&peer, &PeerMessage::Gossip { to: &peer })?;
     /// }
     /// # Ok(())
     /// # });
@@ -51,6 +55,9 @@ impl<H> Context<'_, H> {
     }
 
     /// Starts a one-way message to all nodes but this one: add its fields, then send it.
+    ///
+    /// Alternative to [`broadcast_with`](Self::broadcast_with): choose it if you do not derive serde's traits, or for a
+    /// `type` that is known only at run time.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {

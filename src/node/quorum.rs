@@ -17,7 +17,7 @@ use super::typed::write_whole_body;
 use super::votes::{NoQuorum, Votes};
 use crate::rpc::retry::Policy;
 
-/// A quorum call that is being built: see [`Handle::quorum`] and [`Context::quorum`]. `S` is the handle or the context.
+/// A quorum call that is being built: see [`Handle::quorum_with`]. `S` is the handle or the context.
 ///
 /// The call sends one body to each receiver. It ends when enough of them have given an accepted response, or when that is
 /// impossible. Then it stops retrying and ignores further responses, but the other receivers can still handle the request.
@@ -44,24 +44,32 @@ type Accepts = Box<dyn FnMut(&Reply<'_>) -> bool>;
 type Callback<H> = Box<dyn FnOnce(&mut H, Result<Votes, NoQuorum>, &mut Context<'_, H>)>;
 
 impl<H: 'static> Handle<H> {
-    /// Calls all nodes, this one included, and waits for a majority. Add fields, then `.await` the [`Votes`].
+    /// Starts a call to all nodes that needs a majority: add its fields, then `.await` the [`Votes`].
     ///
-    /// ```
-    /// # use messenger::Answer;
-    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
-    /// let is_granted = |reply: &messenger::node::Reply<'_>| reply.body.field("granted") == Ok(true);
-    /// let votes = node.quorum("vote").field("term", 7).accept(is_granted).await?;
-    /// for (voter, reply) in &votes.accepted {
-    ///     eprintln!("{voter} is in term {}", reply.body().integer("term")?);
-    /// }
-    /// # Ok(Answer::new("done"))
-    /// # }));
-    /// ```
+    /// Alternative to [`quorum_with`](Self::quorum_with): choose it if you do not derive serde's traits, or for a `type`
+    /// that is known only at run time.
     pub fn quorum(&self, kind: &str) -> QuorumCall<Self> {
         QuorumCall::new(self.clone(), NewBody::new(kind))
     }
 
-    /// Starts a quorum call with a body: see [`quorum`](Self::quorum).
+    /// Calls all nodes, this one included, and waits for a majority. `.await` the [`Votes`].
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Vote { term: u64 } }
+    /// # #[derive(serde::Deserialize)]
+    /// # struct Ballot { granted: bool, term: u64 }
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let call = node.quorum_with(&PeerMessage::Vote { term: 7 });
+    /// let votes = call.accept(|reply| matches!(reply.parse(), Ok(Ballot { granted: true, .. }))).await?;
+    /// for (voter, reply) in &votes.accepted {
+    ///     eprintln!("{voter} is in term {}", reply.parse::<Ballot>()?.term);
+    /// }
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
     pub fn quorum_with(&self, body: &(impl Serialize + ?Sized)) -> QuorumCall<Self> {
         QuorumCall::new(self.clone(), NewBody::written(|members| write_whole_body(body, members)))
     }
@@ -71,12 +79,18 @@ impl<H> Context<'_, H> {
     /// Starts a call to all nodes, this one included, that needs a majority. Add fields, then send it with
     /// [`then`](QuorumCall::then).
     ///
+    /// Alternative to [`quorum_with`](Self::quorum_with): choose it if you do not derive serde's traits, or for a `type`
+    /// that is known only at run time.
+    ///
     /// The call borrows `cx`, so put `cx.peers()` and `cx.cluster().majority()` into variables first.
     pub fn quorum(&mut self, kind: &str) -> QuorumCall<Context<'_, H>> {
         QuorumCall::new(self.reborrow(), NewBody::new(kind))
     }
 
     /// Starts a quorum call with a body: see [`quorum`](Self::quorum).
+    ///
+    /// Alternative to [`Handle::quorum_with`]: choose it in a state machine such as Raft, whose
+    /// [callback](QuorumCall::then) needs the state at once.
     pub fn quorum_with(&mut self, body: &(impl Serialize + ?Sized)) -> QuorumCall<Context<'_, H>> {
         QuorumCall::new(self.reborrow(), NewBody::written(|members| write_whole_body(body, members)))
     }
@@ -91,10 +105,14 @@ impl<S> QuorumCall<S> {
     ///
     /// The call still [needs](Self::needs) a majority of the whole cluster. A node that has voted for itself needs one less:
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Vote }
     /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
     /// let cluster = node.cluster();
-    /// let votes = node.quorum("vote").to(cluster.peers()).needs(cluster.majority() - 1).await?;
+    /// let votes = node.quorum_with(&PeerMessage::Vote).to(cluster.peers()).needs(cluster.majority() - 1).await?;
     /// # Ok(messenger::Answer::new("done"))
     /// # }));
     /// ```
@@ -136,6 +154,9 @@ impl<S> QuorumCall<S> {
 
 impl<H: 'static> QuorumCall<Context<'_, H>> {
     /// Sends the requests. `callback` gets the result once, after the calling code has returned, also if no request could be sent.
+    ///
+    /// Alternative to [`Handle::quorum_with`]: choose it in a state machine such as Raft, whose callback needs the state at
+    /// once.
     pub fn then(
         mut self,
         callback: impl FnOnce(&mut H, Result<Votes, NoQuorum>, &mut Context<'_, H>) + 'static,

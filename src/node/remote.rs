@@ -74,6 +74,9 @@ impl<H> Context<'_, H> {
     /// Returns a handle for other threads, which runs code in this node. The queue holds up to
     /// [`Config::max_remote`](super::Config::max_remote) commands.
     ///
+    /// Alternative to [`Handle::blocking`](super::Handle::blocking): choose it for a thread that you start yourself, and
+    /// that runs code in the node repeatedly.
+    ///
     /// A simulation does not wait for your threads, so missing responses make its verdict unknown. Missing values also make
     /// it unknown, unless the test has killed a node. Test such a program with `--bin`.
     ///

@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use crate::wire::envelope::{Body, Envelope};
 
-/// A request to this node. The methods of its [`Body`] read the fields.
+/// A request to this node. [`parse`](Self::parse) reads it as a type, and the methods of its [`Body`] read single fields.
 #[derive(Debug)]
 pub struct Request<'a> {
     pub(super) envelope: &'a Envelope<'a>,

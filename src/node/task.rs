@@ -58,16 +58,22 @@ impl<T> fmt::Debug for Task<T> {
 impl<H: 'static> Context<'_, H> {
     /// Starts async code as [`spawn`](Self::spawn) does. Returns a handle that cancels the task or waits for its result.
     ///
+    /// Alternative to [`spawn`](Self::spawn): choose it only to cancel the task, or to wait for its result.
+    ///
     /// An error of the task is logged, unless other code has awaited the handle by then.
     ///
     /// Code that waits starts a task inside [`Handle::with`]. An endless task has to name its result, as this one does:
     ///
-    /// ```
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Heartbeat }
     /// # use messenger::Duration;
     /// # let _ = messenger::handler_fn(|request, cx| {
     /// let heartbeats = cx.start_task::<(), _>(async |node| {
     ///     loop {
-    ///         node.with(|_, cx| cx.broadcast("heartbeat").send()).await?;
+    ///         node.with(|_, cx| cx.broadcast_with(&PeerMessage::Heartbeat)).await?;
     ///         node.sleep(Duration::from_millis(200)).await;
     ///     }
     /// })?;

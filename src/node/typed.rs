@@ -157,6 +157,26 @@ impl<'a> Reply<'a> {
 impl OwnedReply {
     /// Reads the reply as a Rust type: see [`Body::parse`](crate::wire::Body::parse).
     ///
+    /// The type has to own its data. For a type with a `&str` or a `Value`, the compiler reports "implementation of
+    /// `Deserialize` is not general enough", without an error code. Use `String` or `OwnedValue`, or borrow from the
+    /// [`body`](Self::body):
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// # #[derive(serde::Serialize)]
+    /// # #[serde(rename_all = "snake_case")]
+    /// # enum PeerMessage { Status }
+    /// #[derive(serde::Deserialize)]
+    /// struct Status {
+    ///     leader: String,
+    /// }
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| cx.wait(request, async |node| {
+    /// let Status { leader } = node.call_with("n2", &PeerMessage::Status).await?.parse()?;
+    /// # Ok(messenger::Answer::new("done"))
+    /// # }));
+    /// ```
+    ///
     /// # Errors
     /// [`CallError::BadReply`] with the first wrong field, which can be the `type`.
     pub fn parse<T: serde_core::de::DeserializeOwned>(&self) -> Result<T, CallError> {
@@ -167,6 +187,22 @@ impl OwnedReply {
 impl<H> Context<'_, H> {
     /// Responds to a request with a body: an enum whose variant is the `type`, or a struct or map with a field `type`. The
     /// node adds `in_reply_to` and `msg_id`.
+    ///
+    /// The body cannot borrow [`cx.id()`](Self::id), because this method borrows `cx` mutably (error `E0502`). Use
+    /// [`own_id`](Self::own_id), or `cx.id().to_owned()` for a `String`:
+    ///
+    #[cfg_attr(feature = "serde", doc = "```")]
+    #[cfg_attr(not(feature = "serde"), doc = "```ignore")]
+    /// #[derive(serde::Serialize)]
+    /// #[serde(rename_all = "snake_case")]
+    /// enum Response<'a> {
+    ///     StatusOk { leader: &'a str },
+    /// }
+    ///
+    /// # let _ = messenger::handler_fn(|request, cx| {
+    /// cx.reply_with(request, &Response::StatusOk { leader: &cx.own_id() })
+    /// # });
+    /// ```
     ///
     /// # Errors
     /// Code 13 for a second response, or if the body has no `type`, has `in_reply_to` or `msg_id`, or cannot be written as
@@ -182,6 +218,8 @@ impl<H> Context<'_, H> {
     }
 
     /// Responds to a deferred request with a body: see [`reply_with`](Self::reply_with).
+    ///
+    /// Alternative to [`wait`](Self::wait): choose it for a request that you have [deferred](Self::defer).
     ///
     /// # Errors
     /// Code 13 for a body that cannot be sent. The client also gets error 13.
@@ -204,6 +242,9 @@ impl<H> Context<'_, H> {
     }
 
     /// Starts a call with a body: see [`call`](Self::call). If the body cannot be sent, sending the call fails.
+    ///
+    /// Alternative to [`Handle::call_with`]: choose it to get the reply in a [callback](Call::then), or to
+    /// [ignore](Call::forget) the reply.
     pub fn call_with<'m>(&'m mut self, peer: &str, body: &(impl Serialize + ?Sized)) -> Call<'m, H> {
         self.call(peer, "").whole_body(|line| write_whole_body(body, line))
     }
@@ -261,6 +302,10 @@ impl Message<'_> {
 
 impl<H: 'static> Handle<H> {
     /// Calls a node or service with a body: `.await` the reply. If the body cannot be sent, the result is an error.
+    ///
+    /// The default [policy](WaitingCall::policy) is one attempt of 1 s. The result is an [`OwnedReply`] or a [`CallError`].
+    /// With `?`, the error becomes the response to the client: code 0 for a timeout or another indeterminate result, or the
+    /// unchanged error of the peer. [`Context::wait`] has an example.
     pub fn call_with(&self, peer: &str, body: &(impl Serialize + ?Sized)) -> WaitingCall<H> {
         self.waiting_call(peer, NewBody::written(|members| write_whole_body(body, members)))
     }

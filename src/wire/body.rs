@@ -66,6 +66,9 @@ impl<'a> Body<'a> {
     }
 
     /// The value of a field, if present.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it to copy an optional value byte for byte, without a type for the
+    /// body.
     #[inline(always)]
     pub fn get(&self, name: &str) -> Option<Value<'a>> {
         let tree = self.members.find(self.text, name)?;
@@ -73,6 +76,8 @@ impl<'a> Body<'a> {
     }
 
     /// The value of a field.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it to copy a value byte for byte, without a type for the body.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
@@ -89,6 +94,8 @@ impl<'a> Body<'a> {
 
     /// The value of a field that is a string.
     ///
+    /// Alternative to [`parse`](Self::parse): choose it to borrow a string without a type for the body.
+    ///
     /// # Errors
     /// If the field is missing or not a string, or has half of a surrogate pair.
     #[inline(always)]
@@ -97,6 +104,8 @@ impl<'a> Body<'a> {
     }
 
     /// The value of a field that is an integer of 64 bits.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it to read an integer without a type for the body.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
@@ -114,6 +123,8 @@ impl<'a> Body<'a> {
 
     /// The value of a field that is a number.
     ///
+    /// Alternative to [`parse`](Self::parse): choose it to read a number without a type for the body.
+    ///
     /// # Errors
     /// If the field is missing, not a number, or beyond the range of a double.
     #[inline]
@@ -122,6 +133,8 @@ impl<'a> Body<'a> {
     }
 
     /// The value of a field that is an array.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it to borrow an array without a type for the body.
     ///
     /// # Errors
     /// If the field is missing or not an array.
@@ -132,6 +145,8 @@ impl<'a> Body<'a> {
 
     /// The value of a field that is an object.
     ///
+    /// Alternative to [`parse`](Self::parse): choose it to borrow an object without a type for the body.
+    ///
     /// # Errors
     /// If the field is missing or not an object.
     #[inline(always)]
@@ -140,6 +155,9 @@ impl<'a> Body<'a> {
     }
 
     /// The value of a field as any type: `let key: u64 = request.field("key")?`.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it if you do not derive serde's traits, or for a name that is known
+    /// only at run time.
     ///
     /// ```
     /// # let _ = messenger::handler_fn(|request, cx| {
@@ -176,6 +194,8 @@ impl<'a> Body<'a> {
     }
 
     /// Reads a field with `read`, which returns `None` for a value that is not `expected`.
+    ///
+    /// Alternative to [`parse`](Self::parse): choose it to check one field with your own function and error text.
     ///
     /// # Errors
     /// If the field is missing or `read` returns `None`.

@@ -95,6 +95,16 @@ impl RpcError {
     /// let error = RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "there is no key 7");
     /// assert_eq!(error.to_string(), "error 20 key-does-not-exist: there is no key 7");
     /// ```
+    ///
+    /// The text is a literal or a `String`. A text that borrows from the request (error `E0521`) or from a variable (error
+    /// `E0597`) needs a copy, by `to_owned` or `format!`:
+    ///
+    /// ```
+    /// # use messenger::{ErrorCode, RpcError};
+    /// # let _ = messenger::handler_fn(|request, cx| {
+    /// Err(RpcError::new(ErrorCode::ABORT, request.kind().to_owned()))
+    /// # });
+    /// ```
     pub fn new(code: ErrorCode, text: impl Into<Cow<'static, str>>) -> Self {
         Self { code, text: text.into() }
     }
