@@ -6,8 +6,16 @@ use std::time::UNIX_EPOCH;
 
 use messenger::kv::{Cas, Kv, Lin};
 use messenger::{Answer, Context, Duration, Handle, Handler, Request, RpcError};
+use serde::Serialize;
 
 const LEASE: Duration = Duration::from_secs(1);
+
+/// `messages::unique_ids::Reply` has a string as its id.
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Response {
+    GenerateOk { id: u64 },
+}
 
 #[derive(Default)]
 struct Holder {
@@ -23,7 +31,7 @@ impl Handler for Holder {
             node.with(|this, _| this.is_busy = true).await;
             let id = next_id(&node).await;
             node.with(|this, _| this.is_busy = false).await;
-            Ok(Answer::new("generate_ok").field("id", id?))
+            Ok(Answer::with(&Response::GenerateOk { id: id? }))
         })
     }
 }

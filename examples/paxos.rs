@@ -30,6 +30,13 @@ enum PeerResponse {
     Accepted,
 }
 
+/// `messages::unique_ids::Reply` has a string as its id.
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Response {
+    GenerateOk { id: u64 },
+}
+
 #[derive(Default, Deserialize, Serialize)]
 struct Acceptor {
     promised: Ballot,
@@ -97,7 +104,7 @@ async fn generate(node: &Handle<Paxos>, token: Token) -> Result<Answer, RpcError
     loop {
         let number = node.with(|this, _| this.take_number()).await;
         if decide(node, number, token).await == token {
-            return Ok(Answer::new("generate_ok").field("id", number));
+            return Ok(Answer::with(&Response::GenerateOk { id: number }));
         }
     }
 }

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
+use messenger::messages::lin_kv::Reply;
 use messenger::node::Task;
 use messenger::store::{BadRecord, parse_record};
 use messenger::{Answer, Context, Duration, ErrorCode, Handle, Handler, Request, RpcError};
@@ -28,6 +29,13 @@ enum Message {
     Prepare { write: Write },
     Decision { id: u64, commits: bool },
     Status { id: u64 },
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum PeerResponse {
+    PrepareOk,
+    StatusOk { commits: bool },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -62,14 +70,15 @@ impl Handler for Replica {
             Message::Cas { key, from, to } => cx.wait(request, |node| write(node, key, Some(from), to)),
             Message::Prepare { write } => {
                 self.prepare(write, cx)?;
-                cx.reply(request, "prepare_ok").send()
+                cx.reply_with(request, &PeerResponse::PrepareOk)
             }
             Message::Decision { id, commits } => self.decide(id, commits, cx),
             Message::Status { id } if self.voting.contains(&id) => {
                 Err(RpcError::temporarily_unavailable("undecided"))
             }
             Message::Status { id } => {
-                cx.reply(request, "status_ok").field("commits", self.decided.get(&id) == Some(&true)).send()
+                let commits = self.decided.get(&id) == Some(&true);
+                cx.reply_with(request, &PeerResponse::StatusOk { commits })
             }
         }
     }
@@ -125,11 +134,14 @@ impl Replica {
     /// The message with the decision can be lost, so a participant requests the decision until it has it.
     fn start_inquiry(&mut self, write: Write, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
         let Write { id, coordinator, .. } = write;
+        // `start_task` instead of `spawn`, because `decide` cancels the task.
         let inquiry = cx.start_task(async move |node| {
             loop {
                 node.sleep(Duration::from_millis(300)).await;
-                if let Ok(status) = node.call_with(&coordinator, &Message::Status { id }).await {
-                    let commits = status.body().field("commits")?;
+                let Ok(status) = node.call_with(&coordinator, &Message::Status { id }).await else {
+                    continue;
+                };
+                if let PeerResponse::StatusOk { commits } = status.parse()? {
                     return node.with(move |this, cx| this.decide(id, commits, cx)).await;
                 }
             }
@@ -143,7 +155,7 @@ async fn read(node: Handle<Replica>, key: u64) -> Result<Answer, RpcError> {
     node.timeout(Duration::from_secs(2), node.until(move |this| !this.is_locked(key))).await?;
     let value = node.with(move |this, _| this.values.get(&key).copied()).await;
     let value = value.ok_or_else(|| RpcError::new(ErrorCode::KEY_DOES_NOT_EXIST, "no such key"))?;
-    Ok(Answer::new("read_ok").field("value", value))
+    Ok(Answer::with(&Reply::ReadOk { value }))
 }
 
 async fn write(node: Handle<Replica>, key: u64, from: Option<i64>, to: i64) -> Result<Answer, RpcError> {
@@ -160,7 +172,7 @@ async fn write(node: Handle<Replica>, key: u64, from: Option<i64>, to: i64) -> R
     .await?;
 
     let Err(error) = votes else {
-        return Ok(Answer::new(if from.is_some() { "cas_ok" } else { "write_ok" }));
+        return Ok(Answer::with(&if from.is_some() { Reply::CasOk } else { Reply::WriteOk }));
     };
     // No node applies an aborted write, so the error is definite.
     let differs = error.votes.failed.iter().any(|(_, error)| error.code() == ErrorCode::PRECONDITION_FAILED);

@@ -19,6 +19,7 @@ impl Handler for Broadcast {
                 if messages.is_empty() {
                     continue;
                 }
+                // A callback instead of a task, so that the node waits for the acknowledgement at the end of stdin.
                 let call = cx.call_with(&peer, &Body::Gossip { messages: messages.clone() });
                 let sent = call.then(move |this, outcome, _| {
                     for message in messages.iter().filter(|_| outcome.is_ok()) {

@@ -2,19 +2,25 @@
 
 use std::collections::HashMap;
 
-use messenger::handler_fn;
-use messenger::messages::txn::{Access, Register, Reply, Request};
+use messenger::messages::txn::{Access, Register, Reply, Request as Body};
+use messenger::{Context, Handler, Request, RpcError};
 
-fn main() -> std::io::Result<()> {
-    let mut registers: HashMap<u64, i64> = HashMap::new();
-    messenger::run(handler_fn(move |request, cx| {
-        let Request::Txn { mut txn } = request.parse::<Request<Register>>()?;
+#[derive(Default)]
+struct Registers(HashMap<u64, i64>);
+
+impl Handler for Registers {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let Body::Txn { mut txn } = request.parse::<Body<Register>>()?;
         for (access, key, value) in &mut txn {
             match (*access, *value) {
-                (Access::Write, Some(new)) => drop(registers.insert(*key, new)),
-                _ => *value = registers.get(key).copied(),
+                (Access::Write, Some(new)) => drop(self.0.insert(*key, new)),
+                _ => *value = self.0.get(key).copied(),
             }
         }
         cx.reply_with(request, &Reply::TxnOk { txn })
-    }))
+    }
+}
+
+fn main() -> std::io::Result<()> {
+    messenger::run(Registers::default())
 }

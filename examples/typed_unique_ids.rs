@@ -1,14 +1,20 @@
 //! Each id is returned once: `-w unique-ids`.
 
-use messenger::handler_fn;
-use messenger::messages::unique_ids::{Reply, Request};
+use messenger::messages::unique_ids::{Reply, Request as Body};
+use messenger::{Context, Handler, Request, RpcError};
+
+/// The number of ids that this node has generated.
+struct Ids(u64);
+
+impl Handler for Ids {
+    fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
+        let Body::Generate = request.parse()?;
+        self.0 += 1;
+        let id = format!("{}-{}", cx.id(), self.0);
+        cx.reply_with(request, &Reply::GenerateOk { id })
+    }
+}
 
 fn main() -> std::io::Result<()> {
-    let mut generated = 0;
-    messenger::run(handler_fn(move |request, cx| {
-        let Request::Generate = request.parse()?;
-        generated += 1;
-        let id = format!("{}-{generated}", cx.id());
-        cx.reply_with(request, &Reply::GenerateOk { id })
-    }))
+    messenger::run(Ids(0))
 }

@@ -6,6 +6,21 @@ use std::process::ExitCode;
 
 use messenger::cli::NodeProgram;
 use messenger::{Context, ErrorCode, Handler, Request, RpcError};
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum LockRequest {
+    Acquire,
+    Release,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum LockResponse {
+    AcquireOk,
+    ReleaseOk,
+}
 
 #[derive(Default)]
 struct SeparateLock {
@@ -14,19 +29,18 @@ struct SeparateLock {
 
 impl Handler for SeparateLock {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.kind() {
-            "acquire" if self.is_held => {
+        match request.parse()? {
+            LockRequest::Acquire if self.is_held => {
                 Err(RpcError::new(ErrorCode::TEMPORARILY_UNAVAILABLE, "a client holds the lock"))
             }
-            "acquire" => {
+            LockRequest::Acquire => {
                 self.is_held = true;
-                cx.reply(request, "acquire_ok").send()
+                cx.reply_with(request, &LockResponse::AcquireOk)
             }
-            "release" => {
+            LockRequest::Release => {
                 self.is_held = false;
-                cx.reply(request, "release_ok").send()
+                cx.reply_with(request, &LockResponse::ReleaseOk)
             }
-            kind => Err(RpcError::not_supported(kind)),
         }
     }
 }

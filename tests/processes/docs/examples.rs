@@ -61,7 +61,7 @@ fn the_manual_has_the_code_of_the_counters() {
         unindented(text.split_once(from).unwrap().1.split_once(to).unwrap().0)
     };
 
-    let handler = between(include_str!("../../../examples/counter.rs"), "messenger::run(", "}))");
+    let handler = between(include_str!("../../../examples/counter.rs"), "struct Counter;", "fn main");
     assert!(unindented(include_str!("../../../docs/exercises/counter.md")).contains(&handler), "{handler}");
 
     let methods = between(include_str!("../../../docs/library.md"), "```rs\n", "```");
