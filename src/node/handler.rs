@@ -42,7 +42,7 @@ pub trait Handler: Sized + 'static {
 
     /// Handles a request from a client or another node.
     ///
-    /// Respond with [`Context::reply`]. A panic becomes error 13 if the program unwinds, and fails a test of a
+    /// Respond with [`Context::reply_with`]. A panic becomes error 13 if the program unwinds, and fails a test of a
     /// workload. A request without `msg_id` gets no response.
     ///
     /// After a panic in a handler or a task, the client gets the text of the panic, and the node goes on. That also holds in
@@ -80,7 +80,7 @@ pub trait Handler: Sized + 'static {
     /// SIGHUP. Messages that this method sends, and records that it persists, are still written.
     ///
     /// SIGKILL ends the process without this call. Maelstrom and the kill fault of a test use SIGKILL, so
-    /// [persist](Context::persist) state when it changes.
+    /// [persist](Context::persist_with) state when it changes.
     ///
     /// If a handler loops, a second Ctrl-C or a second SIGTERM kills the process. Signals within 250 ms count as one, because
     /// the command `timeout` sends two.
