@@ -110,7 +110,12 @@ pub fn main() -> ExitCode {
 
     // The options of `node` also work without `node`, but only the help of `node` lists them.
     let command = help::with_topics(Cli::command().mut_args(|arg| arg.hide(true)), &workload::ALL);
-    let own = OwnNode { workloads: &workload::ALL, only: None, choice: Choice::Default };
+    let own = OwnNode {
+        workloads: &workload::ALL,
+        only: None,
+        states_answer_within: false,
+        choice: Choice::Default,
+    };
     match CommandLine::read(&command, own) {
         Ok((cli, line)) => exit_code(run(cli, &line, command)),
         Err(code) => code,

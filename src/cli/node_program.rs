@@ -12,7 +12,7 @@ use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::{Choice, OwnNode};
 use crate::cli::print::shell::program_name;
 use crate::cli::print::terminal::{exit_code, log_usage_hint, node_exit_code};
-use crate::node::{Handler, Node};
+use crate::node::{Config, Handler, Node};
 use crate::reactor;
 use crate::workbench::driver::simulation::run_handlers;
 use crate::workbench::workload::{self, Workload};
@@ -54,7 +54,12 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
 
         let command = help::with_topics(adapt_to_program(Cli::command()), &self.workloads);
         let simulate = |world: &mut World| run_handlers(world, &self.new);
-        let own = OwnNode { workloads: &self.workloads, only: Some(&simulate), choice: Choice::Default };
+        let own = OwnNode {
+            workloads: &self.workloads,
+            only: Some(&simulate),
+            states_answer_within: H::config().answer_within != Config::default().answer_within,
+            choice: Choice::Default,
+        };
         let (cli, line): (Cli, _) = match CommandLine::read(&command, own) {
             Ok(parsed) => parsed,
             Err(code) => return code,

@@ -43,28 +43,30 @@ pub struct Config {
     pub loses_acknowledged_writes: bool,
 }
 
+/// Builds a struct from the fields of `$top`, with those of `$base` in place of each one that has its default.
+macro_rules! overlay {
+    ($top:ident over $base:ident: $name:ident { $($field:ident),* } $($other:ident),*) => {{
+        let default = $name::default();
+        $name { $($field: if $top.$field == default.$field { $base.$field } else { $top.$field },)* $($other),* }
+    }};
+}
+
 impl Config {
     /// Returns these settings, with those of `base` in place of each one that has its default.
     pub(crate) fn over(self, base: Self) -> Self {
-        let default = Self::default();
-        macro_rules! choose {
-            ($($field:ident),*) => {
-                Self { $($field: if self.$field == default.$field { base.$field } else { self.$field }),* }
-            };
-        }
-        choose!(
-            seed,
-            first_call_id,
-            max_pending,
-            max_waiting,
-            max_remote,
-            answer_within,
-            breaker,
-            dedup,
-            chaos,
-            trace_size,
-            loses_acknowledged_writes
-        )
+        let dedup = match (self.dedup, base.dedup) {
+            (Some(top), Some(base)) => Some(overlay!(top over base: DedupConfig { entries, bytes, within })),
+            (top, base) => top.or(base),
+        };
+        let breaker = match (self.breaker, base.breaker) {
+            (Some(top), Some(base)) => {
+                Some(overlay!(top over base: BreakerConfig { failures, cool_down, probes }))
+            }
+            (top, base) => top.or(base),
+        };
+        overlay!(self over base: Self {
+            seed, first_call_id, max_pending, max_waiting, max_remote, answer_within, chaos, trace_size, loses_acknowledged_writes
+        } dedup, breaker)
     }
 }
 
@@ -84,5 +86,28 @@ impl Default for Config {
             trace_size: 100,
             loses_acknowledged_writes: false,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flag_keeps_the_other_settings_of_the_cache_and_the_breaker() {
+        let minute = Duration::from_secs(60);
+        let config = |entries, failures, time: Option<Duration>| {
+            let (dedup, breaker) = (DedupConfig::default(), BreakerConfig::default());
+            Config {
+                dedup: Some(DedupConfig { entries, within: time.unwrap_or(dedup.within), ..dedup }),
+                breaker: Some(BreakerConfig {
+                    failures,
+                    cool_down: time.unwrap_or(breaker.cool_down),
+                    ..breaker
+                }),
+                ..Config::default()
+            }
+        };
+        assert_eq!(config(100, 3, None).over(config(7, 7, Some(minute))), config(100, 3, Some(minute)));
     }
 }

@@ -17,6 +17,8 @@ pub(in crate::cli) struct OwnNode<'a> {
     pub(in crate::cli) workloads: &'a [&'static dyn Workload],
     /// Runs a test of a `NodeProgram`'s only node in virtual time. `None` in `messenger`, which has several nodes.
     pub(in crate::cli) only: Option<&'a (dyn Fn(&mut World) + Sync)>,
+    /// Whether that node states [`Config::answer_within`](crate::Config::answer_within), so that a test must not set it.
+    pub(in crate::cli) states_answer_within: bool,
     pub(in crate::cli) choice: Choice,
 }
 

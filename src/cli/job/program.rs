@@ -92,8 +92,10 @@ impl<'a> Program<'a> {
             path.clone()
         } else {
             args.extend(self.own.arguments(self.workload.name()));
-            args.push("--answer-within".into());
-            args.push(format!("{}ms", answer_within(self.workload.patience(settings)).as_millis()).into());
+            if !self.own.states_answer_within {
+                let limit = answer_within(self.workload.patience(settings));
+                args.extend(["--answer-within".into(), format!("{}ms", limit.as_millis()).into()]);
+            }
             env::current_exe()?
         };
         args.extend_from_slice(&self.args);
