@@ -76,12 +76,15 @@ impl Signals {
         let repetition = Arc::new(Mutex::new(repetition));
         let mut signals = Self { queue, first: None, repetition, actions: Vec::new(), watcher: None };
         for (signal, is_fatal) in REPEATABLE.into_iter().zip(flags) {
-            signals.actions.push(flag::register_conditional_default(signal, is_fatal)?);
+            signals.actions.push(flag::register_conditional_default(signal, Arc::clone(&is_fatal))?);
+            if is_tested_process() {
+                signals.actions.push(flag::register(signal, is_fatal)?);
+            }
         }
         for signal in ending_signals() {
             signals.queue.add_signal(signal)?;
         }
-        // A test ends its nodes with SIGKILL, and a further thread would change what a seed does in virtual time.
+        // In a test, a further thread would change what a seed does. There, the first signal itself makes the next one fatal.
         if !is_tested_process() {
             signals.watcher = watch(Arc::clone(&signals.repetition))
                 .inspect_err(|error| log::warn!("a second signal will not end a handler that loops: {error}"))
@@ -108,10 +111,14 @@ impl Signals {
     }
 
     /// Runs a handler. Meanwhile, a later repetition of a signal kills the process.
-    pub(super) fn interruptible<T>(&self, handler: impl FnOnce() -> T) -> T {
+    pub(super) fn interruptible<T>(&mut self, handler: impl FnOnce() -> T) -> T {
         update(&self.repetition, |state| state.is_responsive = false);
         let result = handler();
         update(&self.repetition, |state| state.is_responsive = self.first.is_some());
+        if self.first.is_some() {
+            // A quick repetition has waited for the handler, and would now seem late.
+            self.queue.pending().for_each(drop);
+        }
         result
     }
 }
