@@ -79,7 +79,7 @@ pub fn run<H: Handler>(handler: H) -> io::Result<()> {
         }
     });
     reactor::log_to_stderr(node.log_level);
-    reactor::run(&mut Node::new(handler, node.config()), &node.options()).map_err(crate::store::log_error)
+    reactor::run(&mut Node::new(handler, node.config()), &node.options()).map_err(reactor::log_store_error)
 }
 
 /// Returns the error for a number after an option whose value is optional. clap takes that number for another argument.

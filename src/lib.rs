@@ -260,5 +260,5 @@ pub fn run_with<H: Handler>(handler: H, config: Config, options: &Options) -> st
     if options.log_panics {
         reactor::log_panics();
     }
-    reactor::run(&mut node::Node::new(handler, config), options).map_err(store::log_error)
+    reactor::run(&mut node::Node::new(handler, config), options).map_err(reactor::log_store_error)
 }

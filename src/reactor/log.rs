@@ -4,7 +4,8 @@ use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::fmt::Write as _;
 use std::sync::Once;
-use std::{env, panic, thread};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{env, io, panic, thread};
 
 use ::log::{Level, LevelFilter, Log, Metadata, Record, error, info};
 
@@ -17,6 +18,9 @@ const REPORT: &str = "messenger::report";
 
 /// The target of the lines of a backtrace, which also have no prefix.
 const BACKTRACE: &str = "messenger::backtrace";
+
+/// Whether the logger of the process is ours, which writes to stderr.
+static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// The memory of the last record.
@@ -43,7 +47,13 @@ pub fn log_to_stderr(level: LevelFilter) {
 pub(crate) fn install_logger(level: LevelFilter) {
     if ::log::set_boxed_logger(Box::new(Logger { level, stderr: Stderr::open() })).is_ok() {
         ::log::set_max_level(level);
+        IS_INSTALLED.store(true, Ordering::Relaxed);
     }
+}
+
+/// Logs an error that comes from a store, and returns it.
+pub(crate) fn log_store_error(error: io::Error) -> io::Error {
+    crate::store::log_error(error, IS_INSTALLED.load(Ordering::Relaxed) && ::log::log_enabled!(Level::Error))
 }
 
 /// Replaces the panic hook by a hook that logs the panic. The default hook can block on a full stderr.

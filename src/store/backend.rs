@@ -76,15 +76,15 @@ impl From<StoreError> for std::io::Error {
 
 /// Logs an error that comes from a store. If `main` returns it, Rust would print its text only inside `Custom { .. }`.
 #[cfg(unix)]
-pub(crate) fn log_error(mut error: std::io::Error) -> std::io::Error {
+pub(crate) fn log_error(mut error: std::io::Error, logs_to_stderr: bool) -> std::io::Error {
     if let Some(sentence) = error.get_mut().and_then(|cause| cause.downcast_mut::<Sentence>()) {
         log::error!("{sentence}");
-        sentence.is_logged = log::log_enabled!(log::Level::Error);
+        sentence.is_logged = logs_to_stderr;
     }
     error
 }
 
-/// An error whose debug format is its text, unless the log has that. Rust prints this format if `main` returns the error.
+/// An error whose debug format is its text, unless stderr has that already. Rust prints this format if `main` returns the error.
 struct Sentence {
     error: StoreError,
     is_logged: bool,
@@ -98,7 +98,7 @@ impl fmt::Display for Sentence {
 
 impl fmt::Debug for Sentence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_logged { f.write_str("see the log") } else { write!(f, "{self}") }
+        if self.is_logged { f.write_str("see above") } else { write!(f, "{self}") }
     }
 }
 

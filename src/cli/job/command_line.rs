@@ -127,7 +127,10 @@ fn change_folder(folder: &Path) -> String {
 }
 
 fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) -> ExitCode {
-    if let Some(text) = missing_equals_sign(given).filter(|_| error.use_stderr()) {
+    let command = given.first().and_then(|word| program.find_subcommand(word)).unwrap_or(program);
+    if let Some(text) =
+        missing_equals_sign(given).filter(|_| error.use_stderr() && has_option(command, "dedup"))
+    {
         print_error(&text);
         return INVALID_ARGUMENTS.into();
     }
