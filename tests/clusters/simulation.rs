@@ -95,10 +95,11 @@ fn every_workload_is_valid_with_all_faults_but_kills() {
     }
 }
 
-/// With so few tasks, nodes refuse requests, whose duplicates can arrive when there is room again.
+/// With so few tasks, nodes refuse some requests.
 #[test]
 #[ignore = "slow"]
 fn every_workload_is_valid_with_dedup_duplicates_and_few_tasks() {
+    let mut refusals = 0;
     for (workload, seed) in
         with_own_nodes().flat_map(|workload| sample(0..200).map(move |seed| (workload, seed)))
     {
@@ -114,7 +115,9 @@ fn every_workload_is_valid_with_dedup_duplicates_and_few_tasks() {
         simulation::run(&mut world, |_, seed| own::node(workload.name(), config(seed)).unwrap());
         let results = Results::of(&world);
         assert_eq!(results.verdict, Verdict::Valid, "{workload:?} with seed {seed}: {:?}", results.explain());
+        refusals += world.journal().entries().iter().filter(|entry| entry.body.contains("tasks run")).count();
     }
+    assert!(refusals > 0);
 }
 
 /// Messages arrive before the final reads, and nodes that call others respond in time.

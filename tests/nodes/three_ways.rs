@@ -1,6 +1,24 @@
 //! The three ways to call another node.
 
 use messenger::{Answer, Context, Duration, Handler, Policy, Request, RpcError};
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Message {
+    Ask,
+    AskBack,
+    AskOk { value: i64 },
+    Tell { value: i64 },
+    TellOk,
+    Read,
+    Write { value: i64 },
+}
+
+#[derive(Deserialize)]
+struct ReadOk {
+    value: i64,
+}
 
 #[derive(Default)]
 struct ThreeWays {
@@ -9,36 +27,34 @@ struct ThreeWays {
 
 impl Handler for ThreeWays {
     fn on_request(&mut self, request: &Request<'_>, cx: &mut Context<'_, Self>) -> Result<(), RpcError> {
-        match request.kind() {
+        match request.parse()? {
             // Straight code that waits. The node handles other messages meanwhile. Its result is the response.
-            "ask" => cx.wait(request, async |node| {
+            Message::Ask => cx.wait(request, async |node| {
                 let policy = Policy::repeat(3, Duration::from_millis(500));
-                let reply = node.call("n2", "read").field("key", "x").policy(policy).await?;
+                let ReadOk { value } = node.call_with("n2", &Message::Read).policy(policy).await?.parse()?;
                 node.with(|this: &mut Self, _| this.answered += 1).await;
-                Ok(Answer::new("ask_ok").field("value", reply.body().required("value")?))
+                Ok(Answer::with(&Message::AskOk { value }))
             }),
             // A callback with access to the handler's state and the node.
-            "ask_back" => {
+            Message::AskBack => {
                 let later = cx.defer(request);
-                cx.call("n2", "read").field("key", "x").then(move |this, outcome, cx| match outcome {
-                    Ok(reply) => {
-                        this.answered += 1;
-                        let value = reply.body.get("value");
-                        cx.answer(later, "ask_back_ok").field("value", value).send().expect("is well formed");
+                cx.call_with("n2", &Message::Read).then(move |this, outcome, cx| {
+                    match outcome.and_then(|reply| reply.parse()) {
+                        Ok(ReadOk { value }) => {
+                            this.answered += 1;
+                            cx.answer_with(later, &Message::AskOk { value }).expect("it is JSON");
+                        }
+                        Err(error) => cx.answer_error(later, &error.into()),
                     }
-                    Err(error) => cx.answer_error(later, &error.into()),
                 })?;
                 Ok(())
             }
             // A call whose response is ignored.
-            "tell" => {
-                cx.call("n2", "write")
-                    .field("key", "x")
-                    .field("value", request.required("value")?)
-                    .forget()?;
-                cx.reply(request, "tell_ok").send()
+            Message::Tell { value } => {
+                cx.call_with("n2", &Message::Write { value }).forget()?;
+                cx.reply_with(request, &Message::TellOk)
             }
-            kind => Err(RpcError::not_supported(kind)),
+            _ => Err(RpcError::not_supported(request.kind())),
         }
     }
 }

@@ -50,8 +50,8 @@ impl Handler for Node {
                 self.messages.insert(message);
                 let retry = Policy::repeat(ATTEMPTS, Duration::from_millis(500));
                 for peer in cx.peers() {
-                    // The library retries without blocking this node. The callback gets the result, which is not needed
-                    // here.
+                    // The library retries without blocking this node. The result is not needed, so an empty callback
+                    // is enough. To wait for a result, use `cx.wait`: see README.md.
                     cx.call_with(&peer, &Outgoing::Gossip { message }).policy(retry).then(|_, _, _| ())?;
                 }
                 cx.reply_with(request, &Outgoing::BroadcastOk)
