@@ -3,6 +3,8 @@
 //! A duplicate has the same sender, `msg_id` and content as an earlier request. By default, the cache has the newest 10,000
 //! responses, each for five seconds. Errors are cached too, so the retry of a refused request needs a new `msg_id`.
 
+use std::collections::HashMap;
+
 use foldhash::fast::RandomState;
 use lru::LruCache;
 use twox_hash::XxHash3_128;
@@ -12,7 +14,7 @@ use crate::time::{Duration, Instant};
 /// The limits of the cache. Later versions can add fields, so end a literal with `..DedupConfig::default()`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DedupConfig {
-    /// Maximum number of requests. The least recently seen request is removed first. Requests in progress are not removed.
+    /// Maximum number of requests. The least recently seen request is removed first. Older requests in progress stay in addition.
     pub entries: usize,
     /// Approximate maximum size in bytes. A response larger than half of this limit is not cached.
     pub bytes: usize,
@@ -42,10 +44,12 @@ const NAME_MAX: usize = 1024;
 pub(crate) struct Dedup<R> {
     config: DedupConfig,
     seen: LruCache<Key, Entry<R>, RandomState>,
+    /// Requests in progress that have reached the end of `seen`. They stay here until their next use, outside the limits.
+    parked: HashMap<Key, Entry<R>, RandomState>,
     /// The number of the last restart of each restarted sender. Restarts are numbered across all senders.
     restarts: LruCache<Box<str>, u64, RandomState>,
     restarts_total: u64,
-    /// Size of all entries.
+    /// Size of the entries in `seen`.
     bytes: usize,
     /// A reused buffer for the text of a key.
     name: Vec<u8>,
@@ -100,6 +104,7 @@ impl<R> Dedup<R> {
         Self {
             config,
             seen: LruCache::unbounded_with_hasher(RandomState::default()),
+            parked: HashMap::default(),
             restarts: LruCache::unbounded_with_hasher(RandomState::default()),
             restarts_total: 0,
             bytes: 0,
@@ -108,7 +113,7 @@ impl<R> Dedup<R> {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.seen.len()
+        self.seen.len() + self.parked.len()
     }
 
     /// Looks up a request, and adds it if it is new. A new request is in progress until a call of
@@ -117,7 +122,7 @@ impl<R> Dedup<R> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
         }
-        let key = self.key(src, msg_id);
+        let key = self.find(src, msg_id);
         let mut restart = self.restarts.get(src).copied().unwrap_or(0);
 
         let earlier = self.seen.peek(&key);
@@ -166,7 +171,7 @@ impl<R> Dedup<R> {
         bytes: usize,
         response: impl FnOnce() -> R,
     ) {
-        let key = self.key(src, msg_id);
+        let key = self.find(src, msg_id);
         let Some(entry) = self.seen.get_mut(&key) else { return };
         if !entry.is_pending() {
             return;
@@ -183,7 +188,7 @@ impl<R> Dedup<R> {
 
     /// Marks a request as handled, even if it has no response.
     pub(crate) fn mark_handled(&mut self, src: &str, msg_id: &str) {
-        let key = self.key(src, msg_id);
+        let key = self.find(src, msg_id);
         if let Some(entry) = self.seen.peek_mut(&key)
             && entry.is_pending()
         {
@@ -207,27 +212,38 @@ impl<R> Dedup<R> {
         self.restarts_total
     }
 
-    fn key(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
+    /// Returns the key of a request. If the request is known, it is in `seen` afterwards.
+    fn find(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
         self.name.clear();
         self.name.extend_from_slice(msg_id.as_ref());
         // A `msg_id` has no space, so the text is unique.
         self.name.push(b' ');
         self.name.extend_from_slice(src.as_ref());
-        fingerprint(&self.name)
+        let key = fingerprint(&self.name);
+        if !self.parked.is_empty() {
+            self.unpark(key);
+        }
+        key
+    }
+
+    #[cold]
+    fn unpark(&mut self, key: Key) {
+        let Some(entry) = self.parked.remove(&key) else { return };
+        self.bytes += entry.size();
+        self.seen.push(key, entry);
+        if self.parked.is_empty() {
+            self.parked.shrink_to_fit();
+        }
     }
 
     /// Removes entries until the cache is within its limits. Requests in progress stay, because other limits apply to them.
     fn shrink(&mut self) {
-        for _ in 0..self.seen.len() {
-            if self.seen.len() <= self.config.entries && self.bytes <= self.config.bytes {
-                return;
-            }
-
-            let Some((key, entry)) = self.seen.pop_lru() else { return };
+        while (self.seen.len() > self.config.entries || self.bytes > self.config.bytes)
+            && let Some((key, entry)) = self.seen.pop_lru()
+        {
+            self.bytes -= entry.size();
             if entry.is_pending() {
-                self.seen.push(key, entry);
-            } else {
-                self.bytes -= entry.size();
+                self.parked.insert(key, entry);
             }
         }
     }
@@ -277,15 +293,32 @@ mod tests {
         see(&mut dedup, "b", "1");
         dedup.mark_handled("b", "1");
         see(&mut dedup, "c", "1");
+        see(&mut dedup, "d", "1");
         assert_eq!(see(&mut dedup, "open", "1"), Seen::Uncached);
         assert_eq!(see(&mut dedup, "b", "1"), Seen::Never);
         // All requests are in progress, so no request was removed at the limit.
-        assert_eq!(dedup.len(), 3);
-        for src in ["open", "b", "c"] {
+        assert_eq!(dedup.len(), 4);
+        for src in ["open", "b", "c", "d"] {
             dedup.mark_handled(src, "1");
         }
-        see(&mut dedup, "d", "1");
+        see(&mut dedup, "e", "1");
         assert_eq!(dedup.len(), 2);
+    }
+
+    /// A node refuses requests just when many others are in progress.
+    #[test]
+    fn requests_in_progress_do_not_displace_a_new_response() {
+        let mut dedup = dedup(3, 10_000);
+        for n in 0..100_000 {
+            see(&mut dedup, "open", &n.to_string());
+        }
+        see(&mut dedup, "c1", "1");
+        respond(&mut dedup, "c1", "1", "refused");
+        see(&mut dedup, "c1", "2");
+        assert_eq!(see(&mut dedup, "c1", "1"), Seen::Cached(&"refused".to_owned()));
+
+        respond(&mut dedup, "open", "0", "at last");
+        assert_eq!(see(&mut dedup, "open", "0"), Seen::Cached(&"at last".to_owned()));
     }
 
     #[test]
@@ -302,7 +335,7 @@ mod tests {
         respond(&mut dedup, "c1", "99", &"x".repeat(600));
         assert_eq!(see(&mut dedup, "c1", "99"), Seen::Uncached);
         for n in (0..50).chain([99]) {
-            let key = dedup.key("c1", n.to_string());
+            let key = dedup.find("c1", n.to_string());
             dedup.remove(key);
         }
         assert_eq!((dedup.len(), dedup.bytes), (0, 0));
