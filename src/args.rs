@@ -44,7 +44,7 @@ use std::str::FromStr;
 
 use clap::Args;
 #[cfg(unix)]
-use clap::{CommandFactory as _, Parser, error::ErrorKind};
+use clap::{Parser, error::ErrorKind};
 use log::LevelFilter;
 
 use crate::boundary::chaos::ChaosConfig;
@@ -74,7 +74,7 @@ pub fn run<H: Handler>(handler: H) -> io::Result<()> {
     let Cli { node } = Cli::try_parse().unwrap_or_else(|error| {
         let words: Vec<_> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
         match missing_equals_sign(&words).filter(|_| error.use_stderr()) {
-            Some(text) => Cli::command().error(ErrorKind::NoEquals, text).exit(),
+            Some(text) => clap::Error::raw(ErrorKind::NoEquals, text + "\n").exit(),
             None => error.exit(),
         }
     });

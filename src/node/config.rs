@@ -20,7 +20,7 @@ pub struct Config {
     /// Maximum tasks of async code. Further requests that need a task get error 11.
     ///
     /// It also limits the closures of [`Handle::blocking`](super::Handle::blocking), and the pending calls of the node
-    /// `lin-kv`. A node keeps about 150 bytes for each task of its peak.
+    /// `lin-kv`. A node keeps about 150 bytes for each task of its peak. The allocator can keep more.
     pub max_waiting: usize,
     /// Maximum commands from other threads in the queue. If it is full, [`Remote::run`](super::Remote::run) fails.
     pub max_remote: usize,
