@@ -43,6 +43,10 @@ impl Handler for Broadcast {
         }
     }
 
+    fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
+        self.gossip.send(cx);
+    }
+
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.gossip.recover(record)
     }

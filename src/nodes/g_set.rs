@@ -27,6 +27,10 @@ impl Handler for GSet {
         }
     }
 
+    fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
+        self.gossip.send(cx);
+    }
+
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {
         self.gossip.recover(record)
     }

@@ -32,7 +32,7 @@ use super::replica::{MESSAGE_BYTES, Replica, Version, covers};
 use super::{only_from_peers, start_name};
 use crate::json::value::{OwnedValue, Value};
 use crate::json::write::{WriteJson, write_in_one_line};
-use crate::node::{Context, Handler, Message, Request};
+use crate::node::{Context, Handler, Message, Request, TimerId};
 use crate::store::BadRecord;
 use crate::time::Duration;
 use crate::wire::error::RpcError;
@@ -72,8 +72,8 @@ pub(super) struct Gossip {
     confirmed: Version,
     /// Whether there are values to send.
     is_due: bool,
-    /// Whether a timer delays the next message with new values.
-    is_delayed: bool,
+    /// The timer that spaces the messages with new values, while there are any.
+    pace: Option<TimerId>,
     /// Whether a timer runs that will request missing values.
     is_request_due: bool,
     beats: u64,
@@ -158,31 +158,34 @@ impl Gossip {
     /// Sends new values now, or as soon as [`SPACING`] allows it.
     fn send_soon<W: HasGossip>(&mut self, cx: &mut Context<'_, W>) {
         self.is_due = true;
-        if !self.is_delayed {
-            self.send(cx);
+        if self.pace.is_none()
+            && let Some(receivers) = self.send(cx)
+        {
+            // A slow disk delays each new timer, but not the later periods of a timer.
+            let period = SPACING * u32::try_from(receivers).unwrap_or(u32::MAX);
+            self.pace = Some(cx.every(period, |handler: &mut W, cx| {
+                let gossip = handler.gossip();
+                if gossip.send(cx).is_none()
+                    && let Some(timer) = gossip.pace.take()
+                {
+                    cx.cancel(timer);
+                }
+            }));
         }
     }
 
-    fn send<W: HasGossip>(&mut self, cx: &mut Context<'_, W>) {
-        let receivers = if let Some(hub) = &self.hub {
+    /// Sends new values, if there are any, and returns the number of receivers.
+    pub(super) fn send<W>(&mut self, cx: &mut Context<'_, W>) -> Option<usize> {
+        if !self.is_due {
+            return None;
+        }
+        if let Some(hub) = &self.hub {
             self.send_to_hub(hub, cx);
             self.is_due = false;
-            1
-        } else if self.send_to_leaves(cx) {
-            cx.peers().len()
-        } else {
-            self.is_due = false;
-            return;
-        };
-
-        self.is_delayed = true;
-        cx.after(SPACING * u32::try_from(receivers).unwrap_or(u32::MAX), |handler: &mut W, cx| {
-            let gossip = handler.gossip();
-            gossip.is_delayed = false;
-            if gossip.is_due {
-                gossip.send(cx);
-            }
-        });
+            return Some(1);
+        }
+        self.is_due = self.send_to_leaves(cx);
+        self.is_due.then(|| cx.peers().len())
     }
 
     /// Sends only new values that the hub may lack. Digests offer the older values.
