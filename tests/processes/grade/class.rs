@@ -210,7 +210,8 @@ fn a_node_that_forgets_writes_or_commits_fails_a_requirement() {
     grade(&folder, "suite.toml --sim --seeds 1 --bin ./node.py", 0);
     let output = grade(&folder, "suite.toml --sim --seeds 1 --bin ./node.py -- forgets", 1);
     assert!(
-        output.contains("why: writes are not stored") && output.contains("why: commits are not stored"),
+        output.contains("why: invalid: writes are not stored")
+            && output.contains("why: invalid: commits are not stored"),
         "{output}"
     );
 }

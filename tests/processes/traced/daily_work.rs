@@ -48,7 +48,9 @@ fn assert_daily_work(
     fs::write(folder.join(file), code.replacen(old, new, 1)).unwrap();
 
     assert!(run("test --last", 0).contains("broadcast: valid"));
-    assert!(run("test --task 3c --test-count 1", 0).contains("task 3c-broadcast: passed"));
+    assert!(
+        run("test --task 3c --test-count 1", 0).contains("task 3c-broadcast: not verified: passed 1 test")
+    );
     assert!(run("explore --task 3c --seeds 1", 0).contains("saved failures: 1 "));
     assert!(run(grade, 0).contains("2 of 2 passed"));
 }
