@@ -244,7 +244,25 @@ fn try_reserve(bytes: &mut Vec<u8>, size: usize) -> bool {
     if bytes.try_reserve_exact(size - bytes.len()).is_err() {
         return false;
     }
-    size <= CAPACITY_KEPT || Vec::<u8>::new().try_reserve_exact(size.saturating_mul(OVERHEAD_FACTOR)).is_ok()
+    if size <= CAPACITY_KEPT {
+        return true;
+    }
+
+    keep_heap(size);
+    Vec::<u8>::new().try_reserve_exact(size.saturating_mul(OVERHEAD_FACTOR)).is_ok()
+}
+
+/// Lets glibc keep the memory that a handler needs for a line of this size, in place of returning it after each line.
+///
+/// glibc keeps twice the size of the largest block that it has unmapped: see `M_MMAP_THRESHOLD` in mallopt(3). This block is
+/// never written, so it takes no memory.
+fn keep_heap(size: usize) {
+    /// glibc ignores blocks of more than 32 MiB.
+    const BLOCK_MAX: usize = 16 << 20;
+
+    let mut block = Vec::<u8>::new();
+    let _ = block.try_reserve_exact(size.saturating_mul(4).min(BLOCK_MAX));
+    std::hint::black_box(block);
 }
 
 /// The complete lines of a [`LineBuffer`].
