@@ -154,7 +154,7 @@ pub struct NodeArgs {
 }
 
 impl NodeArgs {
-    /// The settings that the flags give. Each of the others has its default, so that [`Handler::config`](crate::Handler::config) applies.
+    /// The settings that the flags give. Each of the others has its default, so that [`Handler::config`] applies.
     pub fn config(&self) -> Config {
         let dedup =
             self.dedup.map(|entries| DedupConfig { entries: entries as usize, ..DedupConfig::default() });
