@@ -29,7 +29,7 @@ fn only_old_reports_without_foreign_files_are_removed() {
     let failure = report(&root, INVALID, 1);
     let [plain, with_data, with_note, with_picture, with_log, linked, linked_file, renamed, moved] =
         [(); 9].map(|()| report(&root, VALID, 0));
-    let latest = report(&root, "test -w broadcast --sim --time-limit 1", 0);
+    let latest = report(&root, "test -w broadcast --sim --time-limit 1 --seed 1", 0);
     let latest_echo = report(&root, VALID, 0);
 
     let maelstrom = store.join("echo/20200101T000000.000-0500");
