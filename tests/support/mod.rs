@@ -117,7 +117,17 @@ pub struct Node {
 impl Node {
     pub fn spawn(command: &mut Command) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        // The child of another test can briefly inherit the descriptor through which this test wrote its program.
+        let is_busy = |error: &std::io::Error| error.kind() == std::io::ErrorKind::ExecutableFileBusy;
+        let mut child = command.spawn();
+        for _ in 0..500 {
+            if !child.as_ref().is_err_and(is_busy) {
+                break;
+            }
+            thread::sleep(std::time::Duration::from_millis(10));
+            child = command.spawn();
+        }
+        let mut child = child.unwrap();
         let watchdog = watch(&child);
         Self {
             stdin: child.stdin.take(),
