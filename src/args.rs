@@ -9,7 +9,8 @@
 //!
 //! `my-node --help` lists the options. Maelstrom and `messenger test` pass the arguments after `--` to the node.
 //!
-//! To add your own options, include [`NodeArgs`] with clap's `flatten`:
+//! To add your own options, include [`NodeArgs`] with clap's `flatten`. It lacks `--breaker` and `--no-sort-tables`, which set
+//! [`Config::breaker`] and `Options::sort_tables`.
 //!
 //! ```no_run
 //! use clap::Parser;
@@ -44,7 +45,7 @@ use std::str::FromStr;
 
 use clap::Args;
 #[cfg(unix)]
-use clap::{Parser, error::ErrorKind};
+use clap::{Command, CommandFactory as _, Parser, error::ErrorKind};
 use log::LevelFilter;
 
 use crate::boundary::chaos::ChaosConfig;
@@ -54,6 +55,7 @@ use crate::node::Config;
 use crate::node::{Handler, Node};
 #[cfg(unix)]
 use crate::reactor::{self, Options};
+#[cfg(unix)]
 use crate::rpc::breaker::BreakerConfig;
 use crate::time::Duration;
 
@@ -68,26 +70,28 @@ pub fn run<H: Handler>(handler: H) -> io::Result<()> {
     #[derive(Parser)]
     struct Cli {
         #[command(flatten)]
-        node: NodeArgs,
+        node: NodeFlags,
     }
 
     let Cli { node } = Cli::try_parse().unwrap_or_else(|error| {
         let words: Vec<_> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-        match missing_equals_sign(&words).filter(|_| error.use_stderr()) {
+        match missing_equals_sign(&Cli::command(), &words).filter(|_| error.use_stderr()) {
             Some(text) => clap::Error::raw(ErrorKind::NoEquals, text + "\n").exit(),
             None => error.exit(),
         }
     });
-    reactor::log_to_stderr(node.log_level);
+    reactor::log_to_stderr(node.common.log_level);
     reactor::run(&mut Node::new(handler, node.config()), &node.options()).map_err(reactor::log_store_error)
 }
 
 /// Returns the error for a number after an option whose value is optional. clap takes that number for another argument.
 #[cfg(unix)]
-pub(crate) fn missing_equals_sign(words: &[String]) -> Option<String> {
+pub(crate) fn missing_equals_sign(command: &Command, words: &[String]) -> Option<String> {
+    let needs_sign =
+        |name| command.get_arguments().any(|arg| arg.is_require_equals_set() && arg.get_long() == Some(name));
     let mut pairs = words.iter().zip(words.iter().skip(1)).take_while(|(word, _)| *word != "--");
     let (option, number) = pairs.find(|(option, next)| {
-        matches!(option.as_str(), "--dedup" | "--breaker") && next.starts_with(|c: char| c.is_ascii_digit())
+        option.strip_prefix("--").is_some_and(needs_sign) && next.starts_with(|c: char| c.is_ascii_digit())
     })?;
     Some(format!("the number of {option} needs an equals sign: {option}={number}"))
 }
@@ -119,10 +123,6 @@ pub struct NodeArgs {
     #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
         default_missing_value = "10000", value_parser = whole_number::<u32>(1..=10_000_000))]
     pub dedup: Option<u32>,
-    /// Stop the calls to a peer for about a second after this many timeouts or refusals in a row [without a number: 5]
-    #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
-        default_missing_value = "5", value_parser = whole_number::<u32>(1..=1_000_000))]
-    pub breaker: Option<u32>,
     /// Faults to inject into the messages that the node sends: drop=0.1,duplicate=0.01,delay=5ms,reorder=5ms,peer=n2,seed=7
     #[arg(long, value_name = "FAULTS")]
     pub chaos: Option<ChaosConfig>,
@@ -148,9 +148,6 @@ pub struct NodeArgs {
     /// Read each line with simd-json, without the faster templates of earlier lines
     #[arg(long)]
     pub no_templates: bool,
-    /// Write hash tables unsorted: faster, but equal tables can have different texts
-    #[arg(long)]
-    pub no_sort_tables: bool,
 }
 
 impl NodeArgs {
@@ -162,7 +159,6 @@ impl NodeArgs {
             seed: self.seed.unwrap_or_else(|| fastrand::u64(..)),
             max_pending: self.max_pending,
             answer_within: self.answer_within.unwrap_or(Config::default().answer_within),
-            breaker: self.breaker.map(|failures| BreakerConfig { failures, ..BreakerConfig::default() }),
             dedup,
             chaos: self.chaos.clone(),
             trace_size: self.trace_size as usize,
@@ -184,9 +180,35 @@ impl NodeArgs {
             log_level: Some(self.log_level),
             buffer_log: self.buffer_log || default.buffer_log,
             templates: !self.no_templates,
-            sort_tables: !self.no_sort_tables,
             ..default
         }
+    }
+}
+
+/// All options of a node. [`NodeArgs`] gets no further ones, because a program that includes it can have the same names.
+#[cfg(unix)]
+#[derive(Args)]
+pub(crate) struct NodeFlags {
+    #[command(flatten)]
+    pub(crate) common: NodeArgs,
+    /// Stop the calls to a peer for about a second after this many timeouts or refusals in a row [without a number: 5]
+    #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true,
+        default_missing_value = "5", value_parser = whole_number::<u32>(1..=1_000_000))]
+    breaker: Option<u32>,
+    /// Write hash tables unsorted: faster, but equal tables can have different texts
+    #[arg(long)]
+    no_sort_tables: bool,
+}
+
+#[cfg(unix)]
+impl NodeFlags {
+    pub(crate) fn config(&self) -> Config {
+        let breaker = self.breaker.map(|failures| BreakerConfig { failures, ..BreakerConfig::default() });
+        Config { breaker, ..self.common.config() }
+    }
+
+    pub(crate) fn options(&self) -> Options {
+        Options { sort_tables: !self.no_sort_tables, ..self.common.options() }
     }
 }
 

@@ -34,7 +34,7 @@ pub use self::node_program::NodeProgram;
 use self::print::shell::program_name;
 use self::print::terminal::{INVALID_ARGUMENTS, exit_code, invalid, node_exit_code, print};
 use self::workbench::WorkbenchCommand;
-use crate::args::NodeArgs;
+use crate::args::NodeFlags;
 use crate::workbench::workload;
 
 /// Test nodes for Maelstrom, in any language
@@ -48,7 +48,7 @@ struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    node: NodeArgs,
+    node: NodeFlags,
 }
 
 const EXAMPLES: &str = "Examples:
@@ -79,7 +79,7 @@ enum Command {
         #[arg(long, value_enum, value_name = "SERVICE")]
         over: Option<node::Service>,
         #[command(flatten)]
-        args: NodeArgs,
+        args: NodeFlags,
     },
     /// Print `PARSED: <src>|<dest>|<type>` for each message on stdin
     Parse(parse::ParseArgs),

@@ -4,7 +4,7 @@ use std::io;
 
 use clap::ValueEnum;
 
-use crate::args::NodeArgs;
+use crate::args::NodeFlags;
 use crate::cli::print::terminal::{invalid, log_usage_hint};
 use crate::node::{Config, Handler, Node};
 use crate::nodes::broadcast::Broadcast;
@@ -65,13 +65,13 @@ pub(super) enum Service {
     LinKv,
 }
 
-pub(super) fn run(workload: Workload, over: Option<Service>, args: &NodeArgs) -> io::Result<()> {
-    reactor::log_to_stderr(args.log_level);
+pub(super) fn run(workload: Workload, over: Option<Service>, args: &NodeFlags) -> io::Result<()> {
+    reactor::log_to_stderr(args.common.log_level);
     log_usage_hint();
 
     let options = args.options();
     let mut config = args.config();
-    if args.answer_within.is_none() && matches!(workload, Workload::LinKv | Workload::Raft) {
+    if args.common.answer_within.is_none() && matches!(workload, Workload::LinKv | Workload::Raft) {
         config.answer_within = lin_kv::ANSWER_WITHIN;
     }
     let answer_within = config.answer_within;

@@ -7,7 +7,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use super::help;
 use super::interrupt::survive_file_size_limit;
 use super::workbench::WorkbenchCommand;
-use crate::args::NodeArgs;
+use crate::args::NodeFlags;
 use crate::cli::job::command_line::CommandLine;
 use crate::cli::job::own_node::{Choice, OwnNode};
 use crate::cli::print::shell::program_name;
@@ -72,8 +72,8 @@ impl<H: Handler, F: Fn() -> H + Sync> NodeProgram<F> {
         }
     }
 
-    fn serve(&self, args: &NodeArgs) -> std::io::Result<()> {
-        reactor::log_to_stderr(args.log_level);
+    fn serve(&self, args: &NodeFlags) -> std::io::Result<()> {
+        reactor::log_to_stderr(args.common.log_level);
         log_usage_hint();
 
         let mut node = Node::new((self.new)(), args.config());
@@ -110,7 +110,7 @@ struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    node: NodeArgs,
+    node: NodeFlags,
 }
 
 #[derive(Subcommand)]

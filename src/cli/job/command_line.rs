@@ -40,15 +40,15 @@ impl<'a> CommandLine<'a> {
     ) -> Result<(C, Self), ExitCode> {
         let typed: Vec<_> = env::args_os().skip(1).collect();
         let given: Vec<_> = typed.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+        let is_help = given.iter().any(|word| matches!(word.as_str(), "-h" | "--help"));
+        if let Some(junit) = values_of("--junit", &typed).last().filter(|_| !is_help) {
+            forget_success(Path::new(junit)).map_err(|error| exit_code(Err(error)))?;
+        }
+
         // Check this before clap parses the arguments: clap reads `-nemesis` as `-n emesis`.
         if let Some(words) = with_two_hyphens(program, &given) {
             print_error(&format_args!("a long option needs two hyphens. {}", suggestion(&words)));
             return Err(INVALID_ARGUMENTS.into());
-        }
-
-        let is_help = given.iter().any(|word| matches!(word.as_str(), "-h" | "--help"));
-        if let Some(junit) = values_of("--junit", &typed).last().filter(|_| !is_help) {
-            forget_success(Path::new(junit)).map_err(|error| exit_code(Err(error)))?;
         }
 
         let (words, project) = match own.only {
@@ -128,9 +128,7 @@ fn change_folder(folder: &Path) -> String {
 
 fn print_clap_error(error: &clap::Error, program: &Command, given: &[String]) -> ExitCode {
     let command = given.first().and_then(|word| program.find_subcommand(word)).unwrap_or(program);
-    if let Some(text) =
-        missing_equals_sign(given).filter(|_| error.use_stderr() && has_option(command, "dedup"))
-    {
+    if let Some(text) = missing_equals_sign(command, given).filter(|_| error.use_stderr()) {
         print_error(&text);
         return INVALID_ARGUMENTS.into();
     }
