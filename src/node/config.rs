@@ -44,6 +44,7 @@ pub struct Config {
 }
 
 /// Builds a struct from the fields of `$top`, with those of `$base` in place of each one that has its default.
+/// Each `$other` field takes the variable of its name.
 macro_rules! overlay {
     ($top:ident over $base:ident: $name:ident { $($field:ident),* } $($other:ident),*) => {{
         let default = $name::default();
@@ -53,14 +54,18 @@ macro_rules! overlay {
 
 impl Config {
     /// Returns these settings, with those of `base` in place of each one that has its default.
+    ///
+    /// The numbers of `--dedup` and `--breaker` have no default here, so they always apply.
     pub(crate) fn over(self, base: Self) -> Self {
         let dedup = match (self.dedup, base.dedup) {
-            (Some(top), Some(base)) => Some(overlay!(top over base: DedupConfig { entries, bytes, within })),
+            (Some(top @ DedupConfig { entries, .. }), Some(base)) => {
+                Some(overlay!(top over base: DedupConfig { bytes, within } entries))
+            }
             (top, base) => top.or(base),
         };
         let breaker = match (self.breaker, base.breaker) {
-            (Some(top), Some(base)) => {
-                Some(overlay!(top over base: BreakerConfig { failures, cool_down, probes }))
+            (Some(top @ BreakerConfig { failures, .. }), Some(base)) => {
+                Some(overlay!(top over base: BreakerConfig { cool_down, probes } failures))
             }
             (top, base) => top.or(base),
         };
@@ -108,6 +113,11 @@ mod tests {
                 ..Config::default()
             }
         };
-        assert_eq!(config(100, 3, None).over(config(7, 7, Some(minute))), config(100, 3, Some(minute)));
+        for (entries, failures) in
+            [(100, 3), (DedupConfig::default().entries, BreakerConfig::default().failures)]
+        {
+            let flags = config(entries, failures, None);
+            assert_eq!(flags.over(config(7, 7, Some(minute))), config(entries, failures, Some(minute)));
+        }
     }
 }

@@ -14,7 +14,7 @@ pub trait Handler: Sized + 'static {
     /// The settings of this node, wherever it runs: in a process, in `simulate`, in a `TestCluster` and in a benchmark.
     ///
     /// A flag such as `--dedup=100`, or a `Config` for [`run_with`](crate::run_with) or `TestCluster::start_with`, replaces
-    /// only the settings in which it differs from [`Config::default`]. So it cannot turn a stated cache or breaker off.
+    /// only the settings in which it differs from [`Config::default`]. So it cannot turn a stated cache or breaker off, or restore a default.
     /// Leave out the seed: each process and each simulation has its own.
     ///
     /// ```
