@@ -44,7 +44,7 @@ impl Handler for Broadcast {
     }
 
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
-        self.gossip.send(cx);
+        self.gossip.send_all(cx);
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {

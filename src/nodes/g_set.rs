@@ -28,7 +28,7 @@ impl Handler for GSet {
     }
 
     fn on_shutdown(&mut self, cx: &mut Context<'_, Self>) {
-        self.gossip.send(cx);
+        self.gossip.send_all(cx);
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), BadRecord> {

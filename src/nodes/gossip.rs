@@ -174,8 +174,13 @@ impl Gossip {
         }
     }
 
-    /// Sends new values, if there are any, and returns the number of receivers.
-    pub(super) fn send<W>(&mut self, cx: &mut Context<'_, W>) -> Option<usize> {
+    /// Sends all new values at once, for a node that ends.
+    pub(super) fn send_all<W>(&mut self, cx: &mut Context<'_, W>) {
+        while self.send(cx).is_some() {}
+    }
+
+    /// Sends a batch of new values, if there are any, and returns the number of receivers.
+    fn send<W>(&mut self, cx: &mut Context<'_, W>) -> Option<usize> {
         if !self.is_due {
             return None;
         }
