@@ -23,8 +23,8 @@ static REACTORS: AtomicUsize = AtomicUsize::new(0);
 /// Passes signals to the poll. If a handler loops, the reactor takes no signal, and a repeated one kills the process.
 pub(super) struct Signals {
     queue: signal_hook_mio::v1_0::Signals,
-    /// When the reactor took the first ending signal.
-    first: Option<Instant>,
+    /// The first ending signal, and when the reactor took it.
+    first: Option<(i32, Instant)>,
     repetition: Arc<Mutex<Repetition>>,
     /// The actions that read the flags of `repetition`.
     actions: Vec<SigId>,
@@ -34,18 +34,24 @@ pub(super) struct Signals {
 /// Decides whether each of the [`REPEATABLE`] signals kills the process.
 #[derive(Default)]
 struct Repetition {
-    /// Whether the signal has arrived more than [`SAME_SIGNAL`] ago.
+    /// Whether the signal has arrived more than [`SAME_SIGNAL`] ago. In a tested process, whether the reactor has taken it.
     is_old: [bool; 2],
     /// Whether the reactor has taken an ending signal and runs no handler. It then takes further signals too.
     is_responsive: bool,
     /// The result, which the signal handlers read.
-    kills: [Arc<AtomicBool>; 2],
+    fatal_flags: [Arc<AtomicBool>; 2],
+}
+
+fn mark_as_old(repetition: &Mutex<Repetition>, signal: i32) {
+    if let Some(index) = REPEATABLE.iter().position(|&other| other == signal) {
+        update(repetition, |state| state.is_old[index] = true);
+    }
 }
 
 fn update(repetition: &Mutex<Repetition>, change: impl FnOnce(&mut Repetition)) {
     let mut state = repetition.lock().expect("no change panics");
     change(&mut state);
-    for (is_fatal, is_old) in state.kills.iter().zip(state.is_old) {
+    for (is_fatal, is_old) in state.fatal_flags.iter().zip(state.is_old) {
         is_fatal.store(is_old && !state.is_responsive, Ordering::SeqCst);
     }
 }
@@ -58,7 +64,7 @@ fn watch(repetition: Arc<Mutex<Repetition>>) -> io::Result<iterator::Handle> {
     thread::Builder::new().name("signals".to_owned()).spawn(move || {
         for signal in &mut signals {
             thread::sleep(SAME_SIGNAL);
-            update(&repetition, |state| state.is_old[usize::from(signal == REPEATABLE[1])] = true);
+            mark_as_old(&repetition, signal);
         }
     })?;
     Ok(handle)
@@ -72,7 +78,7 @@ impl Signals {
         poll.registry().register(&mut queue, token, Interest::READABLE)?;
 
         let repetition = Repetition::default();
-        let flags = repetition.kills.clone();
+        let flags = repetition.fatal_flags.clone();
         let repetition = Arc::new(Mutex::new(repetition));
         let mut signals = Self { queue, first: None, repetition, actions: Vec::new(), watcher: None };
         for (signal, is_fatal) in REPEATABLE.into_iter().zip(flags) {
@@ -97,16 +103,19 @@ impl Signals {
     /// Takes the signals that have arrived, without ending signals that count as the first one.
     pub(super) fn take(&mut self) -> Vec<i32> {
         let mut taken: Vec<_> = self.queue.pending().collect();
-        taken.retain(|&signal| signal == SIGUSR1 || self.counts_ending_signal());
+        taken.retain(|&signal| signal == SIGUSR1 || self.counts_ending_signal(signal));
         taken
     }
 
-    fn counts_ending_signal(&mut self) -> bool {
-        if let Some(first) = self.first {
-            return first.elapsed() > SAME_SIGNAL;
+    fn counts_ending_signal(&mut self, signal: i32) -> bool {
+        if let Some((_, taken)) = self.first {
+            return taken.elapsed() > SAME_SIGNAL;
         }
-        self.first = Some(Instant::now());
+        self.first = Some((signal, Instant::now()));
         update(&self.repetition, |state| state.is_responsive = true);
+        if is_tested_process() {
+            mark_as_old(&self.repetition, signal);
+        }
         true
     }
 
@@ -115,9 +124,12 @@ impl Signals {
         update(&self.repetition, |state| state.is_responsive = false);
         let result = handler();
         update(&self.repetition, |state| state.is_responsive = self.first.is_some());
-        if self.first.is_some() {
-            // A quick repetition has waited for the handler, and would now seem late.
-            self.queue.pending().for_each(drop);
+        if let Some((first, _)) = self.first {
+            // A quick repetition has waited for the handler, and would now seem late. Other signals return to the queue.
+            let others: Vec<_> = self.queue.pending().filter(|&signal| signal != first).collect();
+            for signal in others {
+                let _ = low_level::raise(signal);
+            }
         }
         result
     }
@@ -127,7 +139,7 @@ impl Drop for Signals {
     fn drop(&mut self) {
         // The repetition of the first signal can still be on its way.
         let _ = self.take();
-        let wait = self.first.and_then(|first| SAME_SIGNAL.checked_sub(first.elapsed()));
+        let wait = self.first.and_then(|(_, taken)| SAME_SIGNAL.checked_sub(taken.elapsed()));
         if wait.is_none_or(|wait| restore_default_effect_after(wait).is_err()) {
             has_default_effect().store(true, Ordering::SeqCst);
         }

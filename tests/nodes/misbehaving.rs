@@ -1,4 +1,4 @@
-//! A node whose requests make it work, loop, log, panic or signal itself. With the argument `loop`, `main` does not return.
+//! A node whose requests make it work, allocate, loop, log, panic or signal itself. With the argument `loop`, `main` does not return.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, sleep};
@@ -45,6 +45,7 @@ impl Handler for Misbehaving {
                     Ok(Answer::new("call_ok").field("millis", start.elapsed().as_millis()))
                 });
             }
+            "allocate" => drop(std::hint::black_box(vec![vec![1_u8; 1000]; 6000])),
             "log" => (0..request.integer("count")?).for_each(|number| info!("line {number}")),
             "thread" => thread::spawn(|| info!("from a thread")).join().expect("it does not panic"),
             "panic" => panic_in_the_library(),

@@ -3,8 +3,8 @@
 use std::io::{BufRead, BufReader, Lines};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ChildStderr, Command};
-use std::thread::sleep;
-use std::time::Duration;
+
+use serde_json::json;
 
 use crate::support::{
     INIT, INIT_OK, Node, echo, echo_ok, ending_signals, example, kill, message, messenger, run_text,
@@ -52,18 +52,31 @@ fn a_call_after_long_work_lasts_until_its_deadline() {
     assert!(response["body"]["millis"].as_u64().unwrap() >= 300, "{response}");
 }
 
-/// Repeats a signal until the node ends. A repetition counts only after a while.
-fn signal_until_the_end(node: &mut Node, signal: &str) -> Option<i32> {
-    for _ in 0..600 {
-        if let Some(status) = node.child.try_wait().unwrap() {
-            return status.signal();
+/// Waits until the next signal counts as a second one: no thread of the node has run for longer than the 250 ms of the rule.
+#[cfg(target_os = "linux")]
+fn wait_until_the_signal_is_old(node: &Node) {
+    let threads = || -> Vec<String> {
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", node.child.id())).unwrap();
+        let status = tasks.map(|task| std::fs::read_to_string(task.unwrap().path().join("status")).unwrap());
+        let status = status.collect::<String>();
+        status
+            .lines()
+            .filter(|line| line.starts_with("State") || line.contains("ctxt_switches"))
+            .map(str::to_owned)
+            .collect()
+    };
+    loop {
+        let before = threads();
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        if before == threads()
+            && before.iter().all(|line| !line.starts_with("State") || line.contains("(sleeping)"))
+        {
+            return;
         }
-        kill(node.child.id(), signal);
-        sleep(Duration::from_millis(100));
     }
-    None
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_whose_handler_loops() {
     for (signal, number) in [("INT", 2), ("TERM", 15)] {
@@ -72,31 +85,35 @@ fn a_second_signal_kills_a_node_whose_handler_loops() {
         assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
 
         kill(node.child.id(), signal);
-        sleep(Duration::from_millis(400));
+        wait_until_the_signal_is_old(&node);
         assert_eq!(node.child.try_wait().unwrap(), None);
-        assert_eq!(signal_until_the_end(&mut node, signal), Some(number));
+        kill(node.child.id(), signal);
+        assert_eq!(node.wait().signal(), Some(number));
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_second_signal_kills_a_node_that_loops_at_its_shutdown() {
-    let mut node = start(&mut example("misbehaving"));
-    node.request(&request(r#""loop_at_shutdown""#));
-    kill(node.child.id(), "TERM");
-    assert!(stderr(&mut node).any(|line| line.unwrap() == "the handler loops"));
-    assert_eq!(signal_until_the_end(&mut node, "TERM"), Some(15));
+    // The workbench sets this variable.
+    for variable in [None, Some(("MESSENGER_NODE_PROCESS", "1"))] {
+        let mut node = start(example("misbehaving").envs(variable));
+        node.request(&request(r#""loop_at_shutdown""#));
+        kill(node.child.id(), "TERM");
+        assert!(stderr(&mut node).any(|line| line.unwrap().ends_with("the handler loops")));
+        wait_until_the_signal_is_old(&node);
+        kill(node.child.id(), "TERM");
+        assert_eq!(node.wait().signal(), Some(15));
+    }
 }
 
-/// The node sends itself the signals. A busy machine can still stop it between them, so it has several tries.
+/// The node sends itself the signals.
 #[test]
 fn two_signals_in_quick_succession_count_as_one() {
     for second in ["handler", "shutdown", "exit"] {
-        let ends_normally = |_| {
-            let mut node = start(&mut example("misbehaving"));
-            node.send(&request(&format!(r#""signal_twice","second":"{second}""#)));
-            node.child.wait().unwrap().success()
-        };
-        assert!((0..5).any(ends_normally), "{second}");
+        let mut node = start(&mut example("misbehaving"));
+        node.send(&request(&format!(r#""signal_twice","second":"{second}""#)));
+        assert!(node.child.wait().unwrap().success(), "{second}");
     }
 }
 
@@ -217,4 +234,38 @@ fn a_number_without_its_equals_sign_gets_the_right_form() {
         let (status, _, stderr) = run_text(messenger(&words.split(' ').collect::<Vec<_>>()), b"");
         assert!(status == Some(254) && stderr.contains(form), "{stderr}");
     }
+}
+
+#[test]
+fn a_hub_sends_all_its_values_before_it_ends() {
+    let nodes: Vec<_> = (1..=25).map(|number| format!("n{number}")).collect();
+    let init = json!({"type": "init", "msg_id": 1, "node_id": "n1", "node_ids": nodes});
+    let values: Vec<_> = (0..600).map(|number| format!("{number:01000}")).collect();
+    for (workload, kind, field) in [("broadcast", "broadcast", "message"), ("g-set", "add", "element")] {
+        let bodies = values.iter().map(|value| json!({"type": kind, "msg_id": 2, field: value}));
+        let lines = [init.clone()]
+            .into_iter()
+            .chain(bodies)
+            .map(|body| json!({"src": "c1", "dest": "n1", "body": body}).to_string());
+        let (_, stdout, _) =
+            run_text(messenger(&["node", workload]), lines.collect::<Vec<_>>().join("\n").as_bytes());
+        let to_leaf = stdout.lines().filter(|line| line.contains(r#""dest":"n2","#)).collect::<String>();
+        assert!(values.iter().all(|value| to_leaf.contains(value)), "{workload}");
+    }
+}
+
+/// glibc would return the handler's memory after each line, and take it again page by page.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[test]
+fn long_lines_reuse_the_memory_of_their_handler() {
+    let mut node = start(&mut example("misbehaving"));
+    let line = request(&format!(r#""allocate","padding":"{}""#, "x".repeat(1_300_000)));
+    let mut faults_after = |lines| {
+        (0..lines).for_each(|_| drop(node.request(&line)));
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.child.id())).unwrap();
+        stat.split(' ').nth(9).unwrap().parse::<u64>().unwrap()
+    };
+    let (warm, later) = (faults_after(3), faults_after(20));
+    // The handler writes about 1,500 pages for each line.
+    assert!(later - warm < 10_000, "{warm}, then {later}");
 }
