@@ -1,6 +1,7 @@
 //! `--last`: the job of the newest test that did not pass.
 
 use std::io;
+use std::path::Path;
 
 use super::command_line::CommandLine;
 use super::flags::{Flag, Flags};
@@ -32,9 +33,12 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     };
 
     let origin = Origin::new(Outcome::read(&report)?, &report);
-    let recorded = origin.flags(line).map_err(with_path(&report))?;
+    let mut recorded = origin.flags(line).map_err(with_path(&report))?;
     // The plan of a test that ended early has only the part before the end. A very long test has no plan.
     let needs_flags = origin.outcome.failure.is_some() || !report.join("plan.json").exists();
+    if needs_flags {
+        recorded = without_cut_plan(recorded, line)?;
+    }
     let is_whole = needs_flags && !recorded.is_empty();
     let test = if is_whole {
         recorded.clone()
@@ -60,4 +64,19 @@ pub(super) fn resolve<'a>(args: &TestArgs, line: &CommandLine<'a>) -> io::Result
     let whole = if is_whole && !recorded.has("--plan") { " as a whole" } else { "" };
     let rules = job.task.as_ref().map(|exercise| format!(", with the rules of task {}", exercise.task.name));
     Ok((format!("repeating {}{whole}{}", report.display(), rules.unwrap_or_default()), job))
+}
+
+/// Replaces flags that run a cut plan with those of the whole test, if its report has them.
+fn without_cut_plan(mut flags: Flags, line: &CommandLine<'_>) -> io::Result<Flags> {
+    /// Reports that were moved can name each other.
+    const REPORTS_MAX: usize = 100;
+
+    for _ in 0..REPORTS_MAX {
+        let origin = flags.value("--plan").and_then(|plan| Origin::read(Path::new(plan)));
+        let Some(cut) = origin.filter(|origin| origin.is_cut() && !origin.outcome.flags.is_empty()) else {
+            break;
+        };
+        flags = cut.flags(line)?;
+    }
+    Ok(flags)
 }

@@ -13,7 +13,7 @@ use super::origin::Origin;
 use super::program::Program;
 use super::search_args::ExploreArgs;
 use super::{slips, task};
-use crate::cli::print::terminal::invalid;
+use crate::cli::print::terminal::{invalid, print_note};
 use crate::time::Duration;
 use crate::workbench::driver::subject::Driver;
 use crate::workbench::environment::fault::Fault;
@@ -70,6 +70,13 @@ pub(in crate::cli) struct Search {
 impl Search {
     pub(in crate::cli) fn resolve(args: ExploreArgs, line: &CommandLine<'_>) -> io::Result<Self> {
         slips::check(&args.job, line)?;
+        if let Some(reason) =
+            args.job.plan.as_deref().and_then(Origin::read).and_then(|origin| origin.outcome.task_failure)
+        {
+            print_note(&format_args!(
+                "only `test --plan` checks the task that this plan has failed: {reason}"
+            ));
+        }
         Self::with_task(args, &line.flags, line)
     }
 
@@ -80,7 +87,7 @@ impl Search {
 
         let rules = task::flags(&task, line)?.only(&OF_TASK);
         let rules = if rules.has("--nemesis") { rules } else { rules.with("--nemesis", "none") };
-        let changes = task::changes(&task, flags, line)?;
+        let changes = task::changes_to(&rules, flags, line);
         let (args, _) = line.parse(task::under(&rules, flags).words())?;
         Ok(Self { args, task: Some(task), changes })
     }

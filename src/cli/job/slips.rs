@@ -56,7 +56,11 @@ fn check_positional(word: &OsStr, args: &JobArgs, line: &CommandLine<'_>) -> io:
     let text = word.to_string_lossy().into_owned();
     let is_typed = |options: &[&str]| options.iter().any(|option| !values_of(option, &line.typed).is_empty());
     let has_test = is_typed(&["-w", "--workload", "--task", "--plan", "--last"]);
-    let is_for_program = has_test || (is_typed(&["--bin"]) && text.parse::<u64>().is_ok());
+    let is_for_program = if is_typed(&["--bin"]) {
+        has_test || text.parse::<u64>().is_ok()
+    } else {
+        has_test && !is_typed(&["--task"])
+    };
 
     let option = if !is_for_program && task::select(&[text.to_lowercase()]).is_ok() {
         "--task"

@@ -123,17 +123,21 @@ pub(super) fn under(rules: &Flags, given: &Flags) -> Flags {
 
 /// Returns the given flags that make a test another one than that of `--task`.
 pub(super) fn changes(task: &Task, given: &Flags, line: &CommandLine<'_>) -> io::Result<Flags> {
+    Ok(changes_to(&flags(task, line)?, given, line))
+}
+
+/// Returns the given flags that make a test another one than that of `rules`, if they have `--task`.
+pub(super) fn changes_to(rules: &Flags, given: &Flags, line: &CommandLine<'_>) -> Flags {
     if !given.has("--task") {
-        return Ok(Flags::default());
+        return Flags::default();
     }
-    let rules = flags(task, line)?;
     let test =
-        |flags: &Flags| line.parse::<TestArgs>(under(&rules, flags).words()).ok().map(|(args, _)| args.job);
+        |flags: &Flags| line.parse::<TestArgs>(under(rules, flags).words()).ok().map(|(args, _)| args.job);
     let unchanged = test(&Flags::default());
     // `--isolate` keeps a test from other programs, and makes it no easier.
     let settings =
         given.filter(|flag| (is_setting(flag) && flag.name != "--isolate") || flag.name == "--plan");
-    Ok(settings.filter(|flag| test(&Flags::from_iter([flag.clone()])) != unchanged))
+    settings.filter(|flag| test(&Flags::from_iter([flag.clone()])) != unchanged)
 }
 
 fn replaces(flag: &Flag, rule: &Flag) -> bool {

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
 
+use super::terminal::invalid;
 use crate::workbench::report::junit::{self, Case, CaseOutcome};
 use crate::workbench::report::outcome::{Outcome, Status};
 use crate::workbench::text::format::with_path;
@@ -14,13 +15,30 @@ pub(in crate::cli) fn write(path: &Path, suite: &str, cases: &[Case]) -> io::Res
 }
 
 /// Replaces earlier results with an error, which stays if this command ends before its own.
+///
+/// Refuses a file with other content, unless its name ends with `.xml`: it can be the program or the plan.
 pub(in crate::cli) fn forget_success(path: &Path) -> io::Result<()> {
     // `/dev/stdout` can lead to a regular file.
     let is_regular = path.is_file() && !path.starts_with("/dev") && !path.starts_with("/proc");
-    if !is_regular || !fs::read_to_string(path).is_ok_and(|text| text.contains("<testsuite")) {
-        return Ok(());
+    let text = if is_regular { fs::read(path).unwrap_or_default() } else { Vec::new() };
+    if !has_results(&text) {
+        let is_replaceable =
+            text.is_empty() || path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("xml"));
+        let refusal = || {
+            invalid(format!(
+                "--junit {}: the file exists and is no XML; expected a file for the results",
+                path.display()
+            ))
+        };
+        return if is_replaceable { Ok(()) } else { Err(refusal()) };
     }
     write(path, "messenger", &[error("messenger", &"the command is still running, or ended without results")])
+}
+
+fn has_results(text: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(text);
+    text.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}').starts_with('<')
+        && text.contains("<testsuite")
 }
 
 /// Returns the case of something that could not run.

@@ -158,6 +158,9 @@ impl<'a> Runner<'a> {
             return Ok(NO_VERDICT);
         }
         late_signal?;
+        if self.args.last && outcome.is_passed() && job.origin.as_ref().is_some_and(Origin::is_reduced) {
+            print_note(&"only the reduced test has passed: search again for other failures");
+        }
         Ok(if is_complete && !has_crashed { verdict_status(outcome.task_verdict()) } else { NO_VERDICT })
     }
 

@@ -215,7 +215,9 @@ impl Outcome {
 
     /// Returns all fields, in the order of their names.
     pub(crate) fn json(&self) -> Value {
-        json!(self)
+        let mut json = json!(self);
+        json["passed"] = self.is_passed().into();
+        json
     }
 
     /// Whether the test is valid, and meets the rules of its task.

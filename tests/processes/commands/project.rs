@@ -262,7 +262,9 @@ fn a_signal_ends_the_build_and_leaves_no_earlier_success() {
 #[test]
 fn a_mistake_in_the_options_leaves_no_earlier_success() {
     let folder = numbered_folder();
-    for command in ["test --task 9", "explore --task 9", "grade missing.toml", "test --rate fast"] {
+    for command in
+        ["test --task 9", "explore --task 9", "grade missing.toml", "test --rate fast", "test -nemesis kill"]
+    {
         fs::write(folder.join("junit.xml"), "<testsuites/>").unwrap();
         run_in(&folder, &format!("{command} --junit junit.xml"), 254);
         assert!(fs::read_to_string(folder.join("junit.xml")).unwrap().contains(r#"errors="1""#));
@@ -277,6 +279,7 @@ fn a_task_or_a_workload_without_its_flag_is_refused() {
     {
         assert!(run_in(&folder, words, 254).contains(&format!("messenger {flags}`?")), "{words}");
     }
+    assert!(run_in(&folder, "test --task 1 3a", 254).contains("--task 1 --task 3a"));
     assert!(run_in(&folder, "test 3b --bin ./node", 254).contains("--task 3b"));
     assert!(
         run_in(&numbered_folder(), "test -w echo --sim --time-limit 1 -n 5", 0)

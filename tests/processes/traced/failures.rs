@@ -7,13 +7,16 @@ use serde_json::{Value, json};
 
 use crate::support::{folder, python, run_in};
 
-/// An echo node. Its argument is its bug: `wrong`, `crash`, or `slow`.
+/// An echo node, and a broadcast node that stores nothing. Its argument is its bug: `wrong`, `crash`, or `slow`.
 const NODE: &str = "
 import json, sys, time
 for line in sys.stdin:
     message = json.loads(line)
     body = message['body']
     reply = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'])
+    if body['type'] == 'read':
+        if 'crash' in sys.argv: sys.exit(3)
+        reply['messages'] = []
     if 'echo' in body:
         if 'crash' in sys.argv: sys.exit(3)
         if 'slow' in sys.argv: time.sleep(0.1)
@@ -86,10 +89,50 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
     run_in(&root, "clean", 0);
     assert_has(&run_in(&root, LAST, 0), "as a whole");
 
+    run_in(&root, &format!("test --sim --bin ./node.py --plan {} -- crash", report.display()), 255);
+    assert_has(&run_in(&root, LAST, 0), "as a whole");
+
     run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
     run_in(&root, LAST, 2);
     run_in(&root, &format!("{EXPLORE} -- crash"), 1);
-    run_in(&root, LAST, 0);
+    assert_has(&run_in(&root, LAST, 0), "only the reduced test has passed");
+}
+
+#[test]
+fn a_crash_in_a_final_read_leaves_no_plan_that_passes_without_operations() {
+    let Some(root) = with_node("final") else { return };
+    run_in(&root, "explore -w broadcast --nemesis none --seeds 1 --bin ./node.py -- crash", 1);
+    assert_eq!(read(&root.join("store/latest/plan.json"))["operations"], json!([]));
+    assert_has(&run_in(&root, LAST, 2), "only the first part of a test");
+}
+
+#[test]
+fn junit_replaces_no_program() {
+    let Some(root) = with_node("junit") else { return };
+    let program = fs::read(root.join("node.py")).unwrap();
+    assert_has(&run_in(&root, "test -w echo --sim --junit ./node.py", 254), "is no XML");
+    assert_eq!(fs::read(root.join("node.py")).unwrap(), program);
+}
+
+#[test]
+fn results_say_whether_the_task_has_passed() {
+    let root = folder("passed");
+    for (latency, status) in [(0, 0), (900, 1)] {
+        run_in(&root, &format!("test --sim --task 3d --latency {latency} --time-limit 3 --seed 1"), status);
+        let results = read(&root.join("store/latest/results.json"));
+        assert_eq!([&results["valid"], &results["passed"]], [true, status == 0]);
+    }
+    assert_has(
+        &run_in(&root, "explore --plan store/latest --seeds 1", 0),
+        "only `test --plan` checks the task",
+    );
+}
+
+#[test]
+fn a_search_names_the_flags_that_change_its_task() {
+    let root = folder("changes");
+    assert!(!run_in(&root, "explore --task 3b --nemesis none --seeds 1", 0).contains("not verified"));
+    assert_has(&run_in(&root, "explore --task 3b --time-limit 20 --seeds 1", 0), "not verified");
 }
 
 #[test]
