@@ -14,7 +14,7 @@ use crate::time::{Duration, Instant};
 /// The limits of the cache. Later versions can add fields, so end a literal with `..DedupConfig::default()`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DedupConfig {
-    /// Maximum number of requests. The least recently seen request is removed first. Older requests in progress stay in addition.
+    /// Maximum number of requests. The least recently seen request is removed first. Requests in progress are kept beyond this limit.
     pub entries: usize,
     /// Approximate maximum size in bytes. A response larger than half of this limit is not cached.
     pub bytes: usize,
@@ -122,7 +122,7 @@ impl<R> Dedup<R> {
         if src.len() + msg_id.len() > NAME_MAX {
             return Seen::Never;
         }
-        let key = self.find(src, msg_id);
+        let key = self.load(src, msg_id);
         let mut restart = self.restarts.get(src).copied().unwrap_or(0);
 
         let earlier = self.seen.peek(&key);
@@ -171,7 +171,7 @@ impl<R> Dedup<R> {
         bytes: usize,
         response: impl FnOnce() -> R,
     ) {
-        let key = self.find(src, msg_id);
+        let key = self.load(src, msg_id);
         let Some(entry) = self.seen.get_mut(&key) else { return };
         if !entry.is_pending() {
             return;
@@ -188,7 +188,7 @@ impl<R> Dedup<R> {
 
     /// Marks a request as handled, even if it has no response.
     pub(crate) fn mark_handled(&mut self, src: &str, msg_id: &str) {
-        let key = self.find(src, msg_id);
+        let key = self.load(src, msg_id);
         if let Some(entry) = self.seen.peek_mut(&key)
             && entry.is_pending()
         {
@@ -212,8 +212,8 @@ impl<R> Dedup<R> {
         self.restarts_total
     }
 
-    /// Returns the key of a request. If the request is known, it is in `seen` afterwards.
-    fn find(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
+    /// Moves a parked request back to `seen`, and returns the key of the request.
+    fn load(&mut self, src: impl AsRef<[u8]>, msg_id: impl AsRef<[u8]>) -> Key {
         self.name.clear();
         self.name.extend_from_slice(msg_id.as_ref());
         // A `msg_id` has no space, so the text is unique.
@@ -305,7 +305,7 @@ mod tests {
         assert_eq!(dedup.len(), 2);
     }
 
-    /// A node refuses requests just when many others are in progress.
+    /// A node refuses a request because many others are in progress.
     #[test]
     fn requests_in_progress_do_not_displace_a_new_response() {
         let mut dedup = dedup(3, 10_000);
@@ -335,7 +335,7 @@ mod tests {
         respond(&mut dedup, "c1", "99", &"x".repeat(600));
         assert_eq!(see(&mut dedup, "c1", "99"), Seen::Uncached);
         for n in (0..50).chain([99]) {
-            let key = dedup.find("c1", n.to_string());
+            let key = dedup.load("c1", n.to_string());
             dedup.remove(key);
         }
         assert_eq!((dedup.len(), dedup.bytes), (0, 0));

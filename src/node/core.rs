@@ -98,7 +98,7 @@ impl Core {
     #[inline(always)]
     pub(super) fn release_timers(&mut self, end: Instant) {
         if self.waits_for_log() {
-            self.log.hold_timers(self.now, &mut self.wheel);
+            self.log.hold_new_timers(self.now, &mut self.wheel);
         } else {
             self.wheel.release(end - self.now);
         }
@@ -108,7 +108,7 @@ impl Core {
     #[inline(always)]
     pub(super) fn start_durable_timers(&mut self, now: Instant) {
         if self.log.has_released_timers() {
-            self.log.start_timers(now, &mut self.wheel);
+            self.log.start_released_timers(now, &mut self.wheel);
         }
     }
 

@@ -62,11 +62,11 @@ impl TurnLog {
     }
 
     /// Holds the new timers of the turn that started at `now`.
-    pub(super) fn hold_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
+    pub(super) fn hold_new_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
         wheel.take_held(|_, key, deadline| self.held_for_next.timers.push((key, deadline - now)));
     }
 
-    /// Whether timers wait for [`start_timers`](Self::start_timers).
+    /// Whether timers wait for [`start_released_timers`](Self::start_released_timers).
     #[inline(always)]
     pub(super) const fn has_released_timers(&self) -> bool {
         !self.released.is_empty()
@@ -74,7 +74,7 @@ impl TurnLog {
 
     /// Starts the timers whose commits have ended: they count from `now`.
     #[inline(never)]
-    pub(super) fn start_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
+    pub(super) fn start_released_timers(&mut self, now: Instant, wheel: &mut Wheel<TimerEvent>) {
         for (key, delay) in self.released.drain(..) {
             wheel.start(key, now + delay);
         }

@@ -257,7 +257,7 @@ fn try_reserve(bytes: &mut Vec<u8>, size: usize) -> bool {
 /// glibc keeps twice the size of the largest block that it has unmapped: see `M_MMAP_THRESHOLD` in mallopt(3). This block is
 /// never written, so it takes no memory.
 fn keep_heap(size: usize) {
-    /// glibc ignores blocks of more than 32 MiB.
+    /// glibc ignores blocks from 32 MiB on, with their headers. This is the next smaller power of two.
     const BLOCK_MAX: usize = 16 << 20;
 
     let mut block = Vec::<u8>::new();

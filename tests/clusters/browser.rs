@@ -453,7 +453,7 @@ fn the_list_of_runs_has_links_to_reports() {
     let run = page.folder.join("echo/20261122T142536.123");
     fs::create_dir_all(&run).unwrap();
     Report::new(&world, &Results::of(&world), "./my-node").write(&run).unwrap();
-    // The list replaces no other page.
+    // `write_index` does not overwrite another page.
     fs::remove_file(page.folder.join("index.html")).unwrap();
     runs::write_index(&page.folder).unwrap();
     let html = page.check(

@@ -16,7 +16,12 @@ fn each_task_has_a_section() {
     let expected: Vec<_> = suite["task"].as_array().unwrap().iter().map(heading).collect();
 
     let headings: Vec<_> = PAGE.lines().filter_map(|line| line.strip_prefix("## ")).collect();
-    assert_eq!(headings[..expected.len()], expected);
+    let (tasks, others) = headings.split_at(expected.len());
+    assert_eq!(tasks, expected);
+    assert_eq!(
+        others,
+        ["Beyond the course: a cache for any request", "Beyond the course: a circuit breaker"]
+    );
 }
 
 #[test]
