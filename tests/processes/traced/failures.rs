@@ -94,7 +94,7 @@ fn last_runs_the_whole_test_after_a_crash_and_its_plan_alone_cannot_pass() {
 
     run_in(&root, "explore -w echo --nemesis none --seeds 1 --bin false", 1);
     run_in(&root, LAST, 2);
-    run_in(&root, &format!("{EXPLORE} -- crash"), 1);
+    run_in(&root, &format!("{EXPLORE} -- wrong"), 1);
     assert_has(&run_in(&root, LAST, 0), "only the reduced test has passed");
 }
 
