@@ -16,6 +16,8 @@ use super::simulated::{Database, Op, Txn, check, history};
 enum Cycles {
     Writes,
     Information,
+    /// A transaction misses a write of a transaction from which it reads.
+    FracturedRead,
     OneMissedWrite,
     NoTwoMissedInARow,
     Any,
@@ -32,7 +34,7 @@ enum Kept {
 /// Returns the cycles that a model forbids, the order that it requires, and whether it forbids reads that contradict their
 /// own transaction, and lost updates.
 fn definition(model: Model) -> (Cycles, Kept, bool, bool) {
-    use Cycles::{Any, Information, NoTwoMissedInARow, OneMissedWrite, Writes};
+    use Cycles::{Any, FracturedRead, Information, NoTwoMissedInARow, OneMissedWrite, Writes};
     use Kept::{Nothing, Sessions, Time};
     match model.name() {
         "read-uncommitted" => (Writes, Nothing, false, false),
@@ -43,9 +45,9 @@ fn definition(model: Model) -> (Cycles, Kept, bool, bool) {
         }
         "strong-session-read-committed" => (Information, Sessions, false, false),
         "strong-read-committed" => (Information, Time, false, false),
-        "read-atomic" | "causal-cerone" | "prefix" => (Information, Nothing, true, false),
+        "read-atomic" | "causal-cerone" | "prefix" => (FracturedRead, Nothing, true, false),
         "cursor-stability" => (Information, Nothing, false, true),
-        "update-atomic" | "parallel-snapshot-isolation" => (Information, Nothing, true, true),
+        "update-atomic" | "parallel-snapshot-isolation" => (FracturedRead, Nothing, true, true),
         "consistent-view" | "forward-consistent-view" | "update-serializable" => {
             (OneMissedWrite, Nothing, false, true)
         }
@@ -277,7 +279,10 @@ impl<'a> Brute<'a> {
                 }
             }
         }
-        (0..count).any(|start| closes(&steps, cycles, &mut vec![start], &mut Vec::new()))
+        let is_fractured =
+            |writer: usize| (0..count).any(|reader| steps[writer][reader][1] && steps[reader][writer][2]);
+        (cycles == Cycles::FracturedRead && (0..count).any(is_fractured))
+            || (0..count).any(|start| closes(&steps, cycles, &mut vec![start], &mut Vec::new()))
     }
 }
 
@@ -295,7 +300,7 @@ fn closes(steps: &Steps, cycles: Cycles, path: &mut Vec<usize>, missed: &mut Vec
             let count = missed.iter().filter(|&&missed| missed).count();
             let in_a_row = (0..missed.len()).any(|at| missed[at] && missed[(at + 1) % missed.len()]);
             match cycles {
-                Cycles::Writes | Cycles::Information => count == 0,
+                Cycles::Writes | Cycles::Information | Cycles::FracturedRead => count == 0,
                 Cycles::OneMissedWrite => count <= 1,
                 Cycles::NoTwoMissedInARow => !in_a_row,
                 Cycles::Any => true,
@@ -396,6 +401,12 @@ fn compare(has_lists: bool, seeds: std::ops::Range<u64>) {
                 "seed {seed}, lists: {has_lists}, {model}: {history:#?}\n{}",
                 report.explain().join("\n")
             );
+            if report.verdict == Verdict::Valid && !is_valid {
+                assert!(
+                    report.explain().concat().contains("is checked only in part"),
+                    "seed {seed}, {model}"
+                );
+            }
             verdicts[usize::from(is_valid)] += 1;
         }
     }

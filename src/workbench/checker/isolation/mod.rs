@@ -4,6 +4,7 @@
 //! module adds the order of each client and the order in real time, searches for cycles and describes the results.
 
 mod cycle;
+mod fractured;
 mod notes;
 mod orders;
 mod polygraph;
@@ -28,7 +29,7 @@ pub use self::results::{Cycle, EXAMPLES, Example, Finding, IsolationResults, Mem
 use self::versions::Versions;
 use super::graph::Graph;
 use super::graph::search::{self, LimitReached, Unshown, Weight};
-use super::models::{Anomaly, Model, Order, Refuted};
+use super::models::{Anomaly, Class, Model, Order, Refuted};
 use super::transactions::{Action, Transactions};
 use super::{Completion, Verdict};
 
@@ -39,6 +40,13 @@ pub(super) fn conclude(versions: &Versions<'_>, models: &[Model], mut notes: Not
     let mut results = initial_results(transactions, models, edges.len());
     if results.ambiguous.is_some() {
         return results;
+    }
+
+    // A model that forbids each missed dependency reports a fractured read as that cycle.
+    if is_forbidden(Anomaly::FracturedRead, models)
+        && !is_forbidden(Anomaly::Cycle(Class::GSingle, Order::Data), models)
+    {
+        fractured::note(versions, &edges, vertices, &mut notes);
     }
 
     let orders = orders::needed_by(models);
@@ -78,6 +86,7 @@ fn initial_results(transactions: &Transactions, models: &[Model], dependencies: 
         findings: Vec::new(),
         undecided: Vec::new(),
         ambiguous: transactions.repeated_write(),
+        has_lists: transactions.has_lists,
         names: Arc::clone(&transactions.names),
     }
 }

@@ -37,6 +37,7 @@ pub struct IsolationResults {
     pub undecided: Vec<Anomaly>,
     /// A key, and a value that several writes wrote to it. A read cannot identify its write, so the history is not checked.
     pub ambiguous: Option<(i64, i64)>,
+    pub(crate) has_lists: bool,
     /// The names of clients, values and times in texts and pictures.
     pub(crate) names: Arc<Names>,
 }
@@ -174,12 +175,23 @@ impl IsolationResults {
             let names: Vec<_> = self.undecided.iter().map(|anomaly| anomaly.name()).collect();
             sentences.push(format!("the search for {} reached its limit", names.join(", ")));
         }
-        for model in self.models.iter().filter(|model| model.is_checked_in_part()) {
+        for model in
+            self.models.iter().filter(|model| model.is_checked_in_part() || self.may_miss_write_skew(**model))
+        {
             sentences.push(format!(
                 "{model} is checked only in part: the verdict can be valid although the history violates the model"
             ));
         }
         sentences
+    }
+
+    /// Whether a valid history of registers can have write skew that the model forbids: see `writes::Search::run`.
+    fn may_miss_write_skew(&self, model: Model) -> bool {
+        let is_searched = |model: &Model| model.cycles() == (Class::G2, Order::Realtime);
+        self.verdict == Verdict::Valid
+            && !self.has_lists
+            && model.cycles().0 == Class::G2
+            && !self.models.iter().any(is_searched)
     }
 
     /// The anomalies that the requested models forbid.
@@ -264,6 +276,9 @@ pub fn meaning(anomaly: Anomaly) -> String {
         Anomaly::FutureRead => "a transaction read its own later write",
         Anomaly::Internal => "a read contradicts its own transaction",
         Anomaly::LostUpdate => "two transactions read the same version of a key, and both replaced it",
+        Anomaly::FracturedRead => {
+            "a transaction read one write of another transaction, and missed another one"
+        }
         Anomaly::Cycle(class, order) => return cycle_meaning(class, order),
     };
     text.to_owned()

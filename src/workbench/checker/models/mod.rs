@@ -160,7 +160,10 @@ impl Model {
                 | MonotonicAtomicView
                 | CausalCerone
                 | Prefix
+                | CursorStability
+                | UpdateAtomic
                 | ParallelSnapshotIsolation
+                | UpdateSerializable
         )
     }
 
@@ -271,6 +274,8 @@ pub enum Anomaly {
     LostUpdate,
     /// Transactions depend on each other in a cycle.
     Cycle(Class, Order),
+    /// A transaction read one write of another transaction, and missed another one. Stronger models report this as a cycle.
+    FracturedRead,
 }
 
 /// A class of cycles, by their dependencies. Graver classes come first.
@@ -335,6 +340,7 @@ impl Anomaly {
             Self::FutureRead => "future-read",
             Self::Internal => "internal",
             Self::LostUpdate => "lost-update",
+            Self::FracturedRead => "fractured-read",
             Self::Cycle(class, order) => CYCLES[class as usize][order as usize],
         }
     }
@@ -353,7 +359,7 @@ impl Anomaly {
             | Self::IncompatibleOrder
             | Self::FutureRead
             | Self::Cycle(C::G1c, O::Data) => &[ReadCommitted],
-            Self::Internal => &[ReadAtomic],
+            Self::Internal | Self::FracturedRead => &[ReadAtomic],
             Self::LostUpdate => &[CursorStability, UpdateAtomic],
             Self::Cycle(C::GSingle, O::Data) => &[ConsistentView, RepeatableRead],
             Self::Cycle(C::GNonadjacent, O::Data) => &[SnapshotIsolation, RepeatableRead],

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 
 /// All anomalies except cycles.
-const OTHERS: [Anomaly; 10] = [
+const OTHERS: [Anomaly; 11] = [
     Anomaly::GarbageRead,
     Anomaly::DuplicateElements,
     Anomaly::CyclicVersions,
@@ -16,6 +16,7 @@ const OTHERS: [Anomaly; 10] = [
     Anomaly::FutureRead,
     Anomaly::Internal,
     Anomaly::LostUpdate,
+    Anomaly::FracturedRead,
 ];
 
 impl Anomaly {
@@ -56,7 +57,7 @@ fn every_name_finds_its_model() {
 fn models_forbid_the_same_anomalies_as_in_elle() {
     let uncommitted = "G0 garbage-read duplicate-elements cyclic-versions";
     let committed = &format!("{uncommitted} G1a G1b G1c dirty-update incompatible-order future-read");
-    let atomic = &format!("{committed} internal");
+    let atomic = &format!("{committed} internal fractured-read");
     let cursor = &format!("{committed} lost-update");
     let view = &format!("{cursor} G-single-item");
     let snapshot = &format!("{atomic} lost-update G-single-item G-nonadjacent-item");

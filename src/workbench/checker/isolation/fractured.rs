@@ -1,0 +1,131 @@
+//! Finds fractured reads: a transaction read one write of another transaction, and missed another one.
+//!
+//! A list shows which appends a read missed. For a register, the other write has to precede the value that was read. A history
+//! is read atomic if these orders and its dependencies have no cycle (Biswas and Enea, 2019).
+
+use std::collections::BTreeMap;
+
+use super::cycle::members;
+use super::notes::Notes;
+use super::versions::Versions;
+use crate::workbench::checker::graph::{Edge, Graph, kind};
+use crate::workbench::checker::models::Anomaly;
+use crate::workbench::checker::transactions::{Action, number};
+
+/// Two writes of one transaction, of which a reader has read one but not the other.
+struct Omission {
+    reader: u32,
+    writer: u32,
+    seen: u32,
+    unseen: u32,
+    /// The version that the reader got in place of `unseen`.
+    instead: u32,
+}
+
+/// Records the fractured reads. `dependencies` and `vertices` are those of [`Versions::dependencies`].
+pub(super) fn note(versions: &Versions<'_>, dependencies: &[Edge], vertices: u32, notes: &mut Notes) {
+    let history = versions.history;
+    let omissions: Vec<_> =
+        history.successful().flat_map(|(reader, _)| omissions_of(versions, reader)).collect();
+    // The transaction that has to follow the writer. Nothing precedes an initial value, or an element that a list lacks.
+    let later = |omission: &Omission| versions.writer(omission.instead).filter(|_| !history.has_lists);
+
+    let mut edges: Vec<_> =
+        dependencies.iter().copied().filter(|edge| edge.label & (kind::RW | kind::HUB) == 0).collect();
+    edges.extend(
+        omissions.iter().filter_map(|omission| Some(Edge::new(omission.writer, later(omission)?, kind::WW))),
+    );
+    let cycles = Graph::new(vertices, number(history.len()), &edges).cycles();
+    let cycle_of: BTreeMap<u32, usize> = cycles
+        .iter()
+        .enumerate()
+        .flat_map(|(index, cycle)| cycle.iter().map(move |&member| (member, index)))
+        .collect();
+
+    for omission in &omissions {
+        let is_contradicted =
+            |later| cycle_of.get(&later).is_some_and(|cycle| cycle_of.get(&omission.writer) == Some(cycle));
+        if later(omission).is_none_or(is_contradicted) {
+            let witnesses = || members(history, [omission.reader, omission.writer]);
+            notes.note_witnessed(Anomaly::FracturedRead, witnesses, || {
+                describe(versions, omission, later(omission).is_some())
+            });
+        }
+    }
+}
+
+/// Returns the writes that a transaction did not read, although it read their keys and another write of their transactions.
+fn omissions_of(versions: &Versions<'_>, reader: u32) -> Vec<Omission> {
+    let history = versions.history;
+    let mut reads = BTreeMap::<u32, Vec<(&[u32], u32)>>::new();
+    let mut sources = BTreeMap::new();
+    for op in history.ops_of(reader) {
+        let (Some(elements), key) = (history.elements(op), history.ops[op].key) else { continue };
+        let newest = elements.last().copied().unwrap_or_else(|| versions.initial(key));
+        // A read of an own or an uncommitted value of a register shows no order.
+        let source = versions.writer(newest).filter(|&writer| writer != reader);
+        if history.has_lists || elements.is_empty() || source.is_some() {
+            reads.entry(key).or_default().push((elements, newest));
+        }
+        sources.extend(source.map(|writer| (writer, newest)));
+    }
+
+    let mut omissions = Vec::new();
+    for (writer, seen) in sources {
+        for op in &history.ops[history.ops_of(writer)] {
+            let Action::Write(unseen) = op.action else { continue };
+            let of_key =
+                reads.get(&op.key).filter(|_| versions.writer(unseen).is_some()).into_iter().flatten();
+            let lacking = of_key.filter(|(elements, _)| !elements.contains(&unseen));
+            omissions.extend(lacking.map(|&(_, instead)| Omission { reader, writer, seen, unseen, instead }));
+        }
+    }
+    omissions
+}
+
+fn describe(versions: &Versions<'_>, omission: &Omission, needs_other_reads: bool) -> String {
+    let Omission { reader, writer, seen, unseen, instead } = *omission;
+    let [reader, writer] = [reader, writer].map(|transaction| versions.history.client_and_time(transaction));
+    let [seen_key, unseen_key] = [seen, unseen].map(|version| versions.key_name(version));
+    let [seen, unseen, instead] = [seen, unseen, instead].map(|version| versions.value(version));
+    let verb = versions.history.write_verb();
+    let end = if needs_other_reads {
+        format!("read {instead} there, which other reads or writes place before {unseen}")
+    } else {
+        format!("missed {unseen}")
+    };
+    format!(
+        "fractured read: {writer} {verb} {seen} to key {seen_key} and {unseen} to key {unseen_key}; {reader} read {seen}, but {end}"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::workbench::checker::models::Model;
+    use crate::workbench::checker::transactions::Transactions;
+    use crate::workbench::checker::{Verdict, list_append, rw_register};
+
+    #[test]
+    fn a_list_shows_the_missed_append() {
+        let check = |model| {
+            list_append::check(
+                &mut Transactions::over_lists().with(&["w 8 1, w 9 2", "r 8 1, r 9"]),
+                &[model],
+            )
+        };
+        let sentence = "fractured read: c0 at 0.000 s appended 1 to key 8 and 2 to key 9; c1 at 0.000 s read 1, but missed 2";
+        assert_eq!(check(Model::ReadAtomic).explain()[0], sentence);
+        assert_eq!(check(Model::ReadCommitted).verdict, Verdict::Valid);
+    }
+
+    #[test]
+    fn two_readers_of_registers_need_the_same_order_of_the_writers() {
+        let verdict = |last| {
+            let history = ["w 8 1, w 9 1", "w 8 2, w 7 2, w 9 2", "r 7 2, r 9 1", last];
+            let transactions = &mut Transactions::over_registers().with(&history);
+            rw_register::check(transactions, &[Model::ReadAtomic], rw_register::Assumptions::default())
+                .verdict
+        };
+        assert_eq!([verdict("r 8 1, r 9 1"), verdict("r 8 2, r 9 1")], [Verdict::Valid, Verdict::Invalid]);
+    }
+}
