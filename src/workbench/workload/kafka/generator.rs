@@ -27,6 +27,10 @@ const FINAL_PAUSE: Duration = Duration::from_millis(400);
 /// node divide the keys among themselves.
 const FINAL_KEYS_MAX: usize = 100_000;
 
+/// Maximum sends at which each client polls all keys in the final phase. The response to such a poll has about 8 bytes for
+/// each message. A node can forward it, and Maelstrom's Go library reads lines of at most 64 KiB.
+const FINAL_MESSAGES_MAX: usize = 5_000;
+
 #[derive(Debug)]
 pub(super) struct Logs {
     keys: KeyPool,
@@ -36,6 +40,8 @@ pub(super) struct Logs {
     ends: BTreeMap<Box<str>, Ends>,
     /// The keys with an acknowledged message that no poll has returned.
     unpolled: BTreeSet<Box<str>>,
+    /// Number of acknowledged sends.
+    messages: usize,
     nodes: usize,
     /// Mean time between two crashes in the whole test.
     crash_each: Duration,
@@ -81,6 +87,7 @@ impl Logs {
             pending: None,
             ends: BTreeMap::new(),
             unpolled: BTreeSet::new(),
+            messages: 0,
             nodes: settings.nodes.max(1),
             crash_each: Duration::from_micros(CRASH_EACH.as_micros() / clients as u64),
             crash_at: None,
@@ -118,7 +125,8 @@ impl Logs {
 
     /// The keys that a client polls in the final phase. Each key is polled at each node that has a client.
     fn final_keys(&self, client: usize) -> impl Iterator<Item = (&str, &Ends)> {
-        let is_large = self.ends.len() * self.clients.len() > FINAL_KEYS_MAX;
+        let is_large =
+            self.ends.len() * self.clients.len() > FINAL_KEYS_MAX || self.messages > FINAL_MESSAGES_MAX;
         // Clients are assigned to nodes in turn.
         let clients_of_node = (self.clients.len() - client % self.nodes).div_ceil(self.nodes);
         let parts = if is_large { clients_of_node } else { 1 };
@@ -205,6 +213,7 @@ impl Generator for Logs {
             }
             ("send", Outcome::Ok(result)) => {
                 if let Some(sent) = acknowledged_send(result) {
+                    self.messages += 1;
                     self.raise_ends(sent.key, sent.offset, None);
                 }
             }
@@ -267,6 +276,16 @@ mod tests {
             let mut polled: Vec<_> = polled.map(|(key, _)| key).collect();
             polled.sort_unstable();
             assert!(polled.into_iter().eq(logs.ends.keys().map(|key| &**key)), "n{node}");
+        }
+    }
+
+    #[test]
+    fn after_many_sends_the_clients_of_a_node_divide_the_keys() {
+        let mut logs = Logs::new(&Settings { nodes: 2, workers: 4, ..Settings::default() });
+        (0..10).for_each(|key| logs.raise_ends(key.to_string().into(), Some(0), None));
+        for (messages, keys) in [(FINAL_MESSAGES_MAX, 10), (FINAL_MESSAGES_MAX + 1, 5)] {
+            logs.messages = messages;
+            assert!((0..4).all(|client| logs.final_keys(client).count() == keys));
         }
     }
 
