@@ -18,6 +18,9 @@ def on_add(body):
 
 
 def on_read(_):
+    if mistake == "confirms-with-cas":
+        # seq-kv can apply a cas that changes nothing to an old state.
+        return {"value": (yield from kv.add(key(), 0))}
     if mistake != "stale-read":
         # After a write, a read of this node cannot return an older state.
         yield from kv.write("sync", f"{node.id}-{next(count)}")

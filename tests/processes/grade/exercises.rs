@@ -121,6 +121,12 @@ fn counter() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_read_that_a_cas_without_a_change_confirms_fails() {
+    grade("4", Full, &[("counter.py confirms-with-cas", "the sum of the acknowledged adds")]);
+}
+
+#[test]
 fn a_counter_without_compare_and_set_fails() {
     grade("4", Full, &[("counter.py no-cas", "the sum of the acknowledged adds")]);
 }
