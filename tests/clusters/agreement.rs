@@ -840,6 +840,30 @@ fn node_gets_no_request_before_its_response_to_init() {
     assert!(!outcome.explanation.contains("protocol error"), "{}", outcome.explanation);
 }
 
+/// Each node passes a token to the next one, and responds to `init` when it has the token.
+#[test]
+fn nodes_can_wait_for_each_other_before_their_responses_to_init() {
+    let node = |place: usize, nodes: usize| -> Script {
+        let mut init = Value::Null;
+        let token = json!({"src": format!("n{place}"), "dest": format!("n{}", (place + 1) % nodes), "body": {"type": "token"}});
+        Box::new(move |_, message| match kind(message) {
+            "init" => {
+                init = message.clone();
+                Vec::from_iter((place == 0).then(|| send(&token)))
+            }
+            "token" => [send(&plain(&init))].into_iter().chain((place > 0).then(|| send(&token))).collect(),
+            _ => vec![send(&plain(message))],
+        })
+    };
+    let outcome = run("echo", settings(3, 3, 5.0, 1), node);
+    assert_valid(&outcome);
+    assert!(
+        outcome.explanation.contains("messages between nodes were held until 10"),
+        "{}",
+        outcome.explanation
+    );
+}
+
 /// Nodes in Go do this, because the Go library runs their code first.
 #[test]
 fn node_can_use_a_service_before_its_response_to_init() {

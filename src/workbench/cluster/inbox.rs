@@ -6,7 +6,8 @@ use std::mem;
 use super::agenda::Event;
 use super::failure::FailureKind;
 use super::frame::NodeNames;
-use super::{Cluster, Node, PendingInit};
+use super::transit::body_of;
+use super::{Cluster, Held, Node, PendingInit};
 use crate::json::write::WriteJson as _;
 use crate::time::Duration;
 use crate::workbench::environment::journal::{Address, Dropped};
@@ -72,15 +73,13 @@ impl<E> Cluster<E> {
         let Node { is_dead, pending_init, inbox, held, .. } = &mut self.nodes[node];
         if *is_dead {
             self.journal.dropped_at(self.now, id, Dropped::DeadReceiver, self.last_kill(node));
+        } else if pending_init.is_some() {
+            held.push(Held { id, src, line: self.names.frame(id, src, dest, text).into() });
         } else {
             self.journal.received_with(self.now, src, dest, id, || text.into());
-            if pending_init.is_some() {
-                held.push(self.names.frame(id, src, dest, text).into());
-            } else {
-                self.names.write_frame(id, src, dest, text, inbox.start_line());
-                inbox.end_line();
-                self.check_inbox(node);
-            }
+            self.names.write_frame(id, src, dest, text, inbox.start_line());
+            inbox.end_line();
+            self.check_inbox(node);
         }
 
         self.body = body;
@@ -98,9 +97,11 @@ impl<E> Cluster<E> {
     pub(crate) fn note_killed(&mut self, node: usize) {
         let Node { inbox, held, is_dead, is_paused, .. } = &mut self.nodes[node];
         inbox.consume(inbox.len());
-        held.clear();
         *is_dead = true;
         *is_paused = false;
+        for Held { id, .. } in mem::take(held) {
+            self.journal.dropped_at(self.now, id, Dropped::DeadReceiver, self.last_kill(node));
+        }
         self.end_init(node);
     }
 
@@ -110,18 +111,51 @@ impl<E> Cluster<E> {
         self.pending_inits -= 1;
         self.agenda.cancel(init.timeout);
 
-        for line in mem::take(&mut self.nodes[node].held) {
+        self.release(node, |_| true);
+    }
+
+    /// Delivers the held messages of some senders.
+    fn release(&mut self, node: usize, is_wanted: impl Fn(Address) -> bool) {
+        let released: Vec<_> = self.nodes[node].held.extract_if(.., |held| is_wanted(held.src)).collect();
+        for Held { id, src, line } in released {
+            self.journal.received_with(self.now, src, Address::Node(node), id, || {
+                body_of(&mut self.parser, &line).into()
+            });
             self.deliver(node, &line);
         }
     }
 
+    /// Stops holding the messages of nodes if there are any, and restarts each timeout of `init`. Returns whether it does so.
+    ///
+    /// A node can wait for its peers before it responds, as in Maelstrom. Other nodes cannot handle a message before their
+    /// response. So the messages are held until the test would fail.
+    fn release_messages_of_nodes(&mut self) -> bool {
+        let is_of_node = |src: Address| !src.is_client();
+        if !self.nodes.iter().flat_map(|node| &node.held).any(|held| is_of_node(held.src)) {
+            return false;
+        }
+
+        self.released_at = Some(self.now);
+        for node in 0..self.nodes.len() {
+            let Some(init) = &mut self.nodes[node].pending_init else { continue };
+            self.agenda.cancel(init.timeout);
+            init.timeout = self.agenda.insert(self.now + self.init_timeout, Event::InitTimeout(node));
+            self.release(node, is_of_node);
+        }
+        true
+    }
+
     /// Ends the test if a node has not responded to `init` in time.
     pub(super) fn handle_init_timeout(&mut self, node: usize) {
+        // The event of another node in the same instant can have restarted this timeout.
+        if self.released_at == Some(self.now) {
+            return;
+        }
         let Node { pending_init: Some(init), started, is_slow, .. } = &mut self.nodes[node] else { return };
         let waited = self.now - *started;
         if *is_slow && waited < self.init_timeout + INIT_EXTENSION_MAX {
             init.timeout = self.agenda.insert(self.now + INIT_EXTENSION, Event::InitTimeout(node));
-        } else {
+        } else if !self.release_messages_of_nodes() {
             let extension = Duration::from_secs((waited - self.init_timeout).as_micros() / 1_000_000);
             self.fail_for_timeout(node, "init", self.init_timeout + extension);
         }

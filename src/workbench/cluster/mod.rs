@@ -81,6 +81,8 @@ pub(crate) struct Cluster<E> {
     pub(crate) borrowed_names: UnexpectedReplies,
     /// The first node that wrote to itself with the `src` of a client, and that client.
     pub(crate) swapped: Option<(usize, Address)>,
+    /// When the cluster stopped holding the messages of nodes during `init`.
+    pub(crate) released_at: Option<Instant>,
     /// The first protocol error of each kind.
     pub(crate) protocol_errors: Vec<Failure>,
     /// Why the test ended early.
@@ -93,7 +95,7 @@ pub(crate) struct Node {
     /// Lines that the node has not read.
     pub(crate) inbox: OutBuffer,
     /// Messages that wait until the node has responded to `init`.
-    held: Vec<Box<[u8]>>,
+    held: Vec<Held>,
     /// Length of the inbox after the last line was added.
     backlog: usize,
     /// When the node last read from its inbox, as far as known.
@@ -115,6 +117,14 @@ impl Node {
     pub(crate) const fn awaits_init(&self) -> bool {
         self.pending_init.is_some()
     }
+}
+
+/// A message that has arrived, but is not on the stdin of its node yet.
+#[derive(Debug)]
+struct Held {
+    id: u64,
+    src: Address,
+    line: Box<[u8]>,
 }
 
 /// An `init` without a response.
@@ -155,6 +165,7 @@ impl<E> Cluster<E> {
             body: Vec::new(),
             borrowed_names: UnexpectedReplies::default(),
             swapped: None,
+            released_at: None,
             protocol_errors: Vec::new(),
             failure: None,
         }

@@ -2,10 +2,10 @@
 
 use std::mem;
 
-use super::Cluster;
 use super::agenda::Event;
 use super::failure::FailureKind;
 use super::packets::{LinkLoad, Packet};
+use super::{Cluster, Held};
 use crate::json::parser::Parser;
 use crate::json::write::WriteJson as _;
 use crate::time::{Duration, Instant};
@@ -98,12 +98,17 @@ impl<E> Cluster<E> {
             return;
         }
 
+        // Until the node responds to `init`, it gets only responses to its own requests.
+        if let Address::Node(node) = dest
+            && self.nodes[node].awaits_init()
+            && self.released_at.is_none()
+            && !self.is_response(src, &text)
+        {
+            return self.nodes[node].held.push(Held { id, src, line: text.into() });
+        }
+
         self.journal.received_with(self.now, src, dest, id, || body_of(&mut self.parser, &text).into());
         match dest {
-            // Until the node responds to `init`, it gets only responses to its own requests.
-            Address::Node(node) if self.nodes[node].awaits_init() && !self.is_response(src, &text) => {
-                self.nodes[node].held.push(text.into());
-            }
             Address::Node(node) => self.deliver(node, &text),
             Address::Service(service) => self.serve(service, src, &text, decisions),
             Address::Client(_) => unreachable!("messages to clients arrive at once"),
@@ -171,7 +176,7 @@ impl<E> Cluster<E> {
 }
 
 /// Returns the text of the body of a message in transit.
-fn body_of(parser: &mut Parser, line: &[u8]) -> String {
+pub(super) fn body_of(parser: &mut Parser, line: &[u8]) -> String {
     let Ok(message) = UncheckedEnvelope::parse(parser, Line::new(line)) else { return String::new() };
     message.loose_body().map(|body| body.value().raw().to_owned()).unwrap_or_default()
 }
