@@ -1,7 +1,10 @@
 """The times of files and folders."""
 
+import ctypes
 import os
+import platform
 import shutil
+import struct
 import time
 from pathlib import Path
 
@@ -30,6 +33,15 @@ def test_changes_of_a_file():
     assert_modifies(FILE, os.utime, fd)
     assert_modifies(FILE, open, FILE, "w")
     assert_modifies(FILE, shutil.copyfile, __file__, FILE)
+
+
+def test_an_asynchronous_write():
+    setup, submit = (206, 209) if platform.machine() == "x86_64" else (0, 2)
+    libc, context, data = ctypes.CDLL(None), ctypes.c_ulong(), ctypes.create_string_buffer(b"a")
+    assert libc.syscall(setup, 1, ctypes.byref(context)) == 0
+    fd = os.open(FILE, os.O_WRONLY | os.O_CREAT)
+    write = ctypes.create_string_buffer(struct.pack("QQHhIQQq16x", 0, 0, 1, 0, fd, ctypes.addressof(data), 1, 0))
+    assert_modifies(FILE, libc.syscall, submit, context, 1, (ctypes.c_void_p * 1)(ctypes.addressof(write)))
 
 
 def test_changes_of_a_folder():

@@ -215,7 +215,7 @@ impl Node {
         }
     }
 
-    fn correct_times(&self, path: &Path) -> bool {
+    pub(super) fn correct_times(&self, path: &Path) -> bool {
         let phase = if self.effort.has_started { Phase::Run } else { Phase::Start };
         self.file_times.correct(path, self.epochs.realtime + self.clock, phase)
     }

@@ -215,6 +215,7 @@ const FILES: &[Syscall] = &[
     changes!(libc::SYS_pwrite64, Descriptor(0)),
     changes!(libc::SYS_pwritev, Descriptor(0)),
     changes!(libc::SYS_pwritev2, Descriptor(0)),
+    always(libc::SYS_io_submit, observe).exit(Node::finish_io_submit).never_stalls(),
     changes!(libc::SYS_ftruncate, Descriptor(0)),
     changes!(libc::SYS_fallocate, Descriptor(0)),
     changes!(libc::SYS_sendfile, Descriptor(0)),
@@ -246,7 +247,6 @@ const FILES: &[Syscall] = &[
     always(libc::SYS_sync, |_, _, _| Action::Return(0)),
     for_disk_faults(libc::SYS_splice, Always),
     for_disk_faults(libc::SYS_openat2, Always),
-    for_disk_faults(libc::SYS_io_submit, Always),
     for_disk_faults(libc::SYS_mmap, HasAny { arg: 3, flags: &[libc::MAP_SHARED] }),
     for_disk_faults(libc::SYS_mprotect, HasAny { arg: 2, flags: &[libc::PROT_WRITE] }),
 ];

@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 
 use nix::libc;
+use nix::unistd::Pid;
 
 use super::disk_call::Decoder;
+use crate::workbench::tracer::action::Action;
 use crate::workbench::tracer::arch::{Call, int};
 use crate::workbench::tracer::disk::WHOLE_FILE;
 use crate::workbench::tracer::files::paths;
@@ -43,10 +45,8 @@ impl Node {
                 let mappings = shared_mappings(decoder.tid, addr..addr.saturating_add(length));
                 decoder.mapped_files(&mappings).into_iter().map(|(file, _)| (file, Effect::Write)).collect()
             }
-            (libc::SYS_io_submit, [_, count, requests, ..]) => (0..count)
-                .map(|index| memory::read_words(decoder.tid, requests.wrapping_add(index * 8)))
-                .take_while(|&[request]| request != 0)
-                .filter_map(|[request]| effect_of_request(&decoder, request))
+            (libc::SYS_io_submit, [_, count, list, ..]) => requests(decoder.tid, list, count)
+                .filter_map(|request| effect_of_request(&decoder, request))
                 .collect(),
             _ => return,
         };
@@ -60,6 +60,24 @@ impl Node {
             }
         }
     }
+
+    /// Gives the written files the node's time. The kernel sets their times when it accepts a request, not at its end.
+    pub(super) fn finish_io_submit(&mut self, index: usize, call: &Call, result: i64) -> Action {
+        let (tid, [_, _, list, ..]) = (self.threads[index].tid, call.args());
+        for request in requests(tid, list, result.try_into().unwrap_or(0)) {
+            let [_data, _key_and_flags, operation_and_fd] = memory::read_words(tid, request);
+            if matches!(operation_and_fd as u16, PWRITE | PWRITEV) {
+                self.correct_times(&paths::of_descriptor(tid, int(operation_and_fd >> 32)));
+            }
+        }
+        Action::Return(result)
+    }
+}
+
+/// Returns the addresses of the first requests of an `io_submit`.
+fn requests(tid: Pid, list: u64, count: u64) -> impl Iterator<Item = u64> {
+    let pointers = (0..count).map(move |index| memory::read_words(tid, list.wrapping_add(index * 8)));
+    pointers.map(|[request]| request).take_while(|&request| request != 0)
 }
 
 /// Reads a `struct iocb`.
